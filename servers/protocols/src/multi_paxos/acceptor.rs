@@ -30,7 +30,8 @@ impl MultiPaxos {
         if self.is_preempted(from, ballot, effects) {
             return;
         }
-        if self.promised != Some(ballot) {
+        let is_new = self.promised != Some(ballot);
+        if is_new {
             let handed_over = after.is_some() && after == self.promised;
             let is_bound = self.has_live_leader() && !handed_over;
             let is_bound = self.config.bug(&defects::LEASE_NOT_HONOURED, is_bound, || false);
@@ -41,6 +42,10 @@ impl MultiPaxos {
             self.set_promised(ballot);
             // Give the candidate time to win before standing against it.
             self.silence_ticks = 0;
+        }
+        // A request may come after its leader's first heartbeat. The answer is a promise all the same.
+        if is_new || self.is_only_followed {
+            self.is_only_followed = false;
             if !self.config.has(&defects::PROMISES_FORGOTTEN) {
                 let chosen = self.chosen;
                 self.persist(&Record::Promised { ballot, chosen }, effects);
@@ -161,6 +166,7 @@ impl MultiPaxos {
         if self.promised != Some(ballot) {
             self.step_down(Some(ballot), effects);
             self.set_promised(ballot);
+            self.is_only_followed = true;
         }
         if !matches!(self.role, Role::Follower) {
             self.step_down(None, effects);

@@ -32,6 +32,8 @@ pub struct MultiPaxos {
     // The acceptor's state, as it is in memory; `writes` knows how much of it is durable.
     /// Nothing is accepted in a ballot before this one.
     pub(super) promised: Option<Ballot>,
+    /// Whether `promised` was only heard from its leader, so that a crash may take it back.
+    pub(super) is_only_followed: bool,
     pub(super) log: Log,
     pub(super) writes: Writes<Promise>,
 
@@ -117,6 +119,7 @@ impl Protocol for MultiPaxos {
             config,
             random,
             promised,
+            is_only_followed: false,
             log,
             writes: Writes::recovered(&disk),
             chosen: 0,
@@ -289,6 +292,7 @@ impl MultiPaxos {
     pub(super) fn set_promised(&mut self, ballot: Ballot) {
         self.hear_of(ballot);
         self.promised = Some(ballot);
+        self.is_only_followed = false;
         self.told = 0;
     }
 

@@ -44,6 +44,21 @@ fn a_promise_leaves_when_it_is_durable_and_is_kept_by_the_next_life() {
 }
 
 #[test]
+fn a_promise_to_a_leader_that_is_already_followed_is_kept_by_the_next_life() {
+    let mut acceptor = node(3, &[]);
+    let heartbeat = Message::Heartbeat {
+        ballot: ballot(4, 2),
+        round: 1,
+        chosen: 0,
+    };
+    let mut records = written(&receive(&mut acceptor, 2, heartbeat));
+    let effects = receive(&mut acceptor, 2, prepare(4, 2, 1));
+    assert_eq!(said_to(2, &effects), [], "not yet durable");
+    records.extend(written(&effects));
+    assert_eq!(node(3, &records).promised(), Some(ballot(4, 2)));
+}
+
+#[test]
 fn slots_are_accepted_in_any_order_and_told_of_with_their_gaps() {
     let mut acceptor = node(3, &[]);
     let mut records = written(&receive(&mut acceptor, 2, accept(1, 2, 5, &["five"])));
