@@ -1,5 +1,6 @@
 //! What MariaDB and Galera keep apart, and what not.
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use crate::support::{has_netns, json, run, skip_unpromised, told, turn};
@@ -16,8 +17,15 @@ fn one_server_is_strict_serializable_though_it_is_killed() {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
+    // Without a binary log, others can read a transaction before it is written, and a kill undoes it.
+    let server = runs.path().join("with-binlog");
+    let script = "#!/bin/sh\nexec /usr/sbin/mariadbd \"$@\" --log-bin=binlog --sync-binlog=1\n";
+    std::fs::write(&server, script).unwrap();
+    std::fs::set_permissions(&server, std::fs::Permissions::from_mode(0o755)).unwrap();
     let arguments = [
         "mariadb",
+        "--binary",
+        server.to_str().unwrap(),
         "--workload",
         "txn-append",
         "--time-limit",

@@ -153,7 +153,11 @@ impl Starting {
         if nix::unistd::geteuid().is_root() {
             command.push("--user=root".into());
         }
+        // A server that starts removes all temporary tables in its folder for them, those of other servers included.
+        let temporary = self.data.join(TEMPORARY_FOLDER);
+        fs::create_dir_all(&temporary)?;
         let ended = process(&command)
+            .env("TMPDIR", temporary)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .status();
