@@ -1,6 +1,7 @@
 //! Where ZooKeeper is, and what Java needs to run it.
 //!
-//! Debian's jar names all others that it needs. Upstream's needs its neighbours: the archive unpacks to a folder that has
+//! Debian's jar names all others that it needs, but none that writes a log. Upstream's needs its neighbours:
+//! the archive unpacks to a folder that has
 //! them in `lib/`, together with `zookeeper-X.Y.Z.jar` itself (before 3.5.5 that lay beside `lib/`), and in `conf/`
 //! what the log is to hold.
 
@@ -11,6 +12,8 @@ use crate::Program;
 
 /// Where Debian's package puts it. (Not the whole directory belongs on the class path.)
 pub(super) const JAR: &str = "/usr/share/java/zookeeper.jar";
+/// It comes with that package.
+const LOGGER: &str = "/usr/share/java/slf4j-simple.jar";
 const ADVICE: &str =
     "(Debian: apt-get install zookeeper; or give --binary the folder that ZooKeeper's archive unpacks to)";
 
@@ -99,6 +102,12 @@ pub(super) fn java(jar: &Path) -> Command {
         "-XX:+UseSerialGC",
         "-XX:TieredStopAtLevel=1",
         "-XX:-UsePerfData",
+        "-Dorg.slf4j.simpleLogger.showDateTime=true",
+        "-Dorg.slf4j.simpleLogger.dateTimeFormat=yyyy-MM-dd'T'HH:mm:ss.SSSXXX",
+        "-Dorg.slf4j.simpleLogger.showThreadName=false",
+        "-Dorg.slf4j.simpleLogger.showShortLogName=true",
+        // Otherwise each question for a node's status is a line.
+        "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.NIOServerCnxn=warn",
     ]);
     command.arg("-cp").arg(class_path(jar));
     command
@@ -106,6 +115,9 @@ pub(super) fn java(jar: &Path) -> Command {
 
 fn class_path(jar: &Path) -> String {
     let mut parts = vec![jar.display().to_string()];
+    if jar == Path::new(JAR) {
+        parts.push(LOGGER.into());
+    }
     let folder = jar.parent().unwrap_or(Path::new("."));
     let beside = folder.join("lib");
     let neighbours = match beside.is_dir() {
@@ -159,6 +171,6 @@ mod tests {
             class_path(&new),
             format!("{}:{all}:{}", shown(&new), shown(&conf))
         );
-        assert_eq!(class_path(Path::new(JAR)), JAR, "it names what it needs");
+        assert_eq!(class_path(Path::new(JAR)), format!("{JAR}:{LOGGER}"));
     }
 }
