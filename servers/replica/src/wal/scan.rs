@@ -2,9 +2,7 @@
 //! over the checksum to whoever decodes its records.
 
 use std::fs::File;
-use std::io::{self, Read as _};
-#[cfg(target_os = "linux")]
-use std::io::{Seek as _, SeekFrom};
+use std::io::{self, Read as _, Seek as _};
 use std::ops::Range;
 use std::path::Path;
 
@@ -71,9 +69,12 @@ pub(super) fn scan(path: &Path, number: u64, last: bool, sink: &mut impl Sink) -
     let failed = || format!("failed to read {}", path.display());
     let file = File::open(path).with_context(failed)?;
     let length = file.metadata().with_context(failed)?.len();
+    let written = written_bytes(&file, length).with_context(failed)?;
+    let written_after = |start| usize::try_from(written.saturating_sub(start));
     let mut piece = sink.spare();
     piece.begin(&[]);
-    let mut more = piece.fill(&file, PIECE_BYTES).with_context(failed)?;
+    let first_bytes = written_after(0)?.clamp(HEADER_BYTES, PIECE_BYTES);
+    let mut more = piece.fill(&file, first_bytes).with_context(failed)?;
     let header = Header::read(path, &piece.bytes, number)?;
     let mut next_sequence = header.first_sequence;
     // Where the piece begins in the file, and up to where in the piece the frames are good.
@@ -113,7 +114,7 @@ pub(super) fn scan(path: &Path, number: u64, last: bool, sink: &mut impl Sink) -
         path.display(),
         damaged(HEADER_BYTES as u64, "though it was whole when it got its name")
     );
-    read_rest(&file, start, &mut piece.bytes).with_context(failed)?;
+    piece.fill(&file, written_after(start)?).with_context(failed)?;
     let good_bytes = start + good as u64;
     let rest = &piece.bytes[good..];
     let torn_bytes = without_zeros(rest);
@@ -145,32 +146,25 @@ pub(super) fn scan(path: &Path, number: u64, last: bool, sink: &mut impl Sink) -
     })
 }
 
-/// Reads what was ever written of a file, of which `bytes` holds a part that begins at `start`. Most of a
-/// segment may be blocks that were reserved and never written, which need not be read to know that they are
-/// zeros.
-fn read_rest(mut file: &File, start: u64, bytes: &mut Vec<u8>) -> io::Result<()> {
+/// Up to where a file of this length was ever written. Most of a segment may be blocks that were only reserved, which need not
+/// be read to know that they are zeros.
+///
+/// Ask before reading: reserved blocks count as written once the kernel has read ahead into them.
+fn written_bytes(mut file: &File, length: u64) -> io::Result<u64> {
     #[cfg(target_os = "linux")]
-    {
+    let length = {
         use nix::errno::Errno;
         use nix::unistd::{Whence, lseek};
-        let mut end = (start + bytes.len() as u64).cast_signed();
+        let mut end = 0;
         loop {
-            let data = match lseek(file, end, Whence::SeekData) {
-                Err(Errno::ENXIO) => return Ok(()),
-                data => data?,
-            };
-            end = lseek(file, data, Whence::SeekHole)?;
-            let hole_end = data.cast_unsigned() - start;
-            bytes.resize(usize::try_from(hole_end).map_err(io::Error::other)?, 0);
-            file.seek(SeekFrom::Start(data.cast_unsigned()))?;
-            let length = (end - data).cast_unsigned();
-            if file.take(length).read_to_end(bytes)? as u64 != length {
-                return Err(io::ErrorKind::UnexpectedEof.into());
+            match lseek(file, end, Whence::SeekData) {
+                Err(Errno::ENXIO) => break length.min(end.cast_unsigned()),
+                data => end = lseek(file, data?, Whence::SeekHole)?,
             }
         }
-    }
-    #[cfg(not(target_os = "linux"))]
-    file.read_to_end(bytes).map(|_| ())
+    };
+    file.rewind()?;
+    Ok(length)
 }
 
 /// How long it is without the zeros at its end. By the page, since most of a segment may be zeros.
@@ -193,4 +187,36 @@ fn damaged(offset: u64, how: &str) -> String {
          that has forgotten it; restore the file, or remove the node from the cluster and add it again with an empty \
          directory"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::SEGMENT_BYTES;
+    use super::super::directory::segment_path;
+    use super::super::segment::Segment;
+    use super::*;
+
+    impl Sink for Vec<Piece> {
+        fn spare(&mut self) -> Piece {
+            Piece::default()
+        }
+
+        fn take(&mut self, piece: Piece) -> anyhow::Result<()> {
+            self.push(piece);
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn what_was_only_reserved_is_not_read() {
+        let directory = tempfile::tempdir().unwrap();
+        Segment::create(directory.path(), 1, 1, SEGMENT_BYTES, &[b"one".to_vec()]).unwrap();
+        let path = segment_path(directory.path(), 1);
+        let written = written_bytes(&File::open(&path).unwrap(), SEGMENT_BYTES).unwrap();
+        let mut pieces = Vec::new();
+        scan(&path, 1, true, &mut pieces).unwrap();
+        assert_eq!(pieces[0].record(0), Some(&b"one"[..]));
+        let read: usize = pieces.iter().map(|piece| piece.bytes.len()).sum();
+        assert!(read as u64 <= written, "{read} bytes read, {written} written");
+    }
 }
