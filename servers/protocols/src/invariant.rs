@@ -1,6 +1,7 @@
 //! What must hold of a protocol after every step, one property a file in the protocol's folder `invariants`.
 //!
-//! Properties are what the papers prove. They are checked from outside, by whoever runs all nodes at once: the simulator.
+//! Properties are what the papers prove. They are checked from outside, by whoever runs all nodes at once: the simulator,
+//! in virtual time or on the [steps](crate::steps) of real processes.
 
 use crate::config::NodeId;
 use crate::protocol::{Effect, Protocol, Status};
@@ -25,4 +26,15 @@ pub trait Invariant<P: Protocol> {
 
     /// Takes note of a step; or says how the property is violated.
     fn check(&mut self, observed: &Observed<'_, P>) -> Result<(), String>;
+
+    /// The node was removed, and a new one with its name and an empty disk begins. That one has promised nothing.
+    fn replaced(&mut self, node: NodeId) {
+        let _ = node;
+    }
+
+    /// Must it see the steps of all nodes in the order of time? Of real processes it is only known that a message was
+    /// sent before it came, so there it is not checked.
+    fn needs_time(&self) -> bool {
+        false
+    }
 }

@@ -10,6 +10,7 @@
 //! - [`config`]: what every core is told when it starts: who the members are, and how long is long.
 //! - [`kind`]: which protocols there are. [`facts`]: what others must know about each, such as whether it has leaders.
 //! - [`invariant`]: properties that must hold after every step. Each protocol has its own, from its paper.
+//! - [`steps`]: all that a core was given, so that somebody else can repeat what it did.
 //! - [`durable`], [`transfer`]: what all protocols need: promises that wait for the disk, and snapshots sent
 //!   in chunks. `budget`: how long a log may become.
 //! - [`raft`], [`multi_paxos`], [`viewstamped`], [`zab`]: the protocols, a folder each; all serve the same store.
@@ -33,6 +34,7 @@ pub mod multi_paxos;
 pub mod paxos;
 pub mod protocol;
 pub mod raft;
+pub mod steps;
 pub mod store;
 pub mod transfer;
 pub mod viewstamped;

@@ -18,6 +18,7 @@ use tracing::info;
 use crate::blocks::Blocks;
 use crate::event::{ClientRequest, Event, Outcome, Request, SharedView, Standing, View};
 use crate::silence::Silence;
+use crate::steps;
 use crate::ticks::Ticks;
 use crate::transport::Link;
 use crate::wal::{Wal, Write};
@@ -58,6 +59,7 @@ pub(crate) struct Driver<P: Protocol> {
     proposed_bytes: usize,
     reads: Vec<Query>,
     ticks: Ticks,
+    steps: Option<steps::Writer<P::Message>>,
 }
 
 impl<P: Protocol<Message: Send> + 'static> Driver<P> {
@@ -99,6 +101,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
             proposed_bytes: 0,
             reads: Vec::new(),
             ticks: Ticks::new(false),
+            steps: None,
         }
     }
 
@@ -108,6 +111,11 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
             ticks: Ticks::new(leases),
             ..self
         }
+    }
+
+    /// The same, with its steps recorded.
+    pub(crate) fn with_steps(self, steps: Option<steps::Writer<P::Message>>) -> Self {
+        Driver { steps, ..self }
     }
 
     pub(crate) fn view(&self) -> SharedView {
@@ -143,6 +151,9 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
     }
 
     fn step(&mut self, input: Input<P::Message>) {
+        if let Some(steps) = &mut self.steps {
+            steps.note(&input);
+        }
         self.core.step(input, &mut self.effects);
     }
 
@@ -243,6 +254,11 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
     }
 
     fn carry_out(&mut self) -> anyhow::Result<()> {
+        if let Some(steps) = &mut self.steps {
+            steps
+                .flush(!self.effects.is_empty())
+                .context("failed to record steps")?;
+        }
         let mut writes = Vec::new();
         let mut effects = std::mem::take(&mut self.effects);
         for effect in effects.drain(..) {

@@ -6,13 +6,14 @@
 //! - `event`: what it is told, and what it tells. `ticks`: when ticks are due.
 //! - `wal`: the write-ahead log and the snapshot: checksums, group commit by a thread of its own, recovery.
 //! - `recovery`: from what the disk holds to a core that goes on. [`offline`]: the same without a node.
+//! - [`steps`]: on request, a record of all that the core is given.
 //! - [`fuzzing`]: any bytes at whatever takes bytes from outside.
 //! - `transport`: framed TCP between peers.
 //! - `api`: HTTP and JSON for clients.
 //!
 //! **Invariant.** The driver never waits for a disk, a socket or a client: what could make it wait is a queue
 //! with a limit, and a full queue drops (peers: the protocol repeats itself) or refuses (clients: they are
-//! told).
+//! told). Only steps that are recorded are written at once, and never synced.
 
 mod api;
 mod blocks;
@@ -24,6 +25,7 @@ mod options;
 mod recovery;
 mod run;
 mod silence;
+pub mod steps;
 mod ticks;
 mod transport;
 mod wal;

@@ -53,6 +53,8 @@ pub struct NodeOptions {
     pub connections_max: usize,
     /// How long a client's request may wait before it is answered as unknown (504).
     pub request_timeout: Duration,
+    /// The file in which it records its [steps](crate::steps), if any.
+    pub steps: Option<PathBuf>,
 }
 
 impl NodeOptions {
@@ -83,6 +85,7 @@ impl NodeOptions {
             requests_max: 1024,
             connections_max: 4096,
             request_timeout: Duration::from_secs(5),
+            steps: None,
         }
     }
 

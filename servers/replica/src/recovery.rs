@@ -2,9 +2,11 @@
 
 use std::path::Path;
 
-use partita_protocols::{Config, Effect, OnDisk, Protocol, Random, Records};
+use anyhow::Context as _;
+use partita_protocols::steps::Start;
+use partita_protocols::{Config, Effect, OnDisk, Protocol, Random, RecordSource as _, Records};
 
-use crate::wal;
+use crate::{steps, wal};
 
 /// A core, and the log that it goes on with.
 pub(crate) struct Recovered<P: Protocol> {
@@ -12,6 +14,8 @@ pub(crate) struct Recovered<P: Protocol> {
     /// What is to be done first.
     pub(crate) effects: Vec<Effect<P::Message>>,
     pub(crate) log: wal::Opened,
+    /// Where its steps are recorded, if they are.
+    pub(crate) steps: Option<steps::Writer<P::Message>>,
 }
 
 /// Recovers from the log in this directory, and makes it if there is none.
@@ -33,5 +37,35 @@ pub(crate) fn recover<P: Protocol>(
         core: core?,
         effects,
         log,
+        steps: None,
+    })
+}
+
+/// The same for a core whose steps are recorded in `file`. The first is this one, so all records are in memory at once.
+pub(crate) fn recover_recorded<P: Protocol>(
+    directory: &Path,
+    config: Config,
+    random: Random,
+    file: &Path,
+) -> anyhow::Result<Recovered<P>> {
+    let mut opening = wal::open(directory, wal::SEGMENT_BYTES)?;
+    let mut source = &mut opening.records;
+    let start = Start {
+        config: config.clone(),
+        seed: random.get_seed(),
+        records: std::iter::from_fn(|| source.next_record().map(<[u8]>::to_vec)).collect(),
+        snapshot: opening.snapshot.clone(),
+    };
+    let log = opening.finish()?;
+    let mut effects = Vec::new();
+    let disk = OnDisk::new(start.snapshot.as_deref(), &start.records);
+    let core = P::recover(config, disk, random, &mut effects)?;
+    let steps =
+        steps::Writer::open(file, start).with_context(|| format!("failed to write {}", file.display()))?;
+    Ok(Recovered {
+        core,
+        effects,
+        log,
+        steps: Some(steps),
     })
 }

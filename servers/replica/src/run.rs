@@ -18,7 +18,7 @@ use crate::api::{self, Api};
 use crate::driver::Driver;
 use crate::event::Event;
 use crate::options::NodeOptions;
-use crate::recovery::{Recovered, recover};
+use crate::recovery::{Recovered, recover, recover_recorded};
 use crate::transport::{self, Link};
 use crate::wal::{Wal, WalEvent};
 
@@ -99,11 +99,19 @@ where
     let (events, events_queue) = mpsc::channel(EVENTS_MAX);
     let directory = options.data.join("wal");
     let random = random();
-    let recovering = tokio::task::spawn_blocking(move || recover::<P>(&directory, config, random));
+    let recovering = tokio::task::spawn_blocking(move || match options.steps {
+        None => recover::<P>(&directory, config, random),
+        Some(file) => recover_recorded(&directory, config, random, &file),
+    });
     let recovered = recovering
         .await?
         .with_context(|| format!("failed to recover from {}", options.data.display()))?;
-    let Recovered { core, effects, log } = recovered;
+    let Recovered {
+        core,
+        effects,
+        log,
+        steps,
+    } = recovered;
     let status = core.status();
     info!(
         snapshot_index = status.snapshot_index,
@@ -140,7 +148,9 @@ where
     tasks.spawn(transport::accept::<P>(peer_listener, me, known, events.clone()));
 
     let store = Store::with_defect(options.defect);
-    let driver = Driver::new(me, core, effects, store, wal, links, &events).with_leases(options.lease_reads);
+    let driver = Driver::new(me, core, effects, store, wal, links, &events)
+        .with_leases(options.lease_reads)
+        .with_steps(steps);
     let api = Api {
         me,
         defect: options.defect,

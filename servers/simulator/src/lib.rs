@@ -14,7 +14,7 @@
 //! - `network`: delays, losses, doubles, cuts. `disk`: what a crash leaves. `node`: one node and its clock.
 //! - [`minimize`]: a smaller [`Scenario`] that still fails. [`hunt`]: the first failure of a protocol of your own, and that.
 //! - [`schedule`]: faults as data. `faults`: draws them. `operator`: changes members, moves leaders.
-//! - [`invariants`]: what must hold after every step.
+//! - [`invariants`]: what must hold after every step. [`Repeat`]: the same for the steps of real processes.
 //! - [`Load`]: what clients do, and who judges it; [`ClientEvent`]: what they did and saw. [`Lists`]: single-writer lists, of which every read must be
 //!   a prefix, no shorter than what was acknowledged or read before it. [`Registers`]: registers that are
 //!   written once. `clients`: whom they ask.
@@ -44,6 +44,7 @@ mod operator;
 mod queue;
 mod registers;
 mod registry;
+mod repeat;
 mod report;
 mod requests;
 pub mod schedule;
@@ -62,6 +63,7 @@ pub use minimize::{Run, Scenario, minimize};
 pub use partita_protocols::Protocol as Simulated;
 pub use registers::Registers;
 pub use registry::Simulator;
+pub use repeat::{Repeat, repeat};
 pub use report::{Counts, Options, Report, Violation};
 pub use simulation::{Extras, Recorded, simulate, simulate_with};
 pub use trace::{Happened, TraceEvent};

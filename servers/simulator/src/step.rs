@@ -7,7 +7,7 @@ use rand::RngExt;
 
 use crate::ahead::Ahead;
 use crate::clients::{Outcome, Request};
-use crate::invariants::Observed;
+use crate::invariants::{self, Observed};
 use crate::network::Deliveries;
 use crate::node::{AtSync, NodeEvent};
 use crate::queue::MILLISECOND;
@@ -187,15 +187,7 @@ impl<P: Protocol> World<P> {
             status,
             effects,
         };
-        for invariant in &mut self.invariants {
-            invariant.check(&observed).map_err(|what| Violation {
-                time_us: 0,
-                property: invariant.name(),
-                node: Some(id),
-                what,
-            })?;
-        }
-        Ok(())
+        invariants::check(&mut self.invariants, &observed)
     }
 
     fn carry_out(

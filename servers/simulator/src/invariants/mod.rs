@@ -20,6 +20,8 @@ pub use state_machine_safety::StateMachineSafety;
 
 use partita_protocols::Protocol;
 
+use crate::report::Violation;
+
 /// All that must hold of a protocol, as at the start of a run.
 pub(crate) fn of<P: Protocol>() -> Vec<Box<dyn Invariant<P>>> {
     let mut all: Vec<Box<dyn Invariant<P>>> = Vec::new();
@@ -31,4 +33,19 @@ pub(crate) fn of<P: Protocol>() -> Vec<Box<dyn Invariant<P>>> {
         all.push(Box::new(StateMachineSafety::default()));
     }
     all
+}
+
+/// Shows a step to all of them. The caller knows when it was.
+pub(crate) fn check<P: Protocol>(
+    all: &mut [Box<dyn Invariant<P>>],
+    observed: &Observed<'_, P>,
+) -> Result<(), Violation> {
+    all.iter_mut().try_for_each(|invariant| {
+        invariant.check(observed).map_err(|what| Violation {
+            time_us: 0,
+            property: invariant.name(),
+            node: Some(observed.node),
+            what,
+        })
+    })
 }

@@ -6,12 +6,15 @@
 //! | [`OneValuePerBallot`] | for a slot, one value is proposed in a ballot | Lamport 2001, 2.2 |
 //! | [`P2c`] | once a value is chosen, nothing else is accepted in later ballots | Lamport 2001, 2.2, P2b and P2c |
 //! | [`PromisesKept`] | nothing is accepted in ballots before one that was promised | Lamport 2001, 2.2, P1a |
+//! | [`BallotsGrow`] | a proposer remembers the ballots that it began | Lamport 2001, 2.5 |
 
+mod ballots_grow;
 mod one_leader_per_ballot;
 mod one_value_per_ballot;
 mod p2c;
 mod promises_kept;
 
+pub use ballots_grow::BallotsGrow;
 pub use one_leader_per_ballot::OneLeaderPerBallot;
 pub use one_value_per_ballot::OneValuePerBallot;
 pub use p2c::P2c;
@@ -28,5 +31,6 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<MultiPaxos>>> {
         Box::new(OneValuePerBallot::default()),
         Box::new(PromisesKept::default()),
         Box::new(P2c::default()),
+        Box::new(BallotsGrow::default()),
     ]
 }

@@ -20,12 +20,16 @@ impl Invariant<MultiPaxos> for PromisesKept {
         "promises kept"
     }
 
+    fn replaced(&mut self, node: NodeId) {
+        self.promised.remove(&node);
+    }
+
     fn check(&mut self, observed: &Observed<'_, MultiPaxos>) -> Result<(), String> {
+        let node = observed.node;
         for effect in observed.effects {
             let Effect::Send { message, .. } = effect else {
                 continue;
             };
-            let node = observed.node;
             match message {
                 Message::Promise { ballot, .. } => {
                     let promised = self.promised.entry(node).or_insert(*ballot);
@@ -41,6 +45,11 @@ impl Invariant<MultiPaxos> for PromisesKept {
                 _ => {}
             }
         }
-        Ok(())
+        match self.promised.get(&node) {
+            Some(&promised) if observed.core.promised() < Some(promised) => {
+                Err(format!("{node} has forgotten that it promised ballot {promised}"))
+            }
+            _ => Ok(()),
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::NodeId;
 use crate::paxos::{Ballot, Body, Key, Paxos};
 
-use super::said;
+use super::{said, to_recover};
 use crate::invariant::{Invariant, Observed};
 
 /// "An acceptor needs to remember only the highest-numbered proposal that it has ever accepted" (paper 2.2),
@@ -21,6 +21,19 @@ impl Invariant<Paxos> for AcceptanceKept {
     }
 
     fn check(&mut self, observed: &Observed<'_, Paxos>) -> Result<(), String> {
+        for (key, &ballot) in to_recover(observed, &self.accepted) {
+            if observed
+                .core
+                .acceptor
+                .accepted(key)
+                .is_none_or(|kept| kept.ballot < ballot)
+            {
+                return Err(format!(
+                    "{} has forgotten that it accepted ballot {ballot} for {key}",
+                    observed.node
+                ));
+            }
+        }
         for body in said(observed) {
             let (key, told) = match body {
                 Body::Accepted { key, ballot } => {

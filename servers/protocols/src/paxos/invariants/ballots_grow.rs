@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::NodeId;
 use crate::paxos::{Ballot, Body, Key, Paxos};
 
-use super::said;
+use super::{said, to_recover};
 use crate::invariant::{Invariant, Observed};
 
 /// A proposer "begins phase 1 with a higher proposal number than any it has already used" (paper 2.5), whatever
@@ -22,6 +22,14 @@ impl Invariant<Paxos> for BallotsGrow {
     }
 
     fn check(&mut self, observed: &Observed<'_, Paxos>) -> Result<(), String> {
+        for (key, (ballot, _)) in to_recover(observed, &self.used) {
+            if observed.core.rounds.reserved < ballot.round {
+                return Err(format!(
+                    "{} has forgotten that it used ballot {ballot} for {key}",
+                    observed.node
+                ));
+            }
+        }
         for body in said(observed) {
             let (key, ballot, proposed) = match body {
                 Body::Prepare { key, ballot } => (key, *ballot, false),

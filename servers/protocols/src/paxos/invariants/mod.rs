@@ -29,9 +29,11 @@ pub use p2b::P2b;
 pub use p2c::P2c;
 pub use promise_kept::PromiseKept;
 
+use std::collections::BTreeMap;
+
 use crate::paxos::{Body, Key, Paxos};
 use crate::store::{self, Operation};
-use crate::{Command, Decode as _, Effect};
+use crate::{Command, Decode as _, Effect, NodeId};
 
 use crate::invariant::{Invariant, Observed};
 
@@ -55,6 +57,18 @@ fn said<'a>(observed: &Observed<'a, Paxos>) -> impl Iterator<Item = &'a Body> + 
         Effect::Send { message, .. } => &message.0[..],
         _ => &[],
     })
+}
+
+/// Of what all nodes have said, what this one must have recovered if it has just started: its own word on each key that
+/// it does not know to be decided.
+fn to_recover<'a, T>(
+    observed: &Observed<'a, Paxos>,
+    words: &'a BTreeMap<(NodeId, Key), T>,
+) -> impl Iterator<Item = (&'a Key, &'a T)> + use<'a, T> {
+    let Observed { node, core, .. } = *observed;
+    let words = (core.now == 0).then_some(words).into_iter().flatten();
+    let own = words.filter(move |((whose, key), _)| *whose == node && core.decision(key).is_none());
+    own.map(|((_, key), word)| (key, word))
 }
 
 /// The decisions that a node applies in a step, each with its key; some perhaps twice.

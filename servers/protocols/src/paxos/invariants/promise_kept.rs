@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::NodeId;
 use crate::paxos::{Ballot, Body, Key, Paxos};
 
-use super::said;
+use super::{said, to_recover};
 use crate::invariant::{Invariant, Observed};
 
 /// "An acceptor can accept a proposal numbered n iff it has not responded to a prepare request having a number
@@ -21,6 +21,14 @@ impl Invariant<Paxos> for PromiseKept {
     }
 
     fn check(&mut self, observed: &Observed<'_, Paxos>) -> Result<(), String> {
+        for (key, &ballot) in to_recover(observed, &self.promised) {
+            if observed.core.acceptor.promised(key) < Some(ballot) {
+                return Err(format!(
+                    "{} has forgotten that it promised ballot {ballot} for {key}",
+                    observed.node
+                ));
+            }
+        }
         for body in said(observed) {
             match body {
                 Body::Promise { key, ballot, .. } => {

@@ -28,6 +28,10 @@ impl Invariant<Raft> for Acknowledgements {
         "acknowledgements"
     }
 
+    fn replaced(&mut self, node: NodeId) {
+        self.given.remove(&node);
+    }
+
     fn check(&mut self, observed: &Observed<'_, Raft>) -> Result<(), String> {
         let Observed { node, core, .. } = *observed;
         let log = core.log();

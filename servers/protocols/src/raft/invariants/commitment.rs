@@ -21,12 +21,20 @@ struct Seen {
     leads: Option<u64>,
     commit: u64,
     last: Position,
+    /// Where the log of the node ended that this one replaced. Its acknowledgements may still be on their way.
+    last_of_replaced: Position,
     members: Membership,
 }
 
 impl Invariant<Raft> for Commitment {
     fn name(&self) -> &'static str {
         "commitment"
+    }
+
+    fn replaced(&mut self, node: NodeId) {
+        if let Some(seen) = self.seen.get_mut(&node) {
+            seen.last_of_replaced = seen.last_of_replaced.max(seen.last);
+        }
     }
 
     fn check(&mut self, observed: &Observed<'_, Raft>) -> Result<(), String> {
@@ -40,8 +48,11 @@ impl Invariant<Raft> for Commitment {
                 let (term, commit) = (status.term, status.commit);
                 // A peer whose log ends in a later term may have had it when it acknowledged it.
                 let has = |peer: NodeId| {
-                    let seen = self.seen.get(&peer);
-                    peer == node || seen.is_some_and(|seen| seen.last >= Position { term, index: commit })
+                    let last = self
+                        .seen
+                        .get(&peer)
+                        .map(|seen| seen.last.max(seen.last_of_replaced));
+                    peer == node || last >= Some(Position { term, index: commit })
                 };
                 if let Some(earlier) = log.term_at(commit).filter(|&known| known != term) {
                     Err(format!(

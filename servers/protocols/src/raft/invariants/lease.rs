@@ -20,6 +20,10 @@ impl Invariant<Raft> for Lease {
         "lease"
     }
 
+    fn needs_time(&self) -> bool {
+        true
+    }
+
     fn check(&mut self, observed: &Observed<'_, Raft>) -> Result<(), String> {
         let Observed { node, core, .. } = *observed;
         let status = observed.status;

@@ -1,6 +1,6 @@
 //! Whoever leads was elected by a majority, of which nobody votes twice.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::raft::{Body, Message, Raft};
 use crate::{Effect, NodeId, Role};
@@ -13,6 +13,8 @@ use crate::invariant::{Invariant, Observed};
 pub struct Votes {
     /// Whom each node voted for, by term and voter.
     given: BTreeMap<(u64, NodeId), NodeId>,
+    /// The votes of nodes that were replaced since. They may still be on their way.
+    of_replaced: BTreeSet<((u64, NodeId), NodeId)>,
     /// For each node, the last term of which it was seen to be the leader.
     led: BTreeMap<NodeId, u64>,
 }
@@ -20,6 +22,11 @@ pub struct Votes {
 impl Invariant<Raft> for Votes {
     fn name(&self) -> &'static str {
         "votes"
+    }
+
+    fn replaced(&mut self, node: NodeId) {
+        self.of_replaced
+            .extend(self.given.extract_if(.., |(_, voter), _| *voter == node));
     }
 
     fn check(&mut self, observed: &Observed<'_, Raft>) -> Result<(), String> {
@@ -53,7 +60,10 @@ impl Invariant<Raft> for Votes {
         if status.role != Role::Leader || self.led.insert(node, status.term) == Some(status.term) {
             return Ok(());
         }
-        let voted = |voter| voter == node || self.given.get(&(status.term, voter)) == Some(&node);
+        let voted = |voter| {
+            let vote = (status.term, voter);
+            voter == node || self.given.get(&vote) == Some(&node) || self.of_replaced.contains(&(vote, node))
+        };
         if core.membership().is_majority(voted) {
             return Ok(());
         }

@@ -21,6 +21,10 @@ impl Invariant<Viewstamped> for NoStepBack {
         "no step back"
     }
 
+    fn replaced(&mut self, node: NodeId) {
+        self.given.remove(&node);
+    }
+
     fn check(&mut self, observed: &Observed<'_, Viewstamped>) -> Result<(), String> {
         let node = observed.node;
         for effect in observed.effects {

@@ -6,18 +6,27 @@
 //! | [`TotalOrder`] | all deliver the same transactions in the same places | 3.1, with agreement |
 //! | [`PrimaryOrder`] | deliveries keep the order of each primary, and of primaries | 3.2, local and global primary order |
 //! | [`PrimaryIntegrity`] | a primary broadcasts after it has delivered all of earlier epochs | 3.2 |
+//! | [`PromisesKept`] | a follower remembers the epoch and the transactions that it acknowledged | 4.1 |
+//! | [`Establishment`] | a leader broadcasts only when a quorum has its history | phase 2 |
+//! | [`Activation`] | new members decide alone only when their reconfiguration is committed | Shraer et al. 2012, 3.2 |
 //!
 //! At most one established leader an epoch is `ElectionSafety`; and that equal places have equal commands
 //! is `StateMachineSafety`.
 
+mod activation;
+mod establishment;
 mod integrity;
 mod primary_integrity;
 mod primary_order;
+mod promises_kept;
 mod total_order;
 
+pub use activation::Activation;
+pub use establishment::Establishment;
 pub use integrity::Integrity;
 pub use primary_integrity::PrimaryIntegrity;
 pub use primary_order::PrimaryOrder;
+pub use promises_kept::PromisesKept;
 pub use total_order::TotalOrder;
 
 use crate::Effect;
@@ -32,6 +41,9 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Zab>>> {
         Box::new(TotalOrder::default()),
         Box::new(PrimaryOrder::default()),
         Box::new(PrimaryIntegrity::default()),
+        Box::new(PromisesKept::default()),
+        Box::new(Establishment::default()),
+        Box::new(Activation),
     ]
 }
 
