@@ -34,6 +34,9 @@ pub(crate) const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 /// How a run ended that somebody broke off.
 pub(crate) const INTERRUPTED: &str = "interrupted";
 
+/// The check of `--invariants`.
+pub(crate) const INVARIANTS: &str = "invariants";
+
 /// What is of interest in the JSON of `partita run`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
@@ -73,7 +76,8 @@ pub(crate) struct Check {
 }
 
 /// What can be found by looking at the nodes: properties of safety, whatever a bug is expected to show clients.
-pub(crate) const FOUND_BY_NODES: [&str; 2] = ["replicas disagree", "two leaders in one term"];
+pub(crate) const FOUND_BY_NODES: [&str; 3] =
+    ["replicas disagree", "two leaders in one term", "broken invariant"];
 
 impl Check {
     /// The name of what was found by looking at the nodes, and not at what clients saw.
@@ -82,12 +86,20 @@ impl Check {
             _ if self.verdict != Verdict::Invalid => None,
             "replicas" => Some(FOUND_BY_NODES[0]),
             "leaders" => Some(FOUND_BY_NODES[1]),
+            INVARIANTS => Some(FOUND_BY_NODES[2]),
             _ => None,
         }
     }
 }
 
 impl Outcome {
+    /// Did a step of a node break an invariant of its protocol?
+    pub(crate) fn breaks_invariant(&self) -> bool {
+        self.checks
+            .iter()
+            .any(|check| check.checker == INVARIANTS && check.verdict == Verdict::Invalid)
+    }
+
     /// Is all that is wrong that the cluster did not recover in time? On a busy machine a correct one may need longer.
     pub(crate) fn is_only_late(&self) -> bool {
         let mut wrong = self

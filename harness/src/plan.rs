@@ -182,6 +182,7 @@ impl Plan {
         let own_options = [
             ("--snapshot-entries", options.snapshot_entries.is_some()),
             ("--lease-reads", options.lease_reads),
+            ("--invariants", options.invariants),
             ("--defect", options.defect.is_some()),
         ];
         if let Some((option, _)) = own_options.iter().find(|(_, given)| *given)
@@ -193,6 +194,11 @@ impl Plan {
                 "`{option}` is for our own servers ({}), not for `{}`",
                 ours.join(", "),
                 target.name()
+            );
+        }
+        if options.invariants && options.names_other_programs() {
+            bail!(
+                "only steps of nodes that this program runs can be checked: leave out --invariants, or --binary, --binary-b and --attach"
             );
         }
         let defect = options

@@ -135,6 +135,9 @@ impl Target for Own {
         if let Some(entries) = options.snapshot_entries {
             command.extend(["--snapshot-entries".into(), entries.to_string()]);
         }
+        if let Some(file) = &options.steps {
+            command.extend(["--steps".into(), file.display().to_string()]);
+        }
         if start == Start::Joining {
             command.push("--join".into());
         }

@@ -53,6 +53,9 @@ pub(super) struct Arguments {
     /// Deliberate bug to switch on (see `partita list defects`)
     #[arg(long)]
     defect: Option<String>,
+    /// File in which all nodes record their steps, for `partita run --invariants`
+    #[arg(long, value_name = "FILE")]
+    steps: Option<PathBuf>,
 }
 
 /// `n2=127.0.0.1:7002`
@@ -92,6 +95,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     options.heartbeat = Duration::from_millis(arguments.heartbeat_ms);
     options.election = Duration::from_millis(arguments.election_ms);
     options.defect = defect;
+    options.steps = arguments.steps;
     tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .with_ansi(false)

@@ -144,6 +144,7 @@ pub(super) fn programs(plan: &Plan) -> Result<(partita_targets::Options, Program
         defect: plan.defect.map(|defect| defect.name.to_owned()),
         snapshot_entries: plan.snapshot_entries,
         lease_reads: plan.lease_reads,
+        steps: None,
         isolation: plan.isolation.map(str::to_owned),
     };
     let program = match plan.attach.is_empty() {

@@ -134,6 +134,10 @@ pub(crate) struct Options {
     #[arg(long)]
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) lease_reads: bool,
+    /// Also check the protocol's invariants after every step of our own servers, as a simulation does
+    #[arg(long)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) invariants: bool,
     /// The program to run as a node, instead of the one found
     #[arg(long, value_parser = program())]
     pub(crate) binary: Option<PathBuf>,
@@ -181,6 +185,11 @@ impl Default for Options {
 }
 
 impl Options {
+    /// May nodes run another program than the one that the target finds?
+    pub(crate) fn names_other_programs(&self) -> bool {
+        self.binary.is_some() || self.binary_b.is_some() || !self.attach.is_empty()
+    }
+
     /// Parses the words of a command line, `run` first.
     ///
     /// # Errors

@@ -39,6 +39,8 @@ pub(crate) struct Observed {
     pub(crate) unexpected_exits: Vec<String>,
     /// Whether nodes that have applied as much hold the same, where that can be asked.
     pub(crate) replicas: Option<Analysis>,
+    /// Whether every step kept the invariants of the protocol, if that was asked.
+    pub(crate) invariants: Option<Analysis>,
     /// Two leaders of one term, in words, if any were seen; none where the target may have several.
     pub(crate) leaders_apart: Option<Option<String>>,
     /// Why the cluster did not recover when all faults were healed; none if it did.
@@ -81,6 +83,7 @@ pub(crate) fn judge(
         recovery(observed, has_leader)
     };
     summary.checks = vec![linearizability];
+    summary.checks.extend(observed.invariants.clone());
     // Of a cluster that already ran we see no processes.
     let processes = plan.attach.is_empty().then(|| processes(observed));
     summary.checks.extend(processes.into_iter().chain([recovery]));

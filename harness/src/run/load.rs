@@ -9,6 +9,7 @@ use partita_nemesis::schedule::{self, Conductor};
 use tokio::sync::watch;
 
 use super::directory;
+use super::invariants::Invariants;
 use super::judge::VIOLATION;
 use super::online::{Alarm, Follower};
 use super::phases::{Notes, Setting, Stage};
@@ -21,11 +22,12 @@ pub(super) async fn run(
     setting: &Setting<'_>,
     stage: &Stage,
     follower: &Follower,
+    invariants: Option<&Invariants>,
     notes: &mut Notes,
 ) -> anyhow::Result<u64> {
     let _lap = setting.times.lap("load");
     let cpu_before = cpu();
-    let next = under_faults(setting, stage, follower, notes).await?;
+    let next = under_faults(setting, stage, follower, invariants, notes).await?;
     let spent = (cpu() - cpu_before).as_micros();
     if let Some(each) = spent.checked_div(u128::from(notes.observed.load.invoked)) {
         notes.fact("controller CPU per operation", format!("{each} us"));
@@ -37,6 +39,7 @@ async fn under_faults(
     setting: &Setting<'_>,
     stage: &Stage,
     follower: &Follower,
+    invariants: Option<&Invariants>,
     notes: &mut Notes,
 ) -> anyhow::Result<u64> {
     let (recorder, observed) = (&stage.recorder, &mut notes.observed);
@@ -58,11 +61,18 @@ async fn under_faults(
             OnViolation::Continue => std::future::pending().await,
         }
     };
+    let broken = async {
+        match (invariants, setting.plan.on_violation) {
+            (Some(invariants), OnViolation::Stop) => invariants.broken().await,
+            _ => std::future::pending().await,
+        }
+    };
     let mut frozen = Ok(());
     let early = tokio::select! {
         () = setting.progress.show(recorder) => unreachable!("progress is shown until the load ends"),
         () = tokio::time::sleep_until(end.into()) => { observed.ended = "time limit".into(); None }
         () = setting.progress.interrupted() => { observed.ended = INTERRUPTED.into(); None }
+        () = broken => { observed.ended = VIOLATION.into(); None }
         alarm = violated => {
             // Clients begin nothing new, but faults stay in force until the nodes' state is saved.
             stop.send_replace(true);

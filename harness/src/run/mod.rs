@@ -9,6 +9,7 @@
 //! - [`load`]: clients work while faults are injected. [`clients`]: the clients. [`operations`]: what they do.
 //! - [`recorder`]: every event, in order, on disk before the next depends on it. [`online`]: the online checker.
 //! - [`watch`]: the status of the nodes. [`exits`]: nodes that ended by themselves.
+//! - [`invariants`]: the steps of our own servers are repeated and checked.
 //! - [`recovery`]: the cluster recovers, and everything is read once more. [`replicas`]: the nodes are compared.
 //! - [`judging`]: the history is checked, and violations are explained. [`judge`]: the verdict of the run.
 //! - [`trying`]: a cluster without faults, to try each function once. [`useless`]: clients that never succeeded.
@@ -21,6 +22,7 @@ pub(crate) mod directory;
 mod exits;
 pub(crate) mod holes;
 mod identity;
+mod invariants;
 pub(crate) mod judge;
 mod judging;
 pub(crate) mod keep;

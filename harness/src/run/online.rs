@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_channel};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use partita_checker::online::{Online, Standing, Violation};
@@ -134,14 +134,26 @@ impl Follower {
         }
     }
 
-    /// Waits until all is followed, given back the tap that told of it.
+    /// Waits until all is followed, given back the tap that told of it; but no longer than `patience`.
     ///
     /// # Errors
     /// When the checker panicked.
-    pub(crate) async fn finish(self, tap: Option<Tap>) -> anyhow::Result<Followed> {
+    pub(crate) async fn finish(self, tap: Option<Tap>, patience: Duration) -> anyhow::Result<Followed> {
         let fell_behind = tap.is_none_or(|tap| tap.sender.is_none());
-        let joined = tokio::task::spawn_blocking(|| self.thread.join()).await?;
-        let mut followed = joined
+        let began = Instant::now();
+        while !self.thread.is_finished() {
+            if began.elapsed() > patience {
+                return Ok(Followed {
+                    alarm: self.alarm.borrow().clone(),
+                    failed: Some("the offline checker was done long before".to_owned()),
+                    ..Followed::default()
+                });
+            }
+            tokio::time::sleep(PERIOD).await;
+        }
+        let mut followed = self
+            .thread
+            .join()
             .ok()
             .context("the online checker panicked; the history is whole, and can be checked")?;
         if fell_behind && followed.failed.is_none() {
@@ -158,6 +170,10 @@ impl Followed {
     /// In words, for the facts of the run.
     pub(crate) fn told(&self) -> String {
         let mut told = match &self.alarm {
+            // It was not waited for, so it has not told how far it got.
+            alarm if self.events == 0 && self.failed.is_some() => {
+                alarm.as_ref().map_or("no violation".into(), Alarm::told)
+            }
             None => format!("no violation in {}", counted(self.events, "event")),
             Some(alarm) => format!("{}, of {}", alarm.told(), counted(self.events, "event")),
         };
@@ -294,6 +310,20 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_verdict_does_not_wait_for_ever() {
+        let model = Model::by_name("register").unwrap();
+        // The thread goes on for as long as there is a tap.
+        let (_tap, follower) = follow(model, &Options::default()).unwrap();
+        let followed = follower.finish(None, Duration::ZERO).await.unwrap();
+        assert!(
+            followed
+                .told()
+                .starts_with("no violation; not followed to the end")
+        );
+        assert!(followed.agree(&analysis(Verdict::Invalid, 8)).is_ok());
+    }
+
+    #[tokio::test]
     async fn who_is_too_slow_says_so_and_holds_nobody_up() {
         let (sender, events) = sync_channel(1);
         let mut tap = Tap { sender: Some(sender) };
@@ -316,7 +346,10 @@ mod tests {
         let model = Model::by_name("register").unwrap();
         let online = Online::new(model, &Options::default());
         let thread = thread::spawn(move || work(online, &events, &tell));
-        let followed = Follower { thread, alarm }.finish(Some(tap)).await.unwrap();
+        let followed = Follower { thread, alarm }
+            .finish(Some(tap), Duration::MAX)
+            .await
+            .unwrap();
         assert_eq!(followed.events, 1);
         assert!(
             followed.told().contains("not followed to the end"),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
+use futures_util::future::OptionFuture;
 use humantime::format_rfc3339_micros;
 use partita_checker::Analysis;
 use partita_history::History;
@@ -18,6 +19,7 @@ use partita_workloads::Workload;
 use tokio::sync::oneshot;
 
 use super::clients::Clients;
+use super::invariants::Invariants;
 use super::judge::{self, Observed, VIOLATION};
 use super::judging::{CHECK, Judged, Judging, checker_options, model};
 use super::online::{self, Followed, Follower, Tap};
@@ -35,6 +37,8 @@ use crate::progress::Progress;
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long killed nodes may take to end. They need a processor for that, which a busy machine may not have for a while.
 pub(super) const STOP_LIMIT: Duration = Duration::from_secs(30);
+/// How long a verdict waits for the online checker. Where many outcomes are unknown, that can be far behind.
+const SECOND_OPINION: Duration = Duration::from_secs(2);
 
 /// Everything that a run needs.
 pub(crate) struct Setting<'a> {
@@ -78,12 +82,21 @@ pub(crate) async fn run(setting: &Setting<'_>, summary: &mut Summary) -> anyhow:
     let cluster = set_up(setting, &mut notes).await?;
     let (tap, follower) = online::follow(model(setting)?, &checker_options(setting.plan))
         .context("can't start the online checker's thread")?;
+    let invariants = match setting.plan.invariants {
+        true => Some(Invariants::follow(
+            setting.target.name().parse()?,
+            setting.directory,
+        )?),
+        false => None,
+    };
     drop(preparing);
 
-    let tested = test(setting, &cluster, tap, &follower, &mut notes).await;
+    let tested = test(setting, &cluster, tap, &follower, invariants.as_ref(), &mut notes).await;
     let torn_down = tear_down(setting, &cluster, &mut notes).await;
+    let invariants = OptionFuture::from(invariants.map(Invariants::finish)).await;
     let tested = tested?;
     torn_down?;
+    notes.observed.invariants = invariants.transpose()?;
 
     let Some(recorded) = tested else {
         judge::not_begun(summary);
@@ -102,16 +115,17 @@ async fn test(
     cluster: &Arc<Cluster>,
     tap: Tap,
     follower: &Follower,
+    invariants: Option<&Invariants>,
     notes: &mut Notes,
 ) -> anyhow::Result<Option<Recorded>> {
-    let Some(stage) = start(setting, cluster, tap, notes).await? else {
+    let Some(stage) = start(setting, cluster, tap, invariants, notes).await? else {
         return Ok(None);
     };
     let metrics = stage.watch.start_recording(setting.directory, &stage.recorder);
     let (alarm, progress) = (follower.alarm(), setting.progress.clone());
     let announcing = tokio::spawn(async move { progress.violation(&alarm.await) });
 
-    let next = load::run(setting, &stage, follower, notes).await?;
+    let next = load::run(setting, &stage, follower, invariants, notes).await?;
     let violated = notes.observed.ended == VIOLATION;
     if violated {
         cluster.final_heal()?;
@@ -242,6 +256,7 @@ async fn start(
     setting: &Setting<'_>,
     cluster: &Arc<Cluster>,
     tap: Tap,
+    invariants: Option<&Invariants>,
     notes: &mut Notes,
 ) -> anyhow::Result<Option<Stage>> {
     let plan = setting.plan;
@@ -257,7 +272,10 @@ async fn start(
         target: target.clone(),
         program: setting.program.clone(),
         other: setting.other.cloned(),
-        options: setting.options.clone(),
+        options: Options {
+            steps: invariants.map(|invariants| invariants.file.clone()),
+            ..setting.options.clone()
+        },
         nodes: Arc::clone(&nodes),
         directory: setting.directory.to_owned(),
     };
@@ -357,13 +375,13 @@ async fn verdict(
     summary: &mut Summary,
 ) -> anyhow::Result<Story> {
     setting.progress.phase("checking");
-    let followed = follower.finish(recorded.tap).await?;
     let Judged {
         history,
         analysis,
         explained,
         waiting,
     } = recorded.judging.judged().await?;
+    let followed = follower.finish(recorded.tap, SECOND_OPINION).await?;
     let phases = setting.times.phases();
     if let Some(check) = phases.iter().find(|phase| phase.name == CHECK) {
         notes.fact("checker time", format!("{} ms", check.ms));

@@ -202,6 +202,8 @@ fn violated_ms(outcome: &Outcome, seen_by_clients: bool) -> anyhow::Result<Optio
         bail!("the harness failed: {}", outcome.reason);
     }
     let alike = outcome.verdict == Verdict::Invalid && outcome.anomalies.is_empty() != seen_by_clients;
+    // A broken invariant ends the run, and it is chance whether a client has seen the effect by then.
+    let alike = alike || outcome.breaks_invariant();
     if !alike && outcome.ended == INTERRUPTED {
         bail!("it was interrupted");
     }

@@ -14,6 +14,7 @@ mod formats;
 mod forms;
 mod house;
 mod hunting;
+mod invariants;
 mod kills;
 mod library;
 mod maelstrom;

@@ -283,6 +283,8 @@ pub struct Options {
     pub snapshot_entries: Option<u64>,
     /// Whether leaders answer reads while they hold a lease, for our own servers.
     pub lease_reads: bool,
+    /// The file in which nodes record their steps, for our own servers.
+    pub steps: Option<PathBuf>,
     /// The isolation level that clients ask for, if the target has any.
     pub isolation: Option<String>,
 }

@@ -1,0 +1,70 @@
+//! `partita run --invariants`: the steps of real processes are checked like those of a simulation.
+
+use std::path::Path;
+
+use partita_protocols::ProtocolKind;
+use serde_json::Value;
+
+use crate::support::{json, run, told, turn};
+
+/// The result of a run on three nodes, and what its check of invariants says.
+fn checked(arguments: &str) -> (Value, Value) {
+    let _turn = turn();
+    let runs = tempfile::tempdir().unwrap();
+    let arguments = format!("{arguments} --invariants --nodes 3 --rate 100 --seed 1");
+    let output = run(runs.path(), &arguments.split(' ').collect::<Vec<_>>());
+    let result = json(&output);
+    let mut checks = result["checks"].as_array().into_iter().flatten();
+    let check = checks.find(|check| check["checker"] == "invariants").cloned();
+    let check = check.unwrap_or_else(|| panic!("{}", told(&output)));
+    assert!(
+        !Path::new(result["run_dir"].as_str().unwrap())
+            .join(".steps")
+            .exists()
+    );
+    (result, check)
+}
+
+#[test]
+fn correct_servers_keep_them_through_kills_and_snapshots() {
+    for protocol in ProtocolKind::ALL {
+        let name = protocol.name();
+        let (_, check) = checked(&format!(
+            "{name} --nemesis kill --snapshot-entries 20 --time-limit 5s"
+        ));
+        assert_eq!(check["verdict"], "valid", "{name}: {check}");
+        let mut words = check["reason"].as_str().unwrap().split(' ');
+        let steps = words.find_map(|word| word.replace(',', "").parse::<u64>().ok());
+        assert!(steps > Some(100), "{name}: {check}");
+    }
+}
+
+#[test]
+fn a_forgotten_vote_ends_the_run_though_no_client_sees_it() {
+    let (result, check) =
+        checked("raft --defect forgotten-votes --nemesis kill:all --on-violation stop --time-limit 60s");
+    assert_eq!([&result["verdict"], &result["ended"]], ["invalid", "violation"]);
+    assert!(
+        check["reason"]
+            .as_str()
+            .unwrap()
+            .contains("has forgotten that it voted"),
+        "{check}"
+    );
+}
+
+#[test]
+fn steps_of_other_programs_are_refused() {
+    let runs = tempfile::tempdir().unwrap();
+    for (arguments, expected) in [
+        (&["etcd", "--invariants"][..], "is for our own servers"),
+        (
+            &["raft", "--invariants", "--binary", "/bin/true"],
+            "leave out --invariants",
+        ),
+    ] {
+        let output = run(runs.path(), arguments);
+        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
+        assert!(told(&output).contains(expected), "{}", told(&output));
+    }
+}
