@@ -45,7 +45,8 @@ pub(super) struct Arguments {
     /// Number of runs with real processes per defect, for each fault that should expose it
     #[arg(long, default_value_t = 0)]
     runs: u64,
-    /// With --runs: also find each defect by as many hunts (see `partita hunt`); --time-limit is that of a hunt
+    /// With --runs: also find each defect by as many hunts (see `partita hunt`), and by as many runs with the same faults at random;
+    /// --time-limit is that of a hunt
     #[arg(long, requires = "runs")]
     guided: bool,
     /// Time limit of a run with real processes
@@ -120,9 +121,18 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                 }
             }
             if arguments.guided {
-                let row = by_hunts(arguments, protocol, defect, &directory)?;
-                tell(arguments, &row, "processes");
-                calibration.processes.push(row);
+                let hunts = by_hunts(arguments, protocol, defect, &directory)?;
+                let by_lot = in_processes(
+                    arguments,
+                    protocol,
+                    defect,
+                    Faults::Named(hunt::FAULTS),
+                    &directory,
+                );
+                for row in [hunts, by_lot] {
+                    tell(arguments, &row, "processes");
+                    calibration.processes.push(row);
+                }
             }
             // Results are kept if a later trial is interrupted.
             write(&directory, &calibration)?;

@@ -26,7 +26,7 @@ use crate::units::stamp;
 const TIME: &str = "TIME";
 
 /// The faults to choose from: those that a correct server survives.
-const FAULTS: &str = "hard";
+pub(super) const FAULTS: &str = "hard";
 /// How long the load of an episode is.
 const EPISODE: &str = "10s";
 
@@ -34,6 +34,7 @@ const EPISODE: &str = "10s";
 #[derive(clap::Args)]
 #[command(mut_arg("nemesis", |arg| arg.default_value(FAULTS)))]
 #[command(mut_arg("time_limit_ms", |arg| arg.default_value(EPISODE).help("How long clients work in each episode")))]
+#[command(mut_arg("invariants", |arg| arg.hide(true)))]
 #[command(mut_arg("schedule", |arg| arg.hide(true)))]
 #[command(mut_arg("on_violation", |arg| arg.hide(true)))]
 pub(super) struct Arguments {

@@ -4,12 +4,14 @@
 //! before anything is changed. Faults that paid are drawn more often; schedules with much [energy](Corpus::energy) are
 //! changed more often.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use partita_generator::faults::{self, FaultKind, PlannedFault, When};
+use partita_generator::settings::Value;
 use partita_generator::{Random, random};
 use rand::RngExt;
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::corpus::{Corpus, Schedule, Tally, named};
 use super::observations::Kind;
@@ -22,10 +24,12 @@ const NEW_ONE_IN: u32 = 3;
 const KINDS_MAX: usize = 4;
 /// The most shapes of each.
 const SHAPES_MAX: usize = 2;
-/// How many times as often faults are drawn that every run has.
-const USUAL_TIMES: f64 = 6.0;
+/// How many times as often the usual faults are drawn.
+const USUAL_TIMES: f64 = 3.0;
 /// How much faster than usual faults follow one another.
 const PACES: [f64; 3] = [0.5, 1.0, 2.0];
+/// How much longer things take that are slow all the time. Much more, and clients get no answers that could be wrong.
+const SLOWER_MS: RangeInclusive<i64> = 3..=40;
 /// The most changes at once.
 const CHANGES_MAX: u32 = 3;
 /// How far a fault is moved at most, in milliseconds.
@@ -42,10 +46,10 @@ pub(crate) struct Space {
     pub(crate) snapshot_entries: Vec<Option<u64>>,
     /// Workloads beside the usual one.
     pub(crate) workloads: Vec<String>,
-    /// The faults that a run has if nobody says which. They expose most bugs.
+    /// The faults that expose most bugs.
     pub(crate) usual: BTreeSet<String>,
-    /// The faults that only make things take longer.
-    pub(crate) slowing: BTreeSet<String>,
+    /// The faults that only make things take longer, each with its settings that are milliseconds.
+    pub(crate) slowing: BTreeMap<String, Vec<&'static str>>,
     /// How long an episode's load is.
     pub(crate) load_ms: u64,
     /// Whether a leader can be known, so that faults can wait for one.
@@ -108,37 +112,34 @@ impl Chooser<'_> {
     fn drawn(&self, rng: &mut Random) -> Schedule {
         let space = self.space;
         let (nodes, all) = space.clusters.choose(rng).cloned().unwrap_or_default();
-        let untried: Vec<_> = all.iter().filter(|kind| self.tally(kind).planned == 0).collect();
-        let mut kinds: Vec<FaultKind> = Vec::new();
-        for _ in 0..rng.random_range(1..=KINDS_MAX) {
+        // One that exposes bugs by itself; most others only help. The more shapes it has, the more there is to try.
+        let usual: Vec<_> = all
+            .iter()
+            .filter(|kind| space.usual.contains(&kind.name))
+            .collect();
+        let first = pick(rng, &usual, |kind| kind.shapes.len() as f64);
+        let mut kinds = Vec::from_iter(first.map(|kind| self.with_few_shapes(rng, kind)));
+        for drawn in 0..rng.random_range(1..KINDS_MAX) {
             let left: Vec<_> = all.iter().filter(|kind| !is_in(&kinds, kind)).collect();
-            let is_due = kinds.is_empty() && !untried.is_empty();
+            let untried: Vec<_> = left
+                .iter()
+                .copied()
+                .filter(|kind| self.tally(kind).planned == 0)
+                .collect();
+            let is_due = drawn == 0 && !untried.is_empty();
             let from = if is_due { &untried } else { &left };
             let Some(kind) = pick(rng, from, |kind| self.worth(kind)) else {
                 break;
             };
             kinds.push(self.with_few_shapes(rng, kind));
         }
+        kinds.shuffle(rng);
         let mut faults = match rng.random() {
             true => rounds(rng, &kinds, space.has_leader, space.load_ms),
             false => self.one_by_one(rng, &kinds),
         };
         if rng.random() {
-            let slowing = all.iter().filter(|kind| space.slowing.contains(&kind.name));
-            // Everywhere, where that is possible: a race has two sides.
-            let everywhere = slowing.cloned().map(|mut kind| {
-                if kind.shapes.iter().any(|shape| faults::hits_all(shape)) {
-                    kind.shapes.retain(|shape| faults::hits_all(shape));
-                }
-                kind
-            });
-            let slowing: Vec<FaultKind> = everywhere.collect();
-            let all_the_time = |fault| PlannedFault {
-                at_ms: 0,
-                for_ms: space.load_ms,
-                ..fault
-            };
-            faults.extend(self.one_more(rng, &slowing).map(all_the_time));
+            faults.extend(self.slowness(rng, &all));
         }
         // The usual one as often as all others.
         let others = if rng.random() { &space.workloads[..] } else { &[] };
@@ -149,6 +150,28 @@ impl Chooser<'_> {
             snapshot_entries: space.snapshot_entries.choose(rng).copied().flatten(),
             workload: others.choose(rng).cloned(),
             faults,
+        })
+    }
+
+    /// A fault that makes something a little slower, all the time.
+    fn slowness(&self, rng: &mut Random, kinds: &[FaultKind]) -> Option<PlannedFault> {
+        let space = self.space;
+        let slowing = kinds.iter().filter(|kind| space.slowing.contains_key(&kind.name));
+        // Everywhere, where that is possible: a race has two sides.
+        let everywhere = slowing.cloned().map(|mut kind| {
+            if kind.shapes.iter().any(|shape| faults::hits_all(shape)) {
+                kind.shapes.retain(|shape| faults::hits_all(shape));
+            }
+            kind
+        });
+        let fault = self.one_more(rng, &everywhere.collect::<Vec<_>>())?;
+        let times = space.slowing[&fault.fault].iter();
+        let times = times.map(|&name| (name, Value::Whole(rng.random_range(SLOWER_MS))));
+        Some(PlannedFault {
+            at_ms: 0,
+            for_ms: space.load_ms,
+            settings: times.collect(),
+            ..fault
         })
     }
 
@@ -180,15 +203,23 @@ impl Chooser<'_> {
         }
     }
 
-    /// One of these shapes. Half of the time it hits the leader: most bugs show when something happens to that.
+    /// One of these shapes. Half of the time it hits the leader: most bugs show when something happens to that. A quarter of
+    /// the time it hits all nodes: what a disk has lost shows only if no other node has it.
     fn pick_shape<'b>(
         &self,
         rng: &mut Random,
         kind: &FaultKind,
         shapes: &[&'b String],
     ) -> Option<&'b String> {
-        let of_leader = rng.random() && shapes.iter().any(|shape| faults::hits_leader(shape));
-        let weight = |shape: &&String| match of_leader && !faults::hits_leader(shape) {
+        let aims = [
+            faults::hits_leader,
+            faults::hits_leader,
+            faults::hits_all,
+            |_: &str| true,
+        ];
+        let hits = aims.choose(rng)?;
+        let is_aimed = shapes.iter().any(|shape| hits(shape));
+        let weight = |shape: &&String| match is_aimed && !hits(shape) {
             true => 0.0,
             false => worth(self.tally_of(kind, shape)),
         };
@@ -348,7 +379,7 @@ mod tests {
             snapshot_entries: vec![None],
             workloads: vec!["list-append".into()],
             usual: BTreeSet::from(["kill".into()]),
-            slowing: BTreeSet::from(["delay".into()]),
+            slowing: BTreeMap::from([("delay".into(), vec!["delay_ms"])]),
             load_ms: 10_000,
             has_leader: true,
         }
@@ -440,6 +471,19 @@ mod tests {
         let others =
             corpus.faults.values().map(|tally| tally.planned).sum::<u64>() / corpus.faults.len() as u64;
         assert!(planned("kill:majority") > 2 * others, "{:?}", corpus.faults);
+    }
+
+    #[test]
+    fn a_new_schedule_has_a_usual_fault() {
+        let space = Space {
+            usual: BTreeSet::from(["pause".into()]),
+            load_ms: 60_000,
+            ..space()
+        };
+        for number in 0..100 {
+            let faults = next(&mut corpus(), &space, 1, number).faults;
+            assert!(faults.iter().any(|fault| fault.fault == "pause"), "{faults:?}");
+        }
     }
 
     #[test]

@@ -30,6 +30,12 @@ pub(crate) struct Corpus {
     pub(crate) episodes: u64,
     /// How many broke.
     pub(crate) broken: u64,
+    /// In how many too few operations succeeded to test anything.
+    #[serde(default)]
+    pub(crate) starved: u64,
+    /// How many operations succeeded in episodes without a violation.
+    #[serde(default)]
+    pub(crate) operations: u64,
     /// How long the hunt took so far.
     pub(crate) seconds: f64,
     /// All that was ever seen.
@@ -111,6 +117,9 @@ pub(crate) struct Kept {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lesson {
     pub(crate) observations: BTreeSet<Observation>,
+    /// How many operations succeeded, and whether that is too few for the workload.
+    pub(crate) operations: u64,
+    pub(crate) is_starved: bool,
     /// The ids of the faults that took effect.
     pub(crate) took: BTreeSet<u64>,
     /// For which share of the time clients had answers, from 0 to 1.
@@ -132,6 +141,8 @@ impl Corpus {
             varied,
             episodes: 0,
             broken: 0,
+            starved: 0,
+            operations: 0,
             seconds: 0.0,
             observations: Vec::new(),
             faults: BTreeMap::new(),
@@ -178,6 +189,8 @@ impl Corpus {
     pub(crate) fn learn(&mut self, schedule: Schedule, run: &str, lesson: Lesson) -> usize {
         let episode = self.episodes;
         self.episodes += 1;
+        self.starved += u64::from(lesson.is_starved);
+        self.operations += lesson.operations;
         let mut unseen = lesson.observations;
         for known in &mut self.observations {
             let it = Observation {
@@ -302,6 +315,8 @@ pub(crate) mod tests {
             observations: observations.collect(),
             took: took.collect(),
             answered: 1.0,
+            operations: 100,
+            is_starved: false,
             roles: BTreeMap::from([("leader".into(), 1), ("follower".into(), 0)]),
         }
     }

@@ -222,7 +222,7 @@ fn episode(plan: &Plan, runs: &Path) -> anyhow::Result<Ended> {
     }
     let run = partita_reports::load(&outcome.run_dir)?;
     let messages = messages::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
-    let lesson = lesson(&run, &messages);
+    let lesson = lesson(plan, &run, &messages);
     // It is large, and of use only to find out why something went wrong.
     if outcome.verdict != Verdict::Invalid {
         directory::remove_data(&outcome.run_dir)?;
@@ -231,7 +231,7 @@ fn episode(plan: &Plan, runs: &Path) -> anyhow::Result<Ended> {
 }
 
 /// What a run teaches.
-fn lesson(run: &Run, messages: &[Vec<Carried>]) -> Lesson {
+fn lesson(plan: &Plan, run: &Run, messages: &[Vec<Carried>]) -> Lesson {
     let injected = run.history.faults.iter().map(|event| &event.value);
     let took = injected
         .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took));
@@ -245,6 +245,8 @@ fn lesson(run: &Run, messages: &[Vec<Carried>]) -> Lesson {
     });
     Lesson {
         observations: observe(run, messages),
+        operations: run.summary.operations.values().map(|outcomes| outcomes.ok).sum(),
+        is_starved: !partita_workloads::shortfalls(plan.workload, &run.history).is_empty(),
         answered: answered.clamp(ANSWERED_MIN, 1.0),
         took: took.map(|value| value.id).collect(),
         roles,

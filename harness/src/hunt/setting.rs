@@ -21,6 +21,9 @@ const NODES: [usize; 2] = [3, 5];
 /// Entries from one snapshot to the next in our own servers, beside the usual number: bugs of snapshots need many.
 const SNAPSHOT_ENTRIES: u64 = 20;
 
+/// They expose bugs that the default faults of a run can't. Those leave them out because some machines and targets lack them.
+const ALSO_USUAL: [&str; 2] = ["power-cut", "membership"];
+
 /// The options that a hunt varies unless they are given.
 pub(crate) const VARIED: [&str; 5] = ["nodes", "concurrency", "rate", "snapshot_entries", "workload"];
 
@@ -93,6 +96,7 @@ impl Hunt {
             rate: schedule.rate,
             snapshot_entries: schedule.snapshot_entries,
             faults: schedule.faults.clone(),
+            invariants: self.plan.target.is_ours() && !self.plan.names_other_programs(),
             // Short enough to type.
             seed: rng.random::<u32>().into(),
             ..Options::clone(&self.plan)
@@ -157,18 +161,20 @@ fn space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Result<Space> {
         nemesis: Options::default().nemesis,
         ..Options::clone(plan)
     };
-    let slows = |name: &&str| fault::find_with(plan.target.faults(), name).is_some_and(|fault| fault.slows());
+    let faults = kinds.filter_map(|kind| fault::find_with(plan.target.faults(), &kind.name));
+    let slowing = faults.filter(|fault| fault.slows()).map(|fault| {
+        let settings = fault.settings().iter().map(|setting| setting.name);
+        let times = settings.filter(|name| name.rsplit('_').next() == Some("ms"));
+        (fault.name().to_owned(), times.collect())
+    });
     Ok(Space {
         usual: Plan::new(usual)?
             .kinds()?
             .into_iter()
             .map(|kind| kind.name)
+            .chain(ALSO_USUAL.map(str::to_owned))
             .collect(),
-        slowing: kinds
-            .map(|kind| kind.name.as_str())
-            .filter(slows)
-            .map(str::to_owned)
-            .collect(),
+        slowing: slowing.collect(),
         workloads: others.map(|workload| workload.name().to_owned()).collect(),
         clusters,
         concurrency: clients

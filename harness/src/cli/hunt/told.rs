@@ -90,7 +90,7 @@ impl Ended<'_> {
             Verdict::Invalid
         } else if self.undecided > 0 {
             Verdict::Unknown
-        } else if self.is_interrupted || corpus.episodes == 0 || !self.took_any() {
+        } else if self.is_interrupted || corpus.episodes == corpus.starved || !self.took_any() {
             Verdict::NotExercised
         } else {
             Verdict::Valid
@@ -106,9 +106,14 @@ impl Ended<'_> {
     fn reason(&self) -> String {
         let corpus = self.corpus;
         if let Some((finding, _)) = &self.found {
+            let mut names = finding.outcome.findings();
+            // A finding without a name is told in words, and once is enough.
+            if names == [finding.outcome.reason.as_str()] {
+                names = vec!["a violation".into()];
+            }
             return format!(
                 "{}, in episode {}, after {}: {}",
-                finding.outcome.findings().join(", "),
+                names.join(", "),
                 finding.episode,
                 minutes(finding.seconds),
                 finding.outcome.reason
@@ -123,6 +128,9 @@ impl Ended<'_> {
             Verdict::Unknown => format!("{nothing}, but {} of them can't be judged", self.undecided),
             Verdict::NotExercised if self.is_interrupted => {
                 format!("{nothing}, and then the hunt was interrupted")
+            }
+            Verdict::NotExercised if corpus.starved > 0 && self.took_any() => {
+                format!("{nothing}, but too few operations succeeded in each")
             }
             Verdict::NotExercised if corpus.episodes > 0 => format!("{nothing}, but no fault took effect"),
             _ => nothing,
@@ -168,6 +176,11 @@ pub(super) fn text(ended: &Ended<'_>) -> String {
         let report = finding.outcome.run_dir.join("report.html");
         return text + &format!("  report: {}\n", quoted(&report.display().to_string()));
     }
+    text += &format!("  succeeded: {}", counted(corpus.operations, "operation"));
+    text += &match corpus.starved {
+        0 => "\n".to_owned(),
+        starved => format!("; too few in {}\n", counted(starved, "episode")),
+    };
     let kinds = Kind::ALL.map(|(kind, name)| (corpus.count(kind), name));
     let kinds = kinds.iter().filter(|(count, _)| *count > 0);
     let kinds: Vec<_> = kinds.map(|(count, name)| format!("{count} {name}")).collect();
@@ -250,6 +263,8 @@ pub(super) fn json(ended: &Ended<'_>) -> serde_json::Value {
         "directory": ended.directory,
         "command": ended.command(),
         "episodes": corpus.episodes,
+        "starved": corpus.starved,
+        "operations": corpus.operations,
         "seconds": corpus.seconds,
         "observations": kinds.into_iter().collect::<BTreeMap<_, _>>(),
         "faults": corpus.faults,
@@ -293,6 +308,21 @@ mod tests {
             found: None,
             is_interrupted: false,
         }
+    }
+
+    #[test]
+    fn a_hunt_in_which_clients_had_hardly_any_answers_is_no_pass() {
+        let mut corpus = learned();
+        corpus.starved = 2;
+        assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
+        assert!(text(&ended(&corpus)).contains("succeeded: 300 operations; too few in 2 episodes"));
+        corpus.starved = 3;
+        assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
+        assert!(
+            ended(&corpus)
+                .reason()
+                .ends_with("too few operations succeeded in each")
+        );
     }
 
     #[test]
