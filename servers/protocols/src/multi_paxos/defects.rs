@@ -32,7 +32,7 @@ pub(super) const PROMISES_FORGOTTEN: Defect = Defect {
     workload: "register",
     faults: &["kill"],
     anomalies: FORKS,
-    invariant: Some("P2c"),
+    invariant: Some("promises kept"),
 };
 
 /// A value that a majority accepted is gone when that majority has restarted.
@@ -71,7 +71,7 @@ pub(super) const BALLOT_LED_TWICE: Defect = Defect {
     workload: "register",
     faults: &["kill"],
     anomalies: FORKS,
-    invariant: Some("one leader per ballot"),
+    invariant: Some("ballots grow"),
 };
 // One acceptor less than a majority is enough.
 pub(super) const MINORITY_CHOSEN: Defect = Defect {

@@ -94,7 +94,7 @@ pub(super) const PREPARE_OK_WITH_GAPS: Defect = Defect {
     workload: "register",
     faults: &["partition", "pause"],
     anomalies: FORKS,
-    invariant: None,
+    invariant: Some("acknowledgements"),
 };
 
 /// Backups do not wait to hear that an operation is committed.
@@ -107,7 +107,7 @@ pub(super) const COMMIT_ON_PREPARE: Defect = Defect {
     workload: "register",
     faults: &["partition", "kill"],
     anomalies: FORKS,
-    invariant: Some("state machine safety"),
+    invariant: Some("commitment"),
 };
 
 /// A primary that was cut off, and has been replaced without knowing it, serves the past.
@@ -159,5 +159,5 @@ pub(super) const RECOVERY_WITHOUT_NONCE: Defect = Defect {
     workload: "register",
     faults: &["disk"],
     anomalies: FORKS,
-    invariant: Some("view-change safety"),
+    invariant: Some("acknowledgements"),
 };

@@ -30,7 +30,7 @@ pub(super) const UNSAVED_ACCEPTED_EPOCH: Defect = Defect {
     workload: "register",
     faults: &["kill"],
     anomalies: FORKS,
-    invariant: None,
+    invariant: Some("promises kept"),
 };
 
 /// The greatest name wins, whatever its history.
@@ -69,7 +69,7 @@ pub(super) const ACKS_BEFORE_FSYNC: Defect = Defect {
     workload: "register",
     faults: &["kill", "power-cut"],
     anomalies: FORKS,
-    invariant: None,
+    invariant: Some("promises kept"),
 };
 
 /// A snapshot that claims more than it holds.
@@ -95,7 +95,7 @@ pub(super) const EARLY_BROADCAST: Defect = Defect {
     workload: "register",
     faults: &["partition", "kill"],
     anomalies: FORKS,
-    invariant: None,
+    invariant: Some("establishment"),
 };
 
 /// What a follower holds on its own account is taken for the leader's.
@@ -173,5 +173,5 @@ pub(super) const CONFIGURATION_AT_ONCE: Defect = Defect {
     workload: "register",
     faults: &["membership", "partition"],
     anomalies: FORKS,
-    invariant: Some("state machine safety"),
+    invariant: Some("activation"),
 };
