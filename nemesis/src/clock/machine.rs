@@ -61,10 +61,10 @@ pub(super) fn bent(pid: i32) -> Result<Option<Bend>, ClockError> {
 
 /// What a process's clock of this number shows, in nanoseconds.
 pub(super) fn read(pid: i32, clock: usize) -> Result<i64, ClockError> {
-    let (mut held, thread) = Held::one(pid)?;
+    let (held, thread) = Held::one(pid)?;
     // Looked up now that it is held: a process that only just started has none yet.
     let mapped = mapped(pid)?.ok_or_else(|| ClockError::Odd("it has no vDSO".into()))?;
-    reading::read(pid, &mut held, thread, &mapped, image()?, clock)
+    reading::read(pid, &held, thread, &mapped, image()?, clock)
 }
 
 fn image() -> Result<&'static Image, ClockError> {

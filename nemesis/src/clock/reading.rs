@@ -27,7 +27,7 @@ const NO_SYSTEM_CALL: u64 = u64::MAX;
 /// thread was in, so that nothing of this shows.
 pub(super) fn read(
     pid: i32,
-    held: &mut Held,
+    held: &Held,
     thread: i32,
     mapped: &Range<u64>,
     image: &Image,
@@ -50,22 +50,21 @@ pub(super) fn read(
     memory.write_all_at(&back_at.to_le_bytes(), call.rsp)?;
     ptrace::setregs(tracee, call)?;
 
-    let returned = run(held, thread, back_at + 2, call.rsp + 8);
+    let back = (back_at + 2, call.rsp + 8);
+    let returned = run(held, thread, back);
     let mut answer = [0; 16];
     let read = memory.read_exact_at(&mut answer, call.rsi);
-    ptrace::interrupt(tracee)?;
-    // Whatever came of it, the registers must be put back.
-    held.wait_longer();
-    if returned.is_ok() {
-        held.go_on(thread, Onward::Freely, 0)?;
-    }
+    // Whatever came of it, the registers must be put back. With ours, the thread would crash its process.
     loop {
-        match held.stop(thread)? {
+        let signal = match held.stop_surely(thread)? {
             Stop::Interrupted => break,
-            Stop::Signal(signal) => held.go_on(thread, Onward::Freely, signal)?,
-            Stop::SystemCall => held.go_on(thread, Onward::Freely, 0)?,
+            Stop::Signal(signal) => signal,
+            Stop::SystemCall => catch(tracee, back).map(|_| 0)?,
             Stop::Ended => return Err(ClockError::Gone),
-        }
+        };
+        // Each time: a stop of any other kind makes the kernel forget an interruption.
+        ptrace::interrupt(tracee)?;
+        held.go_on(thread, Onward::Freely, signal)?;
     }
     ptrace::setregs(tracee, saved)?;
     let result = returned?;
@@ -85,7 +84,7 @@ pub(super) fn read(
 }
 
 /// Runs the thread until it has returned. Gives back what the function returned.
-fn run(held: &Held, thread: i32, at: u64, stack: u64) -> Result<i32, ClockError> {
+fn run(held: &Held, thread: i32, back: (u64, u64)) -> Result<i32, ClockError> {
     let tracee = Pid::from_raw(thread);
     let mut signal = 0;
     loop {
@@ -93,13 +92,7 @@ fn run(held: &Held, thread: i32, at: u64, stack: u64) -> Result<i32, ClockError>
         signal = 0;
         match held.stop(thread)? {
             Stop::SystemCall => {
-                let mut registers = ptrace::getregs(tracee)?;
-                // The function itself may make a call from there, but then with more on its stack.
-                if (registers.rip, registers.rsp) == (at, stack) {
-                    // The kernel takes what was returned for the number of the call.
-                    let result = registers.orig_rax as i32;
-                    registers.orig_rax = NO_SYSTEM_CALL;
-                    ptrace::setregs(tracee, registers)?;
+                if let Some(result) = catch(tracee, back)? {
                     return Ok(result);
                 }
             }
@@ -108,4 +101,19 @@ fn run(held: &Held, thread: i32, at: u64, stack: u64) -> Result<i32, ClockError>
             Stop::Ended => return Err(ClockError::Gone),
         }
     }
+}
+
+/// If a thread at the door of a system call is `back`, by its instruction and its stack: what the function returned. The call is then not
+/// made.
+fn catch(tracee: Pid, back: (u64, u64)) -> Result<Option<i32>, ClockError> {
+    let mut registers = ptrace::getregs(tracee)?;
+    // The function itself may make a call from there, but then with more on its stack.
+    if (registers.rip, registers.rsp) != back {
+        return Ok(None);
+    }
+    // The kernel takes what was returned for the number of the call.
+    let result = registers.orig_rax as i32;
+    registers.orig_rax = NO_SYSTEM_CALL;
+    ptrace::setregs(tracee, registers)?;
+    Ok(Some(result))
 }

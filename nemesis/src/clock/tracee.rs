@@ -178,11 +178,6 @@ impl Held {
         let _ = ptrace::detach(Pid::from_raw(thread), None);
     }
 
-    /// Begins to be patient anew.
-    pub(super) fn wait_longer(&mut self) {
-        self.patient_until = Instant::now() + PATIENCE;
-    }
-
     /// For how long they have been held.
     pub(super) fn elapsed(&self) -> Duration {
         self.since.elapsed()
@@ -240,6 +235,11 @@ impl Held {
     /// Waits for the thread's next stop, for as long as there is patience.
     pub(super) fn stop(&self, thread: i32) -> Result<Stop, ClockError> {
         self.next_stop(thread, self.patient_until, false)
+    }
+
+    /// The same for a thread that must not be let go as it is.
+    pub(super) fn stop_surely(&self, thread: i32) -> Result<Stop, ClockError> {
+        self.next_stop(thread, Instant::now() + STEP, true)
     }
 
     /// The same; it may be interrupted again and again, for a thread that begins a program forgets that it was.
@@ -334,8 +334,35 @@ fn stop_of(thread: i32) -> Option<Stop> {
 mod tests {
     use std::process::{Command, Stdio};
 
+    use super::super::reading;
     use super::super::trial::obstacle;
+    use super::super::vdso::Image;
     use super::*;
+
+    /// As when a node is frozen, or the machine is busy.
+    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
+    #[test]
+    fn a_reading_that_takes_too_long_ends_nobody() {
+        if let Some(trouble) = obstacle() {
+            println!("*** SKIPPED: {}: {} ***", trouble.why, trouble.remedy);
+            return;
+        }
+        let mut child = Command::new("sleep").arg("1000").spawn().unwrap();
+        let pid = child.id().cast_signed();
+        let survives = |patience_us: u64| {
+            let Ok((mut held, thread)) = Held::one(pid) else {
+                return false;
+            };
+            let mapped = procfs::vdso(pid).unwrap().unwrap();
+            held.patient_until = Instant::now() + Duration::from_micros(patience_us);
+            let read = reading::read(pid, &held, thread, &mapped, Image::own().unwrap(), 0);
+            matches!(read, Ok(_) | Err(ClockError::Busy(_)))
+        };
+        let survived = (0..2_000).map(|round| round % 50).all(survives);
+        let _ = child.kill();
+        child.wait().unwrap();
+        assert!(survived);
+    }
 
     /// Whoever waits for the thread next takes the trap for a signal of its own.
     #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
