@@ -22,10 +22,14 @@ const INDETERMINATE: &[&str] = &[
     "unavailable",
 ];
 
+/// What timeouts say that came before there was a connection, so that nothing was sent.
+const NOT_SENT: &[&str] = &["timed out connecting", "connect timed out", "connect timeout"];
+
 pub(super) fn indeterminate_fail(test: &Test<'_>) -> Option<Finding> {
     let is_open = |operation: &Operation<'_>| {
-        let error = operation.error.map(str::to_lowercase);
-        error.is_some_and(|error| INDETERMINATE.iter().any(|pattern| error.contains(pattern)))
+        let error = operation.error.unwrap_or_default().to_lowercase();
+        let says = |patterns: &[&str]| patterns.iter().any(|pattern| error.contains(pattern));
+        says(INDETERMINATE) && !says(NOT_SENT)
     };
     let found: Vec<OpId> = test
         .operations()

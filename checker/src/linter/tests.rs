@@ -151,6 +151,7 @@ fn a_fail_that_should_be_an_info() {
     // A read that failed did no harm; a refusal is a refusal.
     assert_eq!(lines("read", "timeout"), []);
     assert_eq!(lines("write", "not leader"), []);
+    assert_eq!(lines("write", "timed out connecting"), []);
 }
 
 #[test]
