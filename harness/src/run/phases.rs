@@ -126,13 +126,12 @@ async fn test(
     let announcing = tokio::spawn(async move { progress.violation(&alarm.await) });
 
     let next = load::run(setting, &stage, follower, invariants, notes).await?;
-    let violated = notes.observed.ended == VIOLATION;
-    if violated {
+    if notes.observed.ended == VIOLATION {
         cluster.final_heal()?;
     } else {
-        recovery::recover(setting, &stage, notes).await?;
-        recovery::final_reads(setting, &stage, next, notes).await?;
+        recovery::run(setting, &stage, follower, next, notes).await?;
     }
+    let violated = notes.observed.ended == VIOLATION;
 
     // The history is complete, so it is checked while we look at the nodes.
     let tap = stage.clients.operations.untap();

@@ -1,9 +1,13 @@
 //! Violations that are seen while they happen.
 
 use std::path::Path;
+use std::process::Stdio;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use crate::formats::assert_documented;
-use crate::support::{assert_run_documented, json, run, told, turn};
+use crate::support::{assert_run_documented, json, partita, processes_with, run, told, turn, until_fault};
 
 /// Runs tried before a bug counts as not seen: chance decides what a fault meets.
 const TRIES: u64 = 3;
@@ -96,5 +100,32 @@ fn a_run_without_a_violation_is_not_ended() {
         !Path::new(told["run_dir"].as_str().unwrap())
             .join("violation.json")
             .exists()
+    );
+}
+
+#[test]
+fn a_run_that_is_to_stop_does_not_wait_for_a_node_that_has_ended() {
+    let _turn = turn();
+    let runs = tempfile::tempdir().unwrap();
+    let arguments =
+        "run --json --nodes 3 --nemesis partition --time-limit 8s --on-violation stop --seed 1 --runs-dir";
+    let mut command = partita(&arguments.split(' ').collect::<Vec<_>>());
+    let child = command.arg(runs.path()).stdout(Stdio::piped()).spawn().unwrap();
+    until_fault(runs.path(), "planned");
+    let data = runs.path().join("latest/nodes/n1/data").canonicalize().unwrap();
+    for node in processes_with(data.to_str().unwrap()) {
+        kill(Pid::from_raw(node), Signal::SIGUSR1).unwrap();
+    }
+    let result = json(&child.wait_with_output().unwrap());
+    assert_eq!(
+        [&result["verdict"], &result["ended"]],
+        ["invalid", "violation"],
+        "{result}"
+    );
+    assert!(
+        result["reason"]
+            .as_str()
+            .unwrap()
+            .starts_with("a node ended by itself: n1")
     );
 }
