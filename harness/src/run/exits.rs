@@ -8,8 +8,6 @@ use partita_nemesis::{Cluster, UnexpectedExit};
 const KILLED: i32 = 9;
 /// With less free disk space than this, in bytes, nodes can't be expected to work.
 const FREE_BYTES_MIN: u64 = 1 << 20;
-/// How many lines of its log are shown for a node that ended by itself.
-const LAST_WORDS: usize = 3;
 
 /// Why the machine, and not the target, is to blame for nodes that ended; `None` if it isn't.
 pub(super) fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<String> {
@@ -28,14 +26,11 @@ pub(super) fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<Stri
 
 /// The exits that no fault caused, with the last lines of the logs.
 pub(super) fn told(cluster: &Cluster) -> Vec<String> {
-    let last_words = |node: &str| {
-        let tail = cluster.find(node).map(|node| cluster.log_tail(node, LAST_WORDS));
-        let tail = tail.unwrap_or_default();
-        tail.lines().map(str::trim).collect::<Vec<_>>().join(" | ")
+    let told = |exit: &UnexpectedExit| {
+        let lines: Vec<_> = exit.last_words.lines().map(str::trim).collect();
+        format!("{}; its log ends: {}", of(exit), lines.join(" | "))
     };
-    let told = cluster.unexpected_exits().into_iter();
-    told.map(|exit| format!("{}; its log ends: {}", of(&exit), last_words(&exit.node)))
-        .collect()
+    cluster.unexpected_exits().iter().map(told).collect()
 }
 
 /// Which node ended and how, and whether it ran the other program.

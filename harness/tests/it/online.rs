@@ -116,16 +116,21 @@ fn a_run_that_is_to_stop_does_not_wait_for_a_node_that_has_ended() {
     for node in processes_with(data.to_str().unwrap()) {
         kill(Pid::from_raw(node), Signal::SIGUSR1).unwrap();
     }
+    // So that it can't start again.
+    std::fs::rename(data.join("wal"), data.join("gone")).unwrap();
+    std::fs::write(data.join("wal"), "").unwrap();
     let result = json(&child.wait_with_output().unwrap());
     assert_eq!(
         [&result["verdict"], &result["ended"]],
         ["invalid", "violation"],
         "{result}"
     );
+    // Each end is told with the log as it was then.
+    let ends = result["reason"].as_str().unwrap().split_once("; and ");
+    let (first, second) = ends.unwrap_or_else(|| panic!("{result}"));
     assert!(
-        result["reason"]
-            .as_str()
-            .unwrap()
-            .starts_with("a node ended by itself: n1")
+        first.contains("SIGUSR1") && !first.contains("failed to recover"),
+        "{first}"
     );
+    assert!(second.contains("failed to recover"), "{second}");
 }

@@ -54,12 +54,13 @@ const ATTIC: &str = "attic";
 
 impl Host {
     pub(crate) fn new(name: &str, room: Arc<Room>, run_dir: &Path) -> Host {
+        let folder = run_dir.join("nodes").join(name);
         Host {
             name: name.to_owned(),
             room,
-            process: Process::new(),
+            process: Process::new(folder.join("node.log")),
             clock: NodeClock::new(),
-            folder: run_dir.join("nodes").join(name),
+            folder,
             disk: OnceLock::new(),
             spec: Mutex::new(None),
             on_other: AtomicBool::new(false),

@@ -134,11 +134,17 @@ pub struct UnexpectedExit {
     pub is_other: bool,
     /// When this was noticed.
     pub at: Instant,
+    /// The last lines of its log at that moment. A restart adds others.
+    pub last_words: String,
 }
+
+/// How many lines that is.
+const LAST_WORDS: usize = 3;
 
 /// What is known of a node's process. Shared with the thread that waits for its end.
 #[derive(Debug)]
 pub(crate) struct Process {
+    log: PathBuf,
     inner: Mutex<Inner>,
     state: watch::Sender<ProcessState>,
 }
@@ -180,8 +186,9 @@ struct Inner {
 }
 
 impl Process {
-    pub(crate) fn new() -> Arc<Process> {
+    pub(crate) fn new(log: PathBuf) -> Arc<Process> {
         Arc::new(Process {
+            log,
             inner: Mutex::new(Inner {
                 doom: None,
                 is_other: false,
@@ -282,6 +289,7 @@ impl Process {
                 exit,
                 is_other: inner.is_other,
                 at: Instant::now(),
+                last_words: super::log::tail(&self.log, LAST_WORDS).unwrap_or_default(),
             };
             inner.exits.push(ended);
             self.state.send_replace(ProcessState::Exited(exit));
