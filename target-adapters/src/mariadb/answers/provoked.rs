@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::super::connection::{Connection, Trouble};
 use super::super::protocol::Answer;
-use super::super::starting::{DATABASE_FOLDER, Starting, TEMPORARY_FOLDER};
+use super::super::starting::{DATABASE_FOLDER, Starting};
 use super::super::{GALERA, MariaDb, SERVER, create_tables};
 use super::{ERROR_DURING_COMMIT, ERRORS, NOT_READY};
 use crate::tcp::tests::{PATIENCE, Process, free_address, node_at, program};
@@ -49,7 +49,6 @@ impl Server {
         // What the helper does, without the helper.
         let (starting, mut server) = Starting::parse(&command[3..]).unwrap();
         starting.install(&folder.path().join(DATABASE_FOLDER)).unwrap();
-        std::fs::create_dir(folder.path().join(TEMPORARY_FOLDER)).unwrap();
         if target.is_cluster {
             server.push("--wsrep-new-cluster".into());
         }
