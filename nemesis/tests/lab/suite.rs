@@ -82,6 +82,13 @@ const TESTS: &[(&str, Test)] = &[
         a_killed_controller_leaves_nothing,
     ),
     ("runs_side_by_side_do_not_disturb_each_other", side_by_side),
+    ("signals_and_exit_codes_pass_through", signals_and_exit_codes),
+    ("auto_falls_back_and_says_why", auto_falls_back),
+    ("the_doctor_finds_this_machine_well", the_doctor),
+];
+
+/// These run when all others are done. Whoever enters a lab cleans up, and would take away what they are to find.
+const ALONE: &[(&str, Test)] = &[
     (
         "clean_kills_what_a_dead_run_left_and_nothing_else",
         clean_kills_only_the_abandoned,
@@ -90,9 +97,6 @@ const TESTS: &[(&str, Test)] = &[
         "clean_kills_a_leftover_controller",
         clean_kills_a_leftover_controller,
     ),
-    ("signals_and_exit_codes_pass_through", signals_and_exit_codes),
-    ("auto_falls_back_and_says_why", auto_falls_back),
-    ("the_doctor_finds_this_machine_well", the_doctor),
 ];
 
 const AT_A_TIME: usize = 3;
@@ -119,6 +123,9 @@ pub(crate) fn run(args: &[String]) {
             });
         }
     });
+    for (name, test) in ALONE.iter().filter(|(name, _)| is_asked_for(name)) {
+        failed.fetch_or(!passes(name, *test), Relaxed);
+    }
     std::process::exit(i32::from(failed.into_inner()) * 101);
 }
 
