@@ -2,6 +2,7 @@
 //! so little that we ask for that no program and no library is worth its while.
 
 pub(crate) mod redirect;
+pub(crate) mod sockets;
 
 use std::fs::File;
 use std::io;
@@ -114,6 +115,7 @@ fn attribute(message: &mut Vec<u8>, kind: u16, value: &[u8]) {
 
 /// struct nlmsghdr: length, type, flags, number, port
 const HEADER: usize = 16;
+const KIND_AT: usize = 4;
 const NUMBER_AT: usize = 8;
 
 /// Asks in the network namespace in which it was opened, from whichever thread.
@@ -126,11 +128,15 @@ pub(crate) struct Netlink {
 
 impl Netlink {
     pub(crate) fn open() -> io::Result<Netlink> {
+        Netlink::open_for(SockProtocol::NetlinkRoute)
+    }
+
+    fn open_for(protocol: SockProtocol) -> io::Result<Netlink> {
         let socket = socket(
             AddressFamily::Netlink,
             SockType::Raw,
             SockFlag::SOCK_CLOEXEC,
-            SockProtocol::NetlinkRoute,
+            protocol,
         )?;
         Ok(Netlink {
             socket,
@@ -138,10 +144,15 @@ impl Netlink {
         })
     }
 
-    /// Sends one request and waits for the answer, which the kernel has ready when the request is sent.
+    /// Asks for a change, and waits until it is made.
     fn ask(&self, kind: u16, flags: libc::c_int, body: &[u8]) -> io::Result<()> {
+        self.get(kind, flags | libc::NLM_F_ACK, body).map(drop)
+    }
+
+    /// Sends one request and returns the body of the answer, which the kernel has ready when the request is sent.
+    fn get(&self, kind: u16, flags: libc::c_int, body: &[u8]) -> io::Result<Vec<u8>> {
         let number = self.asked.fetch_add(1, Relaxed) + 1;
-        let flags = u16::try_from(flags | libc::NLM_F_REQUEST | libc::NLM_F_ACK).map_err(io::Error::other)?;
+        let flags = u16::try_from(flags | libc::NLM_F_REQUEST).map_err(io::Error::other)?;
         let length = u32::try_from(HEADER + body.len()).map_err(io::Error::other)?;
         let mut message = Vec::with_capacity(HEADER + body.len());
         message.extend(length.to_ne_bytes());
@@ -163,10 +174,13 @@ impl Netlink {
                     answer[..length].get(at..at + 4)?.try_into().ok()?,
                 ))
             };
+            let kind = u16::from_ne_bytes([answer[KIND_AT], answer[KIND_AT + 1]]);
             match (word(NUMBER_AT), word(HEADER)) {
                 (Some(other), _) if other.cast_unsigned() != number => {}
-                (_, Some(0)) => return Ok(()),
-                (_, Some(error)) => return Err(Errno::from_raw(-error).into()),
+                (_, Some(error @ ..0)) if i32::from(kind) == libc::NLMSG_ERROR => {
+                    return Err(Errno::from_raw(-error).into());
+                }
+                (_, Some(_)) => return Ok(answer[HEADER..length].to_vec()),
                 (_, None) => return Err(io::ErrorKind::UnexpectedEof.into()),
             }
         }

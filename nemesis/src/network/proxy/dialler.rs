@@ -6,23 +6,39 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 
+use crate::network::netlink::sockets;
 use crate::procfs;
 
 /// Finds the end whose process holds the socket with this local address, connected to `remote`. `None` if it
 /// is gone. A process that is not a node's counts as a client. `leaders` are the nodes' pids by position.
 pub(super) fn who(local: SocketAddr, remote: SocketAddr, leaders: &BTreeMap<usize, i32>) -> Option<usize> {
-    let inode = ["/proc/self/net/tcp", "/proc/self/net/tcp6"]
-        .into_iter()
-        .find_map(|table| {
-            let table = fs::read_to_string(table).ok()?;
-            table.lines().find_map(|line| inode_of(line, local, remote))
-        })?;
+    let inode = asked(local, remote).or_else(|| searched(local, remote));
+    let inode = inode.filter(|inode| *inode != 0)?;
     let socket = format!("socket:[{inode}]");
     let of_node = leaders.iter().find(|(_, pid)| holds(**pid, &socket)).or_else(|| {
         let child_holds = |pid| procfs::family(pid).into_iter().any(|pid| holds(pid, &socket));
         leaders.iter().find(|(_, pid)| child_holds(**pid))
     });
     of_node.map(|(node, _)| *node)
+}
+
+/// The inode of a socket, if the kernel tells it.
+fn asked(local: SocketAddr, remote: SocketAddr) -> Option<u64> {
+    match (local, remote) {
+        (SocketAddr::V4(local), SocketAddr::V4(remote)) => sockets::inode(local, remote).ok(),
+        _ => None,
+    }
+}
+
+/// The same on any kernel. It goes through all connections of the machine: on a busy one, nodes that start together wait
+/// a second for their links.
+fn searched(local: SocketAddr, remote: SocketAddr) -> Option<u64> {
+    ["/proc/self/net/tcp", "/proc/self/net/tcp6"]
+        .into_iter()
+        .find_map(|table| {
+            let table = fs::read_to_string(table).ok()?;
+            table.lines().find_map(|line| inode_of(line, local, remote))
+        })
 }
 
 fn holds(pid: i32, socket: &str) -> bool {
@@ -79,6 +95,25 @@ mod tests {
         assert_eq!(who(local, remote, &BTreeMap::new()), None);
         drop(stream);
         assert_eq!(who(local, remote, &BTreeMap::from([(3, own)])), None);
+    }
+
+    #[test]
+    fn asking_and_searching_find_the_same_socket() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let remote = listener.local_addr().unwrap();
+        let plain = TcpStream::connect(remote).unwrap();
+        // Java dials like this, where the machine has IPv6.
+        let mapped = TcpStream::connect(("::ffff:127.0.0.1", remote.port())).ok();
+        for stream in [plain].into_iter().chain(mapped) {
+            let local = SocketAddr::new(remote.ip(), stream.local_addr().unwrap().port());
+            let inode = Some(nix::sys::stat::fstat(&stream).unwrap().st_ino);
+            assert_eq!((asked(local, remote), searched(local, remote)), (inode, inode));
+        }
+        assert_eq!(
+            asked(remote, SocketAddr::new(remote.ip(), 1)),
+            None,
+            "it only listens"
+        );
     }
 
     #[test]
