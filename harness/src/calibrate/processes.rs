@@ -17,6 +17,8 @@ use crate::plan::{self, OnViolation, Options};
 pub(crate) enum Faults<'a> {
     /// Random faults of this name.
     Named(&'a str),
+    /// The same, and invariants are checked as in a hunt: it then differs from one only in what it does to the cluster.
+    BesideHunt(&'a str),
     /// A schedule written for one bug.
     Aimed(Aimed),
 }
@@ -39,7 +41,8 @@ pub(crate) struct Run<'a> {
 pub(crate) fn run(run: Run<'_>) -> anyhow::Result<Trial> {
     let mut schedule = PathBuf::new();
     let options = match run.faults {
-        Faults::Named(name) => Options {
+        Faults::Named(name) | Faults::BesideHunt(name) => Options {
+            invariants: matches!(run.faults, Faults::BesideHunt(_)),
             nemesis: vec![name.to_owned()],
             nodes: plan::node_names(run.nodes),
             workload: run.workload.map(str::to_owned),

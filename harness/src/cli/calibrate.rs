@@ -126,7 +126,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                     arguments,
                     protocol,
                     defect,
-                    Faults::Named(hunt::FAULTS),
+                    Faults::BesideHunt(hunt::FAULTS),
                     &directory,
                 );
                 for row in [hunts, by_lot] {
@@ -313,7 +313,7 @@ fn in_processes(
 ) -> Row {
     let first = match faults {
         Faults::Aimed(aimed) => aimed.seed().unwrap_or(0),
-        Faults::Named(_) => 0,
+        Faults::Named(_) | Faults::BesideHunt(_) => 0,
     };
     let trials = trials(arguments, arguments.runs, |seed| {
         let seed = first + seed;
@@ -333,7 +333,7 @@ fn in_processes(
         tried
     });
     let label = match (faults, defect) {
-        (Faults::Named(names), _) => names.to_owned(),
+        (Faults::Named(names) | Faults::BesideHunt(names), _) => names.to_owned(),
         (Faults::Aimed(_), Some(_)) => "its own schedule".to_owned(),
         (Faults::Aimed(aimed), None) => format!("schedule of {}", aimed.defect),
     };
