@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use nix::sys::prctl;
-use nix::sys::signal::Signal;
-use nix::unistd::{getppid, gettid};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, getppid, gettid};
 use partita_checker::Verdict;
 use partita_reports::run::{FaultCount, Outcomes, Rate};
 use serde::Deserialize;
@@ -25,6 +25,8 @@ use crate::program;
 const BESIDE_LOAD: Duration = Duration::from_secs(180);
 /// How long the checker of a run may take that does not say so.
 const CHECKER_TIME: Duration = Duration::from_secs(60);
+/// How often it is asked whether a child is still needed.
+const ASK_EVERY: Duration = Duration::from_millis(100);
 /// How much of what a child complained of is told, in bytes.
 const COMPLAINT_BYTES_MAX: usize = 4_000;
 
@@ -160,10 +162,16 @@ pub(crate) fn patience_with(options: &Options) -> Duration {
 }
 
 /// Runs a plan once, with these options beside it, and creates its run directory in `runs_dir`. The calling thread must live as long as the run.
+/// Once `is_needless` says so, the run is interrupted.
 ///
 /// # Errors
 /// When the run can't be started, or ends without a result.
-pub(crate) fn run(plan: &Plan, runs_dir: &Path, options: &[&str]) -> anyhow::Result<Outcome> {
+pub(crate) fn run(
+    plan: &Plan,
+    runs_dir: &Path,
+    options: &[&str],
+    is_needless: &dyn Fn() -> bool,
+) -> anyhow::Result<Outcome> {
     let cannot = || format!("can't write to `{}`", runs_dir.display());
     fs::create_dir_all(runs_dir).with_context(cannot)?;
     // Another process or thread may use the same directory.
@@ -172,7 +180,7 @@ pub(crate) fn run(plan: &Plan, runs_dir: &Path, options: &[&str]) -> anyhow::Res
     let mut command = partita()?;
     command.args(["run", "--json", "--quiet", "--plan"]).arg(&file);
     command.arg("--runs-dir").arg(runs_dir).args(options);
-    let outcome = json(command, patience_with(plan));
+    let outcome = json_until(command, patience_with(plan), is_needless);
     fs::remove_file(&file).with_context(cannot)?;
     outcome
 }
@@ -183,7 +191,16 @@ pub(crate) fn run(plan: &Plan, runs_dir: &Path, options: &[&str]) -> anyhow::Res
 /// # Errors
 /// When it can't be started, is not done in time (it is then killed), or prints anything else: then with what it
 /// complained of.
-pub(crate) fn json<T: DeserializeOwned>(mut command: Command, patience: Duration) -> anyhow::Result<T> {
+pub(crate) fn json<T: DeserializeOwned>(command: Command, patience: Duration) -> anyhow::Result<T> {
+    json_until(command, patience, &|| false)
+}
+
+/// The same, and interrupts the command once `is_needless` says so. It then heals its faults and ends, as after Ctrl-C.
+fn json_until<T: DeserializeOwned>(
+    mut command: Command,
+    patience: Duration,
+    is_needless: &dyn Fn() -> bool,
+) -> anyhow::Result<T> {
     let mut child = command
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -208,11 +225,18 @@ pub(crate) fn json<T: DeserializeOwned>(mut command: Command, patience: Duration
     drop(done);
     let mut printed: [Vec<u8>; 2] = Default::default();
     let deadline = std::time::Instant::now() + patience;
+    let mut is_interrupted = false;
     loop {
         let left = deadline.saturating_duration_since(std::time::Instant::now());
-        match results.recv_timeout(left) {
+        match results.recv_timeout(left.min(ASK_EVERY)) {
             Ok((number, bytes)) => printed[number] = bytes,
             Err(RecvTimeoutError::Disconnected) => break,
+            Err(RecvTimeoutError::Timeout) if !left.is_zero() => {
+                // A second signal would end it at once.
+                if !is_interrupted && is_needless() {
+                    is_interrupted = kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGTERM).is_ok();
+                }
+            }
             Err(RecvTimeoutError::Timeout) => {
                 child
                     .kill()
@@ -267,6 +291,16 @@ mod tests {
         assert!(!outcome(&["linearizability"]).is_only_late());
         assert!(!outcome(&["recovery", "linearizability"]).is_only_late());
         assert!(!Outcome::default().is_only_late());
+    }
+
+    #[test]
+    fn a_child_that_is_no_longer_needed_is_interrupted_once_and_heard() {
+        let folder = tempfile::tempdir().unwrap();
+        let script = "n=0; trap 'n=$((n+1))' TERM; touch ready; while [ $n = 0 ]; do sleep 0.05; done; sleep 0.5; echo $n";
+        let mut command = Command::new("sh");
+        command.args(["-c", script]).current_dir(folder.path());
+        let is_ready = || folder.path().join("ready").exists();
+        assert_eq!(json_until::<u32>(command, BESIDE_LOAD, &is_ready).unwrap(), 1);
     }
 
     #[test]

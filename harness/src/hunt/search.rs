@@ -103,6 +103,8 @@ impl Search<'_> {
 
     /// One episode after another. Nothing is locked while a cluster runs.
     fn episodes(&self, shared: &Mutex<Shared<'_>>, runs: &Path) {
+        // After Ctrl-C, the episodes have had a signal already.
+        let is_found = || matches!(locked(shared).result, Some(Ok(_))) && !(self.is_over)();
         loop {
             let mut now = locked(shared);
             if now.result.is_some() || now.began.elapsed() >= self.time || (self.is_over)() {
@@ -111,15 +113,24 @@ impl Search<'_> {
             let planned = now.next();
             drop(now);
             let learned = planned.and_then(|(schedule, plan)| {
-                let ended = episode(&plan, runs);
+                let ended = episode(&plan, runs, &is_found);
+                // Interrupted while it started, it has no result, and yet nothing is broken.
+                if ended.is_err() && is_found() {
+                    return Ok(None);
+                }
                 locked(shared).learn(schedule, plan, ended, self.tell)
             });
             let result = match learned {
                 Ok(None) => continue,
                 // On a busy machine, a correct cluster may need longer to recover.
                 Ok(Some(finding))
-                    if finding.outcome.is_only_late() && !self.fails_again(&finding.plan, runs) =>
+                    if finding.outcome.is_only_late()
+                        && !self.fails_again(&finding.plan, runs, &is_found) =>
                 {
+                    // Then the tries were cut short, and say nothing.
+                    if is_found() {
+                        return;
+                    }
                     let now = &mut *locked(shared);
                     now.hunt.undecided += 1;
                     (self.tell)(&now.hunt.place.corpus, Told::Late(&finding.outcome));
@@ -138,9 +149,10 @@ impl Search<'_> {
     }
 
     /// Is there a violation again when the same is tried a few times?
-    fn fails_again(&self, plan: &Plan, runs: &Path) -> bool {
+    fn fails_again(&self, plan: &Plan, runs: &Path, is_needless: &dyn Fn() -> bool) -> bool {
         (0..LATE_TRIES).any(|_| {
-            let again = (!(self.is_over)()).then(|| child::run(plan, runs, &[]));
+            let again =
+                (!(self.is_over)() && !is_needless()).then(|| child::run(plan, runs, &[], is_needless));
             again.is_some_and(|again| again.is_ok_and(|outcome| outcome.verdict == Verdict::Invalid))
         })
     }
@@ -215,8 +227,8 @@ fn locked<'a, 'b>(shared: &'a Mutex<Shared<'b>>) -> MutexGuard<'a, Shared<'b>> {
 }
 
 /// Runs an episode.
-fn episode(plan: &Plan, runs: &Path) -> anyhow::Result<Ended> {
-    let outcome = child::run(plan, runs, &["--keep-data"])?;
+fn episode(plan: &Plan, runs: &Path, is_needless: &dyn Fn() -> bool) -> anyhow::Result<Ended> {
+    let outcome = child::run(plan, runs, &["--keep-data"], is_needless)?;
     if outcome.verdict == Verdict::HarnessFailure {
         bail!("{}", outcome.reason);
     }

@@ -113,7 +113,7 @@ impl Shrunk {
 impl Trials {
     /// Runs the plan once. Returns when its violation was detected, in milliseconds, if it failed the same way.
     fn fails(&self, plan: &Plan) -> anyhow::Result<Option<u64>> {
-        let outcome = child::run(plan, &self.runs_dir, &[])?;
+        let outcome = child::run(plan, &self.runs_dir, &[], &|| false)?;
         violated_ms(&outcome, self.seen_by_clients)
     }
 }
