@@ -1,6 +1,6 @@
 //! Which schedule to try next.
 //!
-//! There are two ways: to draw a new one from a few faults, one by one or in [rounds], or to change one that brought something new. Every fault is tried
+//! After the [opening] there are two ways: to draw a new one from a few faults, one by one or in [rounds], or to change one that brought something new. Every fault is tried
 //! before anything is changed. Faults that paid are drawn more often; schedules with much [energy](Corpus::energy) are
 //! changed more often.
 
@@ -15,6 +15,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::corpus::{Corpus, Schedule, Tally, named};
 use super::observations::Kind;
+use super::opening::opening;
 use super::rounds::rounds;
 use super::templates::BLANK;
 
@@ -41,6 +42,7 @@ const TEXT_CHARS_MIN: usize = 8;
 pub(crate) struct Space {
     /// The possible numbers of nodes, each with the faults and shapes that such a cluster can have.
     pub(crate) clusters: Vec<(usize, Vec<FaultKind>)>,
+    /// Numbers of clients, and operations a second; the usual ones first.
     pub(crate) concurrency: Vec<u32>,
     pub(crate) rates: Vec<f64>,
     pub(crate) snapshot_entries: Vec<Option<u64>>,
@@ -60,6 +62,11 @@ pub(crate) struct Space {
 pub(crate) fn next(corpus: &mut Corpus, space: &Space, seed: u64, number: u64) -> Schedule {
     let rng = &mut random(seed, &format!("episode {number}"));
     let chooser = Chooser { corpus, space };
+    if number == 0
+        && let Some(schedule) = chooser.first(rng)
+    {
+        return schedule;
+    }
     let is_new = chooser.has_untried() || rng.random_ratio(1, NEW_ONE_IN);
     let places: Vec<usize> = (0..corpus.kept.len()).collect();
     match pick(rng, &places, |&at| corpus.energy(&corpus.kept[at])) {
@@ -106,6 +113,21 @@ impl Chooser<'_> {
     fn has_untried(&self) -> bool {
         let kinds = self.space.clusters.iter().flat_map(|(_, kinds)| kinds);
         kinds.into_iter().any(|kind| self.tally(kind).planned == 0)
+    }
+
+    /// The opening, if any of its faults is possible: with the usual load on the smallest cluster, which starts soonest.
+    fn first(&self, rng: &mut Random) -> Option<Schedule> {
+        let space = self.space;
+        let (nodes, kinds) = space.clusters.iter().min_by_key(|(nodes, _)| nodes)?;
+        let schedule = self.tidy(Schedule {
+            nodes: *nodes,
+            concurrency: *space.concurrency.first()?,
+            rate: *space.rates.first()?,
+            snapshot_entries: *space.snapshot_entries.first()?,
+            workload: None,
+            faults: opening(rng, kinds, space.load_ms),
+        });
+        (!schedule.faults.is_empty()).then_some(schedule)
     }
 
     /// A new schedule, of a few faults.

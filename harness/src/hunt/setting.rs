@@ -14,8 +14,8 @@ use crate::names;
 use crate::plan::{OnViolation, Options, Plan, node_names, words};
 
 /// How many times as many clients and operations as usual an episode has.
-const CLIENTS: [f64; 3] = [0.3, 1.0, 3.0];
-const RATES: [f64; 3] = [0.2, 1.0, 4.0];
+const CLIENTS: [f64; 3] = [1.0, 0.3, 3.0];
+const RATES: [f64; 3] = [1.0, 0.2, 4.0];
 /// Numbers of nodes beside the usual one.
 const NODES: [usize; 2] = [3, 5];
 /// Entries from one snapshot to the next in our own servers, beside the usual number: bugs of snapshots need many.
