@@ -1,26 +1,21 @@
 //! Which schedule to try next.
 //!
-//! After the [opening] there are two ways: to draw a new one from a few faults, one by one or in [rounds], or to change one that brought something new. Every fault is tried
-//! before anything is changed. Faults that paid are drawn more often; schedules with much [energy](Corpus::energy) are
-//! changed more often.
+//! After the [opening], each is drawn from a few faults, one by one or in [rounds]. Faults that were never tried come first; then
+//! those that brought something new are drawn more often. Changing earlier schedules finds bugs no sooner (docs/hunting.md).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use partita_generator::faults::{self, FaultKind, PlannedFault, When};
+use partita_generator::faults::{self, FaultKind, PlannedFault};
 use partita_generator::settings::Value;
 use partita_generator::{Random, random};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::corpus::{Corpus, Schedule, Tally, named};
-use super::observations::Kind;
 use super::opening::opening;
 use super::rounds::rounds;
-use super::templates::BLANK;
 
-/// One in so many schedules is drawn anew once every fault was tried.
-const NEW_ONE_IN: u32 = 3;
 /// The most kinds of faults that are drawn together. Fewer leave each more time, and more hide each other.
 const KINDS_MAX: usize = 4;
 /// The most shapes of each.
@@ -31,12 +26,6 @@ const USUAL_TIMES: f64 = 3.0;
 const PACES: [f64; 3] = [0.5, 1.0, 2.0];
 /// How much longer things take that are slow all the time. Much more, and clients get no answers that could be wrong.
 const SLOWER_MS: RangeInclusive<i64> = 3..=40;
-/// The most changes at once.
-const CHANGES_MAX: u32 = 3;
-/// How far a fault is moved at most, in milliseconds.
-const MOVE_MS: u64 = 1_500;
-/// The shortest text of a log line for which a fault waits.
-const TEXT_CHARS_MIN: usize = 8;
 
 /// What there is to choose from.
 pub(crate) struct Space {
@@ -59,24 +48,11 @@ pub(crate) struct Space {
 }
 
 /// The schedule of the episode with this number. It depends on nothing but the seed and on what was learned.
-pub(crate) fn next(corpus: &mut Corpus, space: &Space, seed: u64, number: u64) -> Schedule {
+pub(crate) fn next(corpus: &Corpus, space: &Space, seed: u64, number: u64) -> Schedule {
     let rng = &mut random(seed, &format!("episode {number}"));
     let chooser = Chooser { corpus, space };
-    if number == 0
-        && let Some(schedule) = chooser.first(rng)
-    {
-        return schedule;
-    }
-    let is_new = chooser.has_untried() || rng.random_ratio(1, NEW_ONE_IN);
-    let places: Vec<usize> = (0..corpus.kept.len()).collect();
-    match pick(rng, &places, |&at| corpus.energy(&corpus.kept[at])) {
-        Some(&at) if !is_new => {
-            let schedule = chooser.changed(rng, &corpus.kept[at].schedule);
-            corpus.kept[at].changed += 1;
-            schedule
-        }
-        _ => chooser.drawn(rng),
-    }
+    let first = (number == 0).then(|| chooser.first(rng)).flatten();
+    first.unwrap_or_else(|| chooser.drawn(rng))
 }
 
 struct Chooser<'a> {
@@ -108,11 +84,6 @@ impl Chooser<'_> {
             1.0
         };
         times * worth(self.tally(kind))
-    }
-
-    fn has_untried(&self) -> bool {
-        let kinds = self.space.clusters.iter().flat_map(|(_, kinds)| kinds);
-        kinds.into_iter().any(|kind| self.tally(kind).planned == 0)
     }
 
     /// The opening, if any of its faults is possible: with the usual load on the smallest cluster, which starts soonest.
@@ -233,12 +204,8 @@ impl Chooser<'_> {
         kind: &FaultKind,
         shapes: &[&'b String],
     ) -> Option<&'b String> {
-        let aims = [
-            faults::hits_leader,
-            faults::hits_leader,
-            faults::hits_all,
-            |_: &str| true,
-        ];
+        let leader: fn(&str) -> bool = |shape| faults::hits_leader(shape) || shape == "handover";
+        let aims = [leader, leader, faults::hits_all, |_: &str| true];
         let hits = aims.choose(rng)?;
         let is_aimed = shapes.iter().any(|shape| hits(shape));
         let weight = |shape: &&String| match is_aimed && !hits(shape) {
@@ -246,47 +213,6 @@ impl Chooser<'_> {
             false => worth(self.tally_of(kind, shape)),
         };
         pick(rng, shapes, weight).copied()
-    }
-
-    /// A schedule that brought something new, changed a little. Without any change, the same is tried again with another seed.
-    fn changed(&self, rng: &mut Random, before: &Schedule) -> Schedule {
-        let mut schedule = before.clone();
-        let kinds = self.kinds(schedule.nodes);
-        for _ in 0..rng.random_range(0..=CHANGES_MAX) {
-            let faults = &mut schedule.faults;
-            let chosen = (0..faults.len()).collect::<Vec<_>>().choose(rng).copied();
-            match (rng.random_range(0..6), chosen) {
-                (0, _) => {
-                    // The beginning of one and the end of another.
-                    let others = &self.corpus.kept;
-                    if let Some(other) = pick(rng, others, |kept| self.corpus.energy(kept)) {
-                        let cut_ms = rng.random_range(0..=self.space.load_ms);
-                        faults.retain(|fault| fault.at_ms < cut_ms);
-                        let end = other.schedule.faults.iter();
-                        faults.extend(end.filter(|fault| fault.at_ms >= cut_ms).cloned());
-                    }
-                }
-                (1, Some(at)) if faults.len() > 1 => drop(faults.remove(at)),
-                (2, Some(at)) => {
-                    let at_ms = faults[at].at_ms + rng.random_range(0..=2 * MOVE_MS);
-                    faults[at].at_ms = at_ms.saturating_sub(MOVE_MS);
-                }
-                (3, Some(at)) => {
-                    let by = *[0.25, 0.5, 2.0].choose(rng).unwrap_or(&1.0);
-                    faults[at].for_ms = (faults[at].for_ms as f64 * by) as u64;
-                }
-                (4, Some(at)) => faults[at].when = self.moment(rng),
-                _ => faults.extend(self.one_more(rng, kinds)),
-            }
-        }
-        self.tidy(schedule)
-    }
-
-    fn kinds(&self, nodes: usize) -> &[FaultKind] {
-        let mut clusters = self.space.clusters.iter();
-        clusters
-            .find(|(count, _)| *count == nodes)
-            .map_or(&[], |(_, kinds)| kinds)
     }
 
     fn one_more(&self, rng: &mut Random, kinds: &[FaultKind]) -> Option<PlannedFault> {
@@ -305,37 +231,10 @@ impl Chooser<'_> {
             .map(|fault| PlannedFault { at_ms, ..fault })
     }
 
-    /// What a fault may wait for: a leader, the lack of one, or a line that few episodes had in a log.
-    fn moment(&self, rng: &mut Random) -> Option<When> {
-        match rng.random_range(0..4) {
-            0 => None,
-            1 if self.space.has_leader => Some([When::Leader, When::NoLeader].choose(rng)?.clone()),
-            _ => {
-                let lines = self
-                    .corpus
-                    .observations
-                    .iter()
-                    .filter(|known| known.kind == Kind::LogLine);
-                let lines: Vec<_> = lines.collect();
-                let line = pick(rng, &lines, |known| 1.0 / known.episodes as f64)?;
-                // What is the same each time, and in the fewest other lines.
-                let parts = line.name.split(BLANK).flat_map(|part| part.split(": "));
-                let parts = parts.filter(|part| part.chars().count() >= TEXT_CHARS_MIN);
-                let others = |part: &&str| lines.iter().filter(|known| known.name.contains(*part)).count();
-                parts.min_by_key(others).map(|text| When::Log(text.to_owned()))
-            }
-        }
-    }
-
-    /// Has the faults be in order, possible, and over in time.
+    /// Has the faults be in order, and over in time.
     fn tidy(&self, mut schedule: Schedule) -> Schedule {
-        let kinds = self.kinds(schedule.nodes);
         let load_ms = self.space.load_ms;
         let faults = &mut schedule.faults;
-        faults.retain(|fault| {
-            let mut kinds = kinds.iter();
-            kinds.any(|kind| kind.name == fault.fault && kind.shapes.contains(&fault.shape))
-        });
         for fault in &mut *faults {
             fault.at_ms = fault.at_ms.min(load_ms.saturating_sub(1));
             fault.for_ms = fault.for_ms.min(load_ms - fault.at_ms);
@@ -372,7 +271,7 @@ fn pick<'a, T>(rng: &mut Random, items: &'a [T], weight: impl Fn(&T) -> f64) -> 
 
 #[cfg(test)]
 mod tests {
-    use super::super::corpus::tests::{corpus, lesson, schedule};
+    use super::super::corpus::tests::{corpus, lesson};
     use super::*;
 
     fn space() -> Space {
@@ -415,7 +314,7 @@ mod tests {
     ) -> (Corpus, Vec<Schedule>) {
         let (mut corpus, space) = (corpus(), space());
         let schedules = (0..episodes).map(|number| {
-            let schedule = next(&mut corpus, &space, seed, number);
+            let schedule = next(&corpus, &space, seed, number);
             corpus.learn(schedule.clone(), "run", lesson(&seen(&schedule), 0..99));
             schedule
         });
@@ -490,9 +389,12 @@ mod tests {
             vec![news[number.get()].as_str()]
         });
         let planned = |name: &str| corpus.faults[name].planned;
-        let others =
-            corpus.faults.values().map(|tally| tally.planned).sum::<u64>() / corpus.faults.len() as u64;
-        assert!(planned("kill:majority") > 2 * others, "{:?}", corpus.faults);
+        // By lot it would be the rarer one: only large clusters have it.
+        assert!(
+            planned("kill:majority") > 2 * planned("kill:one"),
+            "{:?}",
+            corpus.faults
+        );
     }
 
     #[test]
@@ -503,33 +405,22 @@ mod tests {
             ..space()
         };
         for number in 0..100 {
-            let faults = next(&mut corpus(), &space, 1, number).faults;
+            let faults = next(&corpus(), &space, 1, number).faults;
             assert!(faults.iter().any(|fault| fault.fault == "pause"), "{faults:?}");
         }
     }
 
     #[test]
-    fn a_fault_waits_for_what_tells_a_line_from_others() {
-        let (mut corpus, space) = (corpus(), space());
-        let lines = [
-            "INFO raft: now role=leader term=#",
-            "INFO raft: now role=follower term=#",
-            "INFO raft: has a snapshot at #",
-        ];
-        corpus.learn(schedule(&[]), "run", lesson(&lines, 0..0));
-        let chooser = Chooser {
-            corpus: &corpus,
-            space: &space,
-        };
-        let mut rng = random(7, "test");
-        let moments: BTreeSet<_> = (0..100)
-            .filter_map(|_| chooser.moment(&mut rng))
-            .map(|when| when.to_string())
-            .collect();
-        assert!(
-            moments.contains("leader") && moments.contains("log:has a snapshot at "),
-            "{moments:?}"
-        );
+    fn a_hunt_opens_on_the_smallest_cluster() {
+        let mut space = space();
+        for (_, kinds) in &mut space.clusters {
+            kinds[0].shapes.push("handover".into());
+        }
+        for seed in 0..10 {
+            let first = next(&corpus(), &space, seed, 0);
+            let shapes: Vec<_> = first.faults.iter().map(|fault| &*fault.shape).collect();
+            assert_eq!((first.nodes, shapes), (3, vec!["handover"; 2]));
+        }
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::observations::{Kind, Observation};
 
 /// The version of `corpus.json`.
 pub(crate) const FORMAT: u32 = 1;
-/// Schedules that are kept to be changed. Each brought something new, so few systems have more.
+/// Schedules that are kept. Each brought something new, so few systems have more.
 const KEPT_MAX: usize = 300;
 /// Of these, so many still have their run directory.
 const RUNS_MAX: usize = 30;
@@ -106,7 +106,7 @@ pub(crate) struct Kept {
     pub(crate) run: Option<String>,
     /// What it was the first to show: places in `observations`.
     pub(crate) new: Vec<usize>,
-    /// How many schedules were made from it.
+    /// How many schedules were made from it, by hunts of older versions.
     pub(crate) changed: u64,
     /// For which share of the time clients had answers, from 0 to 1.
     pub(crate) answered: f64,
@@ -242,18 +242,17 @@ impl Corpus {
         count
     }
 
-    /// How much a schedule promises: the rarer what it was the first to show, the more; and the less, the more often it was
-    /// changed already. A system that doesn't answer can't answer wrongly.
-    pub(crate) fn energy(&self, kept: &Kept) -> f64 {
+    /// How much an episode is worth a look: the rarer what it was the first to show, and the more answers clients had, the more.
+    fn interest(&self, kept: &Kept) -> f64 {
         let rarity = |&place: &usize| 1.0 / self.observations[place].episodes as f64;
-        kept.answered * kept.new.iter().map(rarity).sum::<f64>() / (1 + kept.changed) as f64
+        kept.answered * kept.new.iter().map(rarity).sum::<f64>()
     }
 
-    /// Gives up the schedules that promise least, and the run directories of some more.
+    /// Gives up the schedules of least interest, and the run directories of some more.
     fn shed(&mut self) {
-        let energies: Vec<f64> = self.kept.iter().map(|kept| self.energy(kept)).collect();
+        let interests: Vec<f64> = self.kept.iter().map(|kept| self.interest(kept)).collect();
         let mut order: Vec<usize> = (0..self.kept.len()).collect();
-        order.sort_by(|&a, &b| energies[b].total_cmp(&energies[a]));
+        order.sort_by(|&a, &b| interests[b].total_cmp(&interests[a]));
         for &at in order.iter().skip(RUNS_MAX) {
             self.kept[at].run = None;
         }
@@ -326,7 +325,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn only_what_is_new_is_kept_and_rare_things_promise_most() {
+    fn only_what_is_new_is_kept_and_rare_things_count_most() {
         let mut corpus = corpus();
         let kill = schedule(&[("kill", "leader"), ("kill", "leader"), ("pause", "one")]);
         assert_eq!(
@@ -341,19 +340,16 @@ pub(crate) mod tests {
         assert_eq!(corpus.faults["pause:one"], tally(3, 2, 1));
         assert_eq!((corpus.roles["leader"], corpus.roles["follower"]), (3, 0));
         // One of two that three episodes and one showed; one that one did.
-        let energies = [0, 1].map(|at| corpus.energy(&corpus.kept[at]));
-        assert_eq!(energies, [1.0 / 3.0 + 1.0, 1.0]);
-        corpus.kept[0].changed = 3;
-        assert!(corpus.energy(&corpus.kept[0]) < corpus.energy(&corpus.kept[1]));
+        let interests = [0, 1].map(|at| corpus.interest(&corpus.kept[at]));
+        assert_eq!(interests, [1.0 / 3.0 + 1.0, 1.0]);
     }
 
     #[test]
-    fn a_long_hunt_keeps_what_promises_most_and_no_more() {
+    fn a_long_hunt_keeps_only_so_much() {
         let mut corpus = corpus();
         for episode in 0..KEPT_MAX + 5 {
             let seen = format!("line {episode}");
             corpus.learn(schedule(&[]), &episode.to_string(), lesson(&[&seen], 0..0));
-            corpus.kept[0].changed = 9;
         }
         assert_eq!(corpus.kept.len(), KEPT_MAX);
         assert!((1..=RUNS_MAX).contains(&corpus.runs().count()));

@@ -1,7 +1,7 @@
 //! Searches for a violation in real processes, by learning which faults bring new behaviour.
 //!
 //! A hunt is a series of episodes: short runs, each a `partita run` of its own. What an episode showed that no other did is a
-//! reason to try more like it.
+//! reason to try its faults again.
 //!
 //! - [`templates`], [`observations`]: what an episode showed, from its run directory.
 //! - [`corpus`]: what the hunt has learned; [`place`]: its directory.

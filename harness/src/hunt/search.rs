@@ -24,7 +24,7 @@ use crate::run::{directory, messages};
 const BROKEN_MAX: usize = 3;
 /// How often an episode is tried again whose cluster did not recover in time.
 const LATE_TRIES: usize = 3;
-/// Even where clients had hardly any answers, a smaller change may bring more.
+/// Even where clients had hardly any answers, what an episode showed is worth something.
 const ANSWERED_MIN: f64 = 0.1;
 
 /// A violation.
@@ -162,7 +162,7 @@ impl Shared<'_> {
     /// The next episode.
     fn next(&mut self) -> anyhow::Result<(Schedule, Plan)> {
         let hunt = &mut *self.hunt;
-        let schedule = choice::next(&mut hunt.place.corpus, &hunt.space, hunt.plan.seed, self.number);
+        let schedule = choice::next(&hunt.place.corpus, &hunt.space, hunt.plan.seed, self.number);
         let plan = Plan::of(hunt.options(&schedule, self.number)).context("a schedule of the hunt's own")?;
         self.number += 1;
         Ok((schedule, plan))

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// Stands for whatever differs from one time to the next.
-pub(super) const BLANK: char = '#';
+const BLANK: char = '#';
 /// What is beyond so many characters says little more.
 const CHARS_MAX: usize = 160;
 /// The members of a JSON line that say what happened, and why.
