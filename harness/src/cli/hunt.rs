@@ -144,7 +144,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         directory: &hunt.place.directory,
         never_took: hunt.never_took(),
         undecided: hunt.undecided,
-        has_leader: hunt.space.has_leader,
+        has_leader: hunt.plan.target.has_leader(),
         found: confirmed.transpose()?,
         is_interrupted: progress.is_interrupted(),
     };

@@ -1,29 +1,23 @@
 //! Which schedule to try next.
 //!
-//! After the [opening], each is drawn from a few faults, one by one or in [rounds]. Faults that were never tried come first; then
+//! After the [opening], each has random faults on a few [tracks]. Faults that were never tried come first; then
 //! those that brought something new are drawn more often. Changing earlier schedules finds bugs no sooner (docs/hunting.md).
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::collections::BTreeMap;
+use std::ops::{Range, RangeInclusive};
 
 use partita_generator::faults::{self, FaultKind, PlannedFault};
 use partita_generator::settings::Value;
 use partita_generator::{Random, random};
 use rand::RngExt;
-use rand::seq::{IndexedRandom, SliceRandom};
+use rand::seq::IndexedRandom;
 
 use super::corpus::{Corpus, Schedule, Tally, named};
 use super::opening::opening;
-use super::rounds::rounds;
+use super::tracks::{self, Track};
 
-/// The most kinds of faults that are drawn together. Fewer leave each more time, and more hide each other.
-const KINDS_MAX: usize = 4;
-/// The most shapes of each.
-const SHAPES_MAX: usize = 2;
-/// How many times as often the usual faults are drawn.
-const USUAL_TIMES: f64 = 3.0;
-/// How much faster than usual faults follow one another.
-const PACES: [f64; 3] = [0.5, 1.0, 2.0];
+/// In one of so many schedules, something is slow all the time.
+const SLOW_ONE_IN: u32 = 4;
 /// How much longer things take that are slow all the time. Much more, and clients get no answers that could be wrong.
 const SLOWER_MS: RangeInclusive<i64> = 3..=40;
 
@@ -37,14 +31,10 @@ pub(crate) struct Space {
     pub(crate) snapshot_entries: Vec<Option<u64>>,
     /// Workloads beside the usual one.
     pub(crate) workloads: Vec<String>,
-    /// The faults that expose most bugs.
-    pub(crate) usual: BTreeSet<String>,
     /// The faults that only make things take longer, each with its settings that are milliseconds.
     pub(crate) slowing: BTreeMap<String, Vec<&'static str>>,
     /// How long an episode's load is.
     pub(crate) load_ms: u64,
-    /// Whether a leader can be known, so that faults can wait for one.
-    pub(crate) has_leader: bool,
 }
 
 /// The schedule of the episode with this number. It depends on nothing but the seed and on what was learned.
@@ -76,74 +66,45 @@ impl Chooser<'_> {
         tally.copied().unwrap_or_default()
     }
 
-    /// How often a fault is drawn, compared with others.
-    fn worth(&self, kind: &FaultKind) -> f64 {
-        let times = if self.space.usual.contains(&kind.name) {
-            USUAL_TIMES
-        } else {
-            1.0
-        };
-        times * worth(self.tally(kind))
-    }
-
     /// The opening, if any of its faults is possible: with the usual load on the smallest cluster, which starts soonest.
     fn first(&self, rng: &mut Random) -> Option<Schedule> {
         let space = self.space;
         let (nodes, kinds) = space.clusters.iter().min_by_key(|(nodes, _)| nodes)?;
-        let schedule = self.tidy(Schedule {
+        let faults = opening(kinds, space.load_ms).map(|(fault, shape, ms)| planned(rng, fault, shape, ms));
+        let schedule = Schedule {
             nodes: *nodes,
             concurrency: *space.concurrency.first()?,
             rate: *space.rates.first()?,
             snapshot_entries: *space.snapshot_entries.first()?,
             workload: None,
-            faults: opening(rng, kinds, space.load_ms),
-        });
+            faults: numbered(faults.collect()),
+        };
         (!schedule.faults.is_empty()).then_some(schedule)
     }
 
-    /// A new schedule, of a few faults.
+    /// A random schedule.
     fn drawn(&self, rng: &mut Random) -> Schedule {
-        let space = self.space;
+        let (space, corpus) = (self.space, self.corpus);
         let (nodes, all) = space.clusters.choose(rng).cloned().unwrap_or_default();
-        // One that exposes bugs by itself; most others only help. The more shapes it has, the more there is to try.
-        let usual: Vec<_> = all
-            .iter()
-            .filter(|kind| space.usual.contains(&kind.name))
-            .collect();
-        let first = pick(rng, &usual, |kind| kind.shapes.len() as f64);
-        let mut kinds = Vec::from_iter(first.map(|kind| self.with_few_shapes(rng, kind)));
-        for drawn in 0..rng.random_range(1..KINDS_MAX) {
-            let left: Vec<_> = all.iter().filter(|kind| !is_in(&kinds, kind)).collect();
-            let untried: Vec<_> = left
-                .iter()
-                .copied()
-                .filter(|kind| self.tally(kind).planned == 0)
-                .collect();
-            let is_due = drawn == 0 && !untried.is_empty();
-            let from = if is_due { &untried } else { &left };
-            let Some(kind) = pick(rng, from, |kind| self.worth(kind)) else {
-                break;
-            };
-            kinds.push(self.with_few_shapes(rng, kind));
+        let starved = corpus.starved as f64 / (1 + corpus.episodes) as f64;
+        let mut faults = Vec::new();
+        for (track, ms) in tracks::times(rng, space.load_ms, starved) {
+            let kinds = all.iter().filter(|kind| Track::of(&kind.name) == track);
+            faults.extend(self.fault(rng, kinds, ms));
         }
-        kinds.shuffle(rng);
-        let mut faults = match rng.random() {
-            true => rounds(rng, &kinds, space.has_leader, space.load_ms),
-            false => self.one_by_one(rng, &kinds),
-        };
-        if rng.random() {
+        if rng.random_ratio(1, SLOW_ONE_IN) {
             faults.extend(self.slowness(rng, &all));
         }
         // The usual one as often as all others.
         let others = if rng.random() { &space.workloads[..] } else { &[] };
-        self.tidy(Schedule {
+        Schedule {
             nodes,
             concurrency: space.concurrency.choose(rng).copied().unwrap_or(1),
             rate: space.rates.choose(rng).copied().unwrap_or(1.0),
             snapshot_entries: space.snapshot_entries.choose(rng).copied().flatten(),
             workload: others.choose(rng).cloned(),
-            faults,
-        })
+            faults: numbered(faults),
+        }
     }
 
     /// A fault that makes something a little slower, all the time.
@@ -157,43 +118,13 @@ impl Chooser<'_> {
             }
             kind
         });
-        let fault = self.one_more(rng, &everywhere.collect::<Vec<_>>())?;
+        let fault = self.fault(rng, everywhere.collect::<Vec<_>>().iter(), 0..space.load_ms)?;
         let times = space.slowing[&fault.fault].iter();
         let times = times.map(|&name| (name, Value::Whole(rng.random_range(SLOWER_MS))));
         Some(PlannedFault {
-            at_ms: 0,
-            for_ms: space.load_ms,
             settings: times.collect(),
             ..fault
         })
-    }
-
-    /// Faults as a run has them. A schedule for more time, pressed into what there is, has more of them, and shorter ones.
-    fn one_by_one(&self, rng: &mut Random, kinds: &[FaultKind]) -> Vec<PlannedFault> {
-        let pace = *PACES.choose(rng).unwrap_or(&1.0);
-        let scaled = |ms: u64, by: f64| (ms as f64 * by) as u64;
-        let mut faults = faults::schedule(rng.random(), kinds, scaled(self.space.load_ms, pace));
-        for fault in &mut faults {
-            (fault.at_ms, fault.for_ms) = (scaled(fault.at_ms, 1.0 / pace), scaled(fault.for_ms, 1.0 / pace));
-        }
-        faults
-    }
-
-    fn with_few_shapes(&self, rng: &mut Random, kind: &FaultKind) -> FaultKind {
-        let mut shapes: Vec<String> = Vec::new();
-        for _ in 0..rng.random_range(1..=SHAPES_MAX) {
-            let left: Vec<_> = kind
-                .shapes
-                .iter()
-                .filter(|shape| !shapes.contains(shape))
-                .collect();
-            let shape = self.pick_shape(rng, kind, &left);
-            shapes.extend(shape.cloned());
-        }
-        FaultKind {
-            shapes,
-            ..kind.clone()
-        }
     }
 
     /// One of these shapes. Half of the time it hits the leader: most bugs show when something happens to that. A quarter of
@@ -215,40 +146,44 @@ impl Chooser<'_> {
         pick(rng, shapes, weight).copied()
     }
 
-    fn one_more(&self, rng: &mut Random, kinds: &[FaultKind]) -> Option<PlannedFault> {
-        let kind = pick(rng, kinds, |kind| self.worth(kind))?;
+    /// A fault of one of these kinds, for this time.
+    fn fault<'b>(
+        &self,
+        rng: &mut Random,
+        kinds: impl Iterator<Item = &'b FaultKind>,
+        ms: Range<u64>,
+    ) -> Option<PlannedFault> {
+        let (untried, tried): (Vec<_>, Vec<_>) = kinds.partition(|kind| self.tally(kind).planned == 0);
+        let kind = untried
+            .choose(rng)
+            .or_else(|| pick(rng, &tried, |kind| worth(self.tally(kind))))?;
         let shapes: Vec<_> = kind.shapes.iter().collect();
         let shape = self.pick_shape(rng, kind, &shapes)?;
-        let at_ms = rng.random_range(0..self.space.load_ms.max(1));
-        let only = FaultKind {
-            shapes: vec![shape.clone()],
-            ..kind.clone()
-        };
-        let drawn = faults::schedule(rng.random(), &[only], faults::FIRST_MS + self.space.load_ms);
-        drawn
-            .into_iter()
-            .next()
-            .map(|fault| PlannedFault { at_ms, ..fault })
-    }
-
-    /// Has the faults be in order, and over in time.
-    fn tidy(&self, mut schedule: Schedule) -> Schedule {
-        let load_ms = self.space.load_ms;
-        let faults = &mut schedule.faults;
-        for fault in &mut *faults {
-            fault.at_ms = fault.at_ms.min(load_ms.saturating_sub(1));
-            fault.for_ms = fault.for_ms.min(load_ms - fault.at_ms);
-        }
-        faults.sort_by_key(|fault| fault.at_ms);
-        for (id, fault) in (0..).zip(faults) {
-            fault.id = id;
-        }
-        schedule
+        Some(planned(rng, &kind.name, shape, ms))
     }
 }
 
-fn is_in(kinds: &[FaultKind], kind: &FaultKind) -> bool {
-    kinds.iter().any(|it| it.name == kind.name)
+fn planned(rng: &mut Random, fault: &str, shape: &str, ms: Range<u64>) -> PlannedFault {
+    PlannedFault {
+        id: 0,
+        at_ms: ms.start,
+        for_ms: ms.end - ms.start,
+        fault: fault.into(),
+        shape: shape.into(),
+        required: false,
+        when: None,
+        seed: rng.random::<u32>().into(),
+        settings: Default::default(),
+    }
+}
+
+/// Numbers the faults in the order of their times.
+fn numbered(mut faults: Vec<PlannedFault>) -> Vec<PlannedFault> {
+    faults.sort_by_key(|fault| fault.at_ms);
+    for (id, fault) in (0..).zip(&mut faults) {
+        fault.id = id;
+    }
+    faults
 }
 
 /// What a fault promises, by what came of it: most if it was never tried, least if it never paid.
@@ -271,6 +206,8 @@ fn pick<'a, T>(rng: &mut Random, items: &'a [T], weight: impl Fn(&T) -> f64) -> 
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::super::corpus::tests::{corpus, lesson};
     use super::*;
 
@@ -299,10 +236,8 @@ mod tests {
             rates: vec![100.0, 500.0],
             snapshot_entries: vec![None],
             workloads: vec!["list-append".into()],
-            usual: BTreeSet::from(["kill".into()]),
             slowing: BTreeMap::from([("delay".into(), vec!["delay_ms"])]),
             load_ms: 10_000,
-            has_leader: true,
         }
     }
 
@@ -398,15 +333,11 @@ mod tests {
     }
 
     #[test]
-    fn a_new_schedule_has_a_usual_fault() {
-        let space = Space {
-            usual: BTreeSet::from(["pause".into()]),
-            load_ms: 60_000,
-            ..space()
-        };
+    fn every_schedule_has_a_cut_and_an_outage() {
         for number in 0..100 {
-            let faults = next(&corpus(), &space, 1, number).faults;
-            assert!(faults.iter().any(|fault| fault.fault == "pause"), "{faults:?}");
+            let faults = next(&corpus(), &space(), 1, number).faults;
+            let has = |name| faults.iter().any(|fault| fault.fault == name);
+            assert!(has("partition") && (has("pause") || has("kill")), "{faults:?}");
         }
     }
 

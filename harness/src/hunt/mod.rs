@@ -5,7 +5,7 @@
 //!
 //! - [`templates`], [`observations`]: what an episode showed, from its run directory.
 //! - [`corpus`]: what the hunt has learned; [`place`]: its directory.
-//! - [`choice`]: which schedule comes next; [`opening`]: the first; [`rounds`]: those that repeat a few faults close together.
+//! - [`choice`]: which schedule comes next; [`opening`]: the first; [`tracks`]: when faults come in the others.
 //! - [`estimate`]: what more of the same would bring.
 //! - [`setting`]: what all episodes have in common, and what they may differ in.
 //! - [`search`]: the episodes, until one finds a violation; [`confirm`]: how often it comes again, and the least that it needs.
@@ -17,7 +17,7 @@ pub(crate) mod estimate;
 pub(crate) mod observations;
 mod opening;
 pub(crate) mod place;
-mod rounds;
 pub(crate) mod search;
 pub(crate) mod setting;
 mod templates;
+mod tracks;

@@ -3,9 +3,9 @@
 //! Most broken systems fail one of two simple tests: a change of leader while some nodes lag, and a crash of all nodes. Among
 //! hundreds of faults and shapes, random schedules take minutes to get to these.
 
-use partita_generator::Random;
-use partita_generator::faults::{FaultKind, PlannedFault};
-use rand::RngExt;
+use std::ops::Range;
+
+use partita_generator::faults::FaultKind;
 
 /// Faults with their shapes. Of each list, the first that is possible is injected.
 const CUT: &[(&str, &str)] = &[
@@ -15,36 +15,26 @@ const CUT: &[(&str, &str)] = &[
 ];
 const CRASH: &[(&str, &str)] = &[("power-cut", "all"), ("kill", "all")];
 
-/// Those of the opening's faults that are among `kinds`.
-pub(super) fn opening(rng: &mut Random, kinds: &[FaultKind], load_ms: u64) -> Vec<PlannedFault> {
+/// Those of the opening's faults that are among `kinds`, each with its shape and its time in milliseconds.
+pub(super) fn opening(
+    kinds: &[FaultKind],
+    load_ms: u64,
+) -> impl Iterator<Item = (&'static str, &'static str, Range<u64>)> {
     let is_possible = |(fault, shape): &&(&str, &str)| {
         let kind = kinds.iter().find(|kind| kind.name == *fault);
         kind.is_some_and(|kind| kind.shapes.iter().any(|it| it == shape))
     };
-    // When, and for how long, in percent of the load: a system with slow elections is given longer episodes. Who wins an
+    // From when to when, in percent of the load: a system with slow elections is given longer episodes. Who wins an
     // election is luck, so there are two cuts.
-    let steps = [(CUT, 3, 18), (CRASH, 42, 1), (CUT, 68, 18)];
-    let faults = steps.into_iter().filter_map(|(choices, at, length)| {
+    let steps = [(CUT, 3, 21), (CRASH, 42, 43), (CUT, 68, 86)];
+    steps.into_iter().filter_map(move |(choices, from, to)| {
         let &(fault, shape) = choices.iter().find(is_possible)?;
-        Some(PlannedFault {
-            id: 0,
-            at_ms: load_ms / 100 * at,
-            for_ms: load_ms / 100 * length,
-            fault: fault.into(),
-            shape: shape.into(),
-            required: false,
-            when: None,
-            seed: rng.random::<u32>().into(),
-            settings: Default::default(),
-        })
-    });
-    faults.collect()
+        Some((fault, shape, load_ms / 100 * from..load_ms / 100 * to))
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use partita_generator::random;
-
     use super::super::corpus::named;
     use super::*;
 
@@ -54,8 +44,9 @@ mod tests {
             shapes: shapes.iter().map(|&shape| shape.into()).collect(),
             lengths_ms: vec![100..=700],
         });
-        let faults = opening(&mut random(1, "opening"), &kinds.collect::<Vec<_>>(), 10_000);
-        faults.iter().map(|it| named(&it.fault, &it.shape)).collect()
+        opening(&kinds.collect::<Vec<_>>(), 10_000)
+            .map(|(fault, shape, _)| named(fault, shape))
+            .collect()
     }
 
     #[test]

@@ -13,16 +13,13 @@ use super::place::Place;
 use crate::names;
 use crate::plan::{OnViolation, Options, Plan, node_names, words};
 
-/// How many times as many clients and operations as usual an episode has.
-const CLIENTS: [f64; 3] = [1.0, 0.3, 3.0];
-const RATES: [f64; 3] = [1.0, 0.2, 4.0];
+/// How many times as many clients and operations as usual an episode has. The usual load finds most.
+const CLIENTS: [f64; 4] = [1.0, 1.0, 0.3, 3.0];
+const RATES: [f64; 4] = [1.0, 1.0, 0.2, 4.0];
 /// Numbers of nodes beside the usual one.
 const NODES: [usize; 2] = [3, 5];
 /// Entries from one snapshot to the next in our own servers, beside the usual number: bugs of snapshots need many.
 const SNAPSHOT_ENTRIES: u64 = 20;
-
-/// They expose bugs that the default faults of a run can't. Those leave them out because some machines and targets lack them.
-const ALSO_USUAL: [&str; 2] = ["power-cut", "membership"];
 
 /// The options that a hunt varies unless they are given.
 pub(crate) const VARIED: [&str; 5] = ["nodes", "concurrency", "rate", "snapshot_entries", "workload"];
@@ -140,7 +137,7 @@ fn space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Result<Space> {
         }
         Ok((nodes, Plan::new(options)?.kinds()?))
     });
-    let scaled = |name: &str, by: [f64; 3]| if is_varied(name) { by.to_vec() } else { vec![1.0] };
+    let scaled = |name: &str, by: [f64; 4]| if is_varied(name) { by.to_vec() } else { vec![1.0] };
     let clients = scaled("concurrency", CLIENTS).into_iter();
     let mut snapshot_entries = vec![plan.snapshot_entries];
     if is_varied("snapshot_entries") && plan.target.is_ours() {
@@ -156,11 +153,6 @@ fn space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Result<Space> {
     });
     let clusters: Vec<_> = clusters.collect::<anyhow::Result<_>>()?;
     let kinds = clusters.iter().flat_map(|(_, kinds)| kinds);
-    // What a run injects if nobody says what.
-    let usual = Options {
-        nemesis: Options::default().nemesis,
-        ..Options::clone(plan)
-    };
     let faults = kinds.filter_map(|kind| fault::find_with(plan.target.faults(), &kind.name));
     let slowing = faults.filter(|fault| fault.slows()).map(|fault| {
         let settings = fault.settings().iter().map(|setting| setting.name);
@@ -168,12 +160,6 @@ fn space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Result<Space> {
         (fault.name().to_owned(), times.collect())
     });
     Ok(Space {
-        usual: Plan::new(usual)?
-            .kinds()?
-            .into_iter()
-            .map(|kind| kind.name)
-            .chain(ALSO_USUAL.map(str::to_owned))
-            .collect(),
         slowing: slowing.collect(),
         workloads: others.map(|workload| workload.name().to_owned()).collect(),
         clusters,
@@ -186,6 +172,5 @@ fn space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Result<Space> {
             .collect(),
         snapshot_entries,
         load_ms: plan.time_limit_ms,
-        has_leader: plan.target.has_leader(),
     })
 }

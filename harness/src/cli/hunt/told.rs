@@ -19,6 +19,9 @@ use crate::hunt::search::{Finding, Told};
 use crate::hunt::setting::Hunt;
 use crate::plan::{command, quoted};
 
+/// So many of an episode's faults fit into its line.
+const FAULTS_MAX: usize = 3;
+
 /// A hunt that is over.
 pub(super) struct Ended<'a> {
     pub(super) corpus: &'a Corpus,
@@ -64,6 +67,10 @@ pub(super) fn line(corpus: &Corpus, told: &Told<'_>) -> String {
                 if !faults.contains(&name) {
                     faults.push(name);
                 }
+            }
+            if faults.len() > FAULTS_MAX {
+                let more = faults.drain(FAULTS_MAX..).count();
+                faults.push(format!("and {more} more"));
             }
             format!(
                 "{seconds:>5.0} s  episode {number}: {new} new, {} in all; {} nodes, {}",
