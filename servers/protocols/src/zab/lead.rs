@@ -206,7 +206,8 @@ impl Zab {
         let Some(peer) = leading.peers.get_mut(&from) else {
             return;
         };
-        peer.heard = true;
+        // Two nodes may propose the same epoch. If each took the other's words for answers, neither would ever give up.
+        peer.heard |= body.is_of_follower();
         match body {
             Body::AckEpoch { recency } => self.follower_promised(from, recency, effects),
             _ if peer.step < Step::Promised => {}

@@ -151,6 +151,22 @@ pub enum Body {
     },
 }
 
+impl Body {
+    /// Is this something that a follower says to its leader?
+    pub(super) fn is_of_follower(&self) -> bool {
+        matches!(
+            self,
+            Body::AckEpoch { .. }
+                | Body::WantChunk { .. }
+                | Body::Ack { .. }
+                | Body::Lacks { .. }
+                | Body::AckNewLeader { .. }
+                | Body::Pong { .. }
+                | Body::Sync { .. }
+        )
+    }
+}
+
 impl Encode for Accepted {
     fn encode(&self, out: &mut Vec<u8>) {
         put_unsigned(out, self.epoch);
