@@ -1,40 +1,84 @@
 //! Which nodes have had a file spoilt. What a server makes of that is not undone by healing, so it counts for the whole run.
+//!
+//! They must stay a minority of the members, so it also matters who is removed: of three nodes, one may lose its disk or
+//! another may be removed, but not both.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// See the module's text.
 #[derive(Debug, Default)]
-pub(crate) struct Spoilt(Mutex<BTreeSet<usize>>);
+pub(crate) struct Spoilt(Mutex<Nodes>);
+
+#[derive(Clone, Debug, Default)]
+struct Nodes {
+    spoilt: BTreeSet<usize>,
+    /// Those that may be no members at the moment.
+    removed: BTreeSet<usize>,
+}
+
+impl Nodes {
+    /// Makes a change, unless a cluster of this size would be left without a majority of good members.
+    fn bear(&mut self, size: usize, change: impl FnOnce(&mut Nodes) -> bool) -> bool {
+        let mut then = self.clone();
+        change(&mut then);
+        let members = size - then.removed.difference(&then.spoilt).count();
+        let is_borne = then.spoilt.len() <= most(members);
+        if is_borne {
+            *self = then;
+        }
+        is_borne
+    }
+}
 
 impl Spoilt {
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<usize>> {
+    fn lock(&self) -> MutexGuard<'_, Nodes> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Of these nodes of a cluster of this size, those of which a fault may spoil a file, so that most nodes of the run
     /// never see that happen; if none of them may be, as many that have seen it before.
     pub(crate) fn may_be(&self, nodes: Vec<usize>, size: usize) -> Vec<usize> {
-        let mut spoilt = self.lock();
-        let (most, wanted) = (most(size), nodes.len());
-        let mut may = |node: &usize| spoilt.contains(node) || (spoilt.len() < most && spoilt.insert(*node));
+        let mut now = self.lock();
+        let wanted = nodes.len();
+        let mut may =
+            |node: &usize| now.spoilt.contains(node) || now.bear(size, |then| then.spoilt.insert(*node));
         let fitting: Vec<usize> = nodes.into_iter().filter(|node| may(node)).collect();
         if fitting.is_empty() {
-            spoilt.iter().copied().take(wanted).collect()
+            now.spoilt.iter().copied().take(wanted).collect()
         } else {
             fitting
         }
     }
 
+    /// May this node be removed? If so, it counts as removed until it [is a member](Spoilt::note_member) again.
+    pub(crate) fn may_leave(&self, node: usize, size: usize) -> bool {
+        self.too_many(size).is_some() || self.lock().bear(size, |then| then.removed.insert(node))
+    }
+
+    /// These nodes; or, if none of them may be removed, as many that may.
+    pub(crate) fn dispensable(&self, nodes: Vec<usize>, size: usize) -> Vec<usize> {
+        let trial = Spoilt(Mutex::new(self.lock().clone()));
+        if nodes.iter().any(|&node| trial.may_leave(node, size)) {
+            return nodes;
+        }
+        self.lock().spoilt.iter().copied().take(nodes.len()).collect()
+    }
+
+    /// This node certainly is a member.
+    pub(crate) fn note_member(&self, node: usize) {
+        self.lock().removed.remove(&node);
+    }
+
     /// Files of these nodes are spoilt, because somebody asked for just that.
     pub(crate) fn add(&self, nodes: &[usize]) {
-        self.lock().extend(nodes);
+        self.lock().spoilt.extend(nodes);
     }
 
     /// How many nodes that is by now, if they are so many that no quorum of a cluster of this size need have files that
     /// never were.
     pub(crate) fn too_many(&self, size: usize) -> Option<usize> {
-        let count = self.lock().len();
+        let count = self.lock().spoilt.len();
         (count > most(size)).then_some(count)
     }
 }
@@ -56,6 +100,27 @@ mod tests {
         assert_eq!(spoilt.may_be(vec![3], 5), [0], "another, which may be");
         assert_eq!(spoilt.may_be(vec![1, 4], 5), [4]);
         assert_eq!(spoilt.too_many(5), None);
+    }
+
+    #[test]
+    fn a_removal_leaves_a_majority_of_good_members() {
+        let spoilt = Spoilt::default();
+        assert_eq!(spoilt.dispensable(vec![2], 3), [2]);
+        assert_eq!(spoilt.may_be(vec![1], 3), [1]);
+        assert_eq!(spoilt.dispensable(vec![2], 3), [1]);
+        assert_eq!(
+            [0, 1, 2].map(|node| spoilt.may_leave(node, 3)),
+            [false, true, false]
+        );
+    }
+
+    #[test]
+    fn fewer_are_hit_while_a_member_is_missing() {
+        let spoilt = Spoilt::default();
+        assert!(spoilt.may_leave(3, 5));
+        assert_eq!(spoilt.may_be(vec![0, 2], 5), [0]);
+        spoilt.note_member(3);
+        assert_eq!(spoilt.may_be(vec![0, 2], 5), [0, 2]);
     }
 
     #[test]

@@ -193,7 +193,7 @@ pub(super) fn may_be_spoilt(hit: &Hit<'_>) -> Result<Vec<usize>, Box<Injected>> 
     }
     if victims.is_empty() {
         return Err(Box::new(hit.skipped(
-            "as many other nodes have been hit before as may be, if a majority is to keep good copies",
+            "as many other nodes have been hit or removed as may be, if a majority is to keep good copies",
         )));
     }
     not_kept_down(hit, victims)

@@ -75,7 +75,8 @@ async fn inject(context: &Context, shape: &str, seed: u64) -> Injected {
     let cluster = &context.cluster;
     let (roles, leaders) = roles_and_leaders(context, selection::needs_leader(shape)).await;
     let victims = match selection::leaving(shape, cluster.len(), &leaders, seed) {
-        Ok(victims) => victims,
+        Ok(victims) if selection::needs_leader(shape) => victims,
+        Ok(victims) => cluster.spoilt().dispensable(victims, cluster.len()),
         Err(reason) => return Injected::skipped(shape, reason),
     };
     let mut story = Story::default();
@@ -263,6 +264,13 @@ async fn remove(
     story: &mut Story,
 ) -> Option<Absence> {
     let name = context.cluster.name(node);
+    let spoilt = context.cluster.spoilt();
+    if !spoilt.may_leave(node, context.cluster.len()) {
+        story.add(format!(
+            "{name} was not removed: no majority of the other members would have good copies"
+        ));
+        return None;
+    }
     let began = Instant::now();
     let deadline = began + PATIENCE + administrator.settling();
     match ask(deadline, || administrator.remove(node)).await {
@@ -274,6 +282,7 @@ async fn remove(
             Some(Absence::Removed)
         }
         Asked::Never(why) => {
+            spoilt.note_member(node);
             // Fewer than planned, but what happened is known.
             story.add(format!("{name} was not removed: {why}"));
             None
@@ -399,6 +408,7 @@ async fn come_back(
         match ask(deadline, || administrator.add(node)).await {
             Asked::Done => {
                 absent.retain(|(absent, _)| *absent != node);
+                context.cluster.spoilt().note_member(node);
                 story.add(format!(
                     "{name} was added within {} ms",
                     began.elapsed().as_millis()
