@@ -307,3 +307,20 @@ fn two_runs_side_by_side_leave_each_other_alone() {
     }
     assert_ne!(json(&both[0])["run_dir"], json(&both[1])["run_dir"]);
 }
+
+/// With this seed, the two faults draw different nodes. That would leave one member with data, of two.
+#[test]
+fn no_member_is_removed_that_a_node_with_a_lost_disk_needs() {
+    let _turn = turn();
+    let runs = tempfile::tempdir().unwrap();
+    let file = runs.path().join("schedule.toml");
+    let schedule = r#"schedule = [
+        { faults = ["lost-disk:one"], at_ms = 500, for_ms = 3000 },
+        { faults = ["membership:remove-one"], at_ms = 1000, for_ms = 3000 },
+    ]"#;
+    std::fs::write(&file, schedule).unwrap();
+    let arguments = "viewstamped --nodes 3 --rate 100 --time-limit 6s --seed 1 --schedule".split(' ');
+    let output = run(runs.path(), &arguments.chain(file.to_str()).collect::<Vec<_>>());
+    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", told(&output));
+    assert_eq!(json(&output)["faults"]["lost-disk"]["took"], 1);
+}
