@@ -1,6 +1,6 @@
 //! The first schedule of a hunt. It is the same for every system.
 //!
-//! Most broken systems fail one of two simple tests: a change of leader while some nodes lag, and a crash of all nodes. Among
+//! Many broken systems fail one of two simple tests: a change of leader while some nodes lag, and a crash of all nodes. Among
 //! hundreds of faults and shapes, random schedules take minutes to get to these.
 
 use std::ops::Range;
