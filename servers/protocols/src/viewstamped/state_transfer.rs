@@ -99,6 +99,17 @@ impl Viewstamped {
         }
     }
 
+    /// Asks this node instead, if the one that is being asked is about to be given up.
+    pub(super) fn fall_back_on(&mut self, other: NodeId, effects: &mut Effects) {
+        if self
+            .fetch
+            .as_ref()
+            .is_some_and(|fetch| fetch.questions >= QUESTIONS_MAX)
+        {
+            self.want_state(other, effects);
+        }
+    }
+
     /// Answers with what comes after what the other has. Of a view's log speak its primary, and before the
     /// view has begun whoever gave its word to the new primary; others tell what is committed.
     pub(super) fn tell_state(

@@ -110,6 +110,11 @@ impl Viewstamped {
     }
 
     pub(super) fn hear_wish(&mut self, from: NodeId, wanted: View, effects: &mut Effects) {
+        if self.normal_view.epoch < self.view.epoch {
+            // The sender is alive, has all that was before this epoch, and may need this node's vote. By lot alone, dead nodes
+            // could be asked for seconds.
+            return self.fall_back_on(from, effects);
+        }
         if !self.has_vote() || !self.group.contains(from) {
             return;
         }
