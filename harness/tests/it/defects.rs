@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use crate::support::{copy_for_all, json, partita, skip_without, told, turn};
+use crate::support::{copy_for_all, json, partita, root, run, skip_without, told, turn};
 
 /// Runs tried before a bug counts as not found. Chance decides whether one run meets a bug: what a fault hits
 /// depends on the moment.
@@ -45,6 +45,38 @@ pub(crate) fn found(defect: &str, nemesis: &str) {
         tells_an_anomaly(&command.output().unwrap())
     });
     assert!(found, "{defect} was not found in {TRIES} runs under {nemesis}");
+}
+
+/// Otherwise their faults are skipped, and the bugs that they are for are not found.
+#[test]
+fn our_schedules_wait_for_lines_that_our_servers_write() {
+    let _turn = turn();
+    let runs = tempfile::tempdir().unwrap();
+    let output = run(
+        runs.path(),
+        &["--nodes", "3", "--nemesis", "none", "--time-limit", "1s"],
+    );
+    let within = |folder| std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path());
+    let read = |file| std::fs::read_to_string(file).unwrap();
+    let nodes = within(runs.path().join("latest/nodes"));
+    let logs: String = nodes.map(|node| read(node.join("node.log"))).collect();
+    let mut waits = 0;
+    for file in within(root().join("harness/schedules")).flat_map(within) {
+        let tables: toml::Table = read(file.clone()).parse().unwrap();
+        let tracks = tables["schedule"].as_array().unwrap().iter();
+        for text in tracks.filter_map(|track| track.get("when")?.as_str()?.strip_prefix("log:")) {
+            // This run has no learner, and all roles are logged alike.
+            let text = text.replace("learner", "follower");
+            assert!(
+                logs.contains(&text),
+                "{}: no `{text}` in {logs}{}",
+                file.display(),
+                told(&output)
+            );
+            waits += 1;
+        }
+    }
+    assert!(waits > 0);
 }
 
 #[test]
