@@ -53,6 +53,18 @@ fn a_violation_is_told_made_smaller_and_drawn() {
 }
 
 #[test]
+fn a_search_that_runs_out_of_time_says_where_to_go_on() {
+    let printed = |more: &[&str]| {
+        String::from_utf8(simulate(&[&["raft", "--first", "500"], more].concat()).stdout).unwrap()
+    };
+    let text = printed(&["--seeds", "1000000", "--time-limit", "1s"]);
+    let done: u64 = text.split(' ').find_map(|word| word.parse().ok()).unwrap();
+    let rest = format!("to go on: --first {} --seeds {}\n", 500 + done, 1_000_000 - done);
+    assert!(text.ends_with(&rest), "{text}");
+    assert!(!printed(&["--seeds", "2"]).contains("to go on"));
+}
+
+#[test]
 fn what_can_not_be_simulated_is_a_usage_error() {
     for wrong in [
         &["no-such-protocol"][..],

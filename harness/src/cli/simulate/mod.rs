@@ -33,9 +33,6 @@ use super::{Failure, print, say};
 use record::Place;
 use sweep::{Sweep, Tally};
 
-/// How many violations are printed one by one.
-const TOLD_MAX: usize = 5;
-
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let simulator = simulator(&arguments.protocol)?;
     // A failed assertion in a protocol is reported as a violation.
@@ -120,13 +117,14 @@ fn carry_out(
         })?,
     };
     let verdict = tally.verdict(alone.is_some());
-    let violations = || -> String {
-        let found = tally.found.iter().take(TOLD_MAX);
-        let command = |seed| scenario.is_none().then(|| arguments.repeat(seed));
-        found.map(|found| found.text(command(found.seed))).collect()
-    };
+    let violations = || tally.violations(&|seed| scenario.is_none().then(|| arguments.repeat(seed)));
     if !arguments.json {
         print(&(violations() + &tally.text(options, verdict)));
+        if alone.is_none() && tally.found.is_empty() && tally.seeds < arguments.seeds {
+            // Seeds begin in order, and each that began has ended.
+            let (next, left) = (arguments.first + tally.seeds, arguments.seeds - tally.seeds);
+            print(&format!("to go on: --first {next} --seeds {left}\n"));
+        }
     }
     let first_found = tally.found.first().map(|found| found.seed);
     let seed = alone.or(first_found).unwrap_or(arguments.first);

@@ -1,5 +1,6 @@
 //! Many seeds, over all cores.
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::num::NonZeroUsize;
 use std::ops::Range;
@@ -39,7 +40,7 @@ pub(super) struct Found {
 
 impl Found {
     /// For a reader, with the command that repeats it, if there is one.
-    pub(super) fn text(&self, command: Option<String>) -> String {
+    fn text(&self, command: Option<String>) -> String {
         let Found { seed, violation } = self;
         let at = violation.node.map_or(String::new(), |node| format!(" at {node}"));
         let seconds = violation.time_us as f64 / 1e6;
@@ -199,6 +200,29 @@ impl Tally {
         self.virtual_us as f64 / 1e6 / self.processor_seconds.max(1e-9)
     }
 
+    /// The first seed of each violated property, with its `command`. One bug fails many seeds, which must not hide a rarer one.
+    pub(super) fn violations(&self, command: &dyn Fn(u64) -> Option<String>) -> String {
+        let mut told = BTreeSet::new();
+        let mut text = String::new();
+        for first in self.found.iter().filter(|it| told.insert(it.violation.property)) {
+            text += &first.text(command(first.seed));
+            let property = first.violation.property;
+            let more = self
+                .found
+                .iter()
+                .filter(|it| it.violation.property == property)
+                .count()
+                - 1;
+            if more > 0 {
+                text += &format!(
+                    "  also violated in {}\n",
+                    units::counted(more as u64, "later seed")
+                );
+            }
+        }
+        text
+    }
+
     /// For a reader.
     pub(super) fn text(&self, options: &Options, verdict: Verdict) -> String {
         let mut text = format!(
@@ -309,6 +333,28 @@ pub(super) mod tests {
             violation: violation(),
         };
         insta::assert_snapshot!(found.text(Some(alone.arguments.repeat(7))) + &found.text(None));
+    }
+
+    #[test]
+    fn a_common_violation_does_not_hide_a_rare_one() {
+        let found = (0..20).map(|seed| {
+            let property = if seed == 17 { "progress" } else { "votes" };
+            let violation = Violation {
+                property,
+                what: "why".into(),
+                ..violation()
+            };
+            Found { seed, violation }
+        });
+        let tally = Tally {
+            found: found.collect(),
+            ..Tally::default()
+        };
+        assert_eq!(
+            tally.violations(&|_| None),
+            "seed 0: votes violated after 1.250 s: why\n  also violated in 18 later seeds\n\
+             seed 17: progress violated after 1.250 s: why\n"
+        );
     }
 
     #[test]
