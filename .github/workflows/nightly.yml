@@ -80,6 +80,32 @@ jobs:
           if-no-files-found: error
           retention-days: 30
 
+  # Ten CPU hours in all, on runners with four cores: a bug of our protocols may show in one of 100,000 seeds.
+  simulate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        protocol: [raft, paxos, multi-paxos, viewstamped, zab]
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - name: Build
+        run: |
+          rustup update stable --no-self-update
+          cargo +stable build --release --locked
+      - name: Seeds that no earlier night had
+        env:
+          PROTOCOL: ${{ matrix.protocol }}
+        run: |
+          seeds=100000000
+          for nodes in 3 4 5; do
+            target/release/partita simulate "$PROTOCOL" --nodes "$nodes" --first "$((GITHUB_RUN_NUMBER * seeds))" \
+              --seeds "$seeds" --time-limit 10m --until-found --quiet
+          done
+
   # The checker against an exhaustive one, with far more random histories than its normal tests have.
   checker:
     runs-on: ubuntu-24.04
