@@ -1,5 +1,7 @@
 //! One node: its state, and one step of it.
 
+use rand::RngExt;
+
 use super::election::Election;
 use super::ensemble::{Ensemble, Ensembles};
 use super::follow::Following;
@@ -44,6 +46,9 @@ pub struct Zab {
     pub(super) state: State,
     /// For how many ticks it has waited, as no member.
     pub(super) waited_ticks: u32,
+    /// The number of its last SYNC. It may join the same leader again, also after a restart, while answers are still
+    /// under way. So the numbers go on from leader to leader, and each life begins at a random one.
+    pub(super) syncs: u64,
 }
 
 /// What the node is doing.
@@ -88,10 +93,9 @@ impl Protocol for Zab {
     fn recover(
         config: Config,
         mut disk: OnDisk<'_>,
-        _random: Random,
+        mut random: Random,
         effects: &mut Effects,
     ) -> Result<Self, RecoverError> {
-        // An election is decided by what the histories are, and not by dice.
         let first = Ensemble::new(config.members().to_vec());
         let recovered = Recovered::from_disk(&mut disk, first)?;
         let recency = Recency {
@@ -123,6 +127,7 @@ impl Protocol for Zab {
             round: 0,
             state: State::Waiting,
             waited_ticks: 0,
+            syncs: random.random_range(0..1 << 55),
         };
         zab.look(effects);
         Ok(zab)

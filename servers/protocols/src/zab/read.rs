@@ -58,9 +58,7 @@ impl Reads {
 /// The reads that a follower has not answered.
 #[derive(Debug, Default)]
 pub(super) struct FollowerReads {
-    /// The last question to the leader.
-    number: u64,
-    /// Those that its answer will let go on.
+    /// Those that wait for the leader's answer, with the number of their question.
     asked: Vec<(u64, RequestId)>,
     /// Those that wait until this transaction is applied.
     applying: Vec<(Zxid, RequestId)>,
@@ -96,8 +94,8 @@ impl Zab {
                     effects.extend(requests.map(Effect::ReadReady));
                     return;
                 }
-                following.reads.number += 1;
-                let number = following.reads.number;
+                self.syncs += 1;
+                let number = self.syncs;
                 following
                     .reads
                     .asked
@@ -175,7 +173,9 @@ impl Zab {
             return;
         };
         let reads = &mut following.reads;
-        let answered = reads.asked.partition_point(|(asked, _)| *asked <= number);
+        // An answer to a question from before a restart says nothing about today's reads, however large its number.
+        let last = reads.asked.iter().rposition(|(asked, _)| *asked == number);
+        let answered = last.map_or(0, |last| last + 1);
         let requests = reads
             .asked
             .drain(..answered)

@@ -48,6 +48,7 @@ fn a_leader_asks_a_quorum_and_reads_that_come_meanwhile_share_the_next_round() {
 #[test]
 fn a_follower_serves_a_read_when_it_has_applied_what_its_leader_names() {
     let mut zab = follower(&[(1, 1)], 2, None);
+    zab.syncs = 0;
     step(&mut zab, receive(3, 2, Body::NewLeader { last: z(1, 1) }));
     persist_all(&mut zab);
     let refused = Effect::Refuse {
@@ -82,4 +83,44 @@ fn a_follower_serves_a_read_when_it_has_applied_what_its_leader_names() {
         request: RequestId(4),
         leader: None
     }));
+}
+
+/// Joins node 3 in epoch 2, and asks for a read. Gives the number of the question.
+fn join_and_ask(zab: &mut Zab, request: u64) -> u64 {
+    zab.follow(n(3), &mut Vec::new());
+    step(zab, receive(3, 2, Body::NewEpoch));
+    step(zab, receive(3, 2, Body::NewLeader { last: Zxid::ZERO }));
+    persist_all(zab);
+    step(zab, receive(3, 2, Body::UpToDate { commit: Zxid::ZERO }));
+    let asked = step(zab, read(request));
+    assert_eq!(asked, [send(3, 2, Body::Sync { number: zab.syncs })]);
+    zab.syncs
+}
+
+#[test]
+fn a_late_answer_serves_no_read_after_a_rejoin_or_a_restart() {
+    let life = |seed| {
+        let (config, disk) = (node(1, 3, &[], None).config, OnDisk::new(None, &[] as &[Vec<u8>]));
+        Zab::recover(config, disk, Random::seed_from_u64(seed), &mut Vec::new()).expect("an empty disk")
+    };
+    let synced = |number| {
+        receive(
+            3,
+            2,
+            Body::Synced {
+                number,
+                commit: Zxid::ZERO,
+            },
+        )
+    };
+    // Both ways round, so that the earlier life has the larger numbers once.
+    for (earlier, later) in [(1, 2), (2, 1)] {
+        let before_restart = join_and_ask(&mut life(earlier), 1);
+        let mut zab = life(later);
+        let before_rejoin = join_and_ask(&mut zab, 2);
+        assert_eq!(step(&mut zab, synced(before_restart)), []);
+        let current = join_and_ask(&mut zab, 3);
+        assert_eq!(step(&mut zab, synced(before_rejoin)), []);
+        assert_eq!(step(&mut zab, synced(current)), [ready(3)]);
+    }
 }
