@@ -76,8 +76,8 @@ impl<P: Protocol> Simulation<P> {
                 let jumped = self.world.jump_clock(node, by_ms, &mut self.ahead)?;
                 unless(jumped, Some("it is down or paused"))
             }
-            Fault::AddMember(node) if self.world.is_retired(node) => {
-                Some("it has been removed for good since this was planned")
+            Fault::AddMember(node) if self.operator.may_remove(&[node]) => {
+                Some("its removal was asked for, and a removed node never comes back")
             }
             Fault::AddMember(node) => {
                 self.join(node)?;

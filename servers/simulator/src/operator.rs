@@ -4,7 +4,7 @@
 //! name of its own. Under its old name its peers could take messages from its former life, still under way,
 //! for promises of the new one, which has forgotten them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use partita_protocols::{Administration, NodeId, Random, RequestId};
 use rand::RngExt;
@@ -18,8 +18,9 @@ use crate::report::Counts;
 pub(crate) struct Operator {
     random: Random,
     pending: BTreeMap<RequestId, Administration>,
-    /// Nodes whose removal was asked for, and may have happened.
-    leaving: BTreeSet<NodeId>,
+    /// The removals that were asked for and may have happened. That one is turned down says nothing about another of
+    /// the same node.
+    leaving: BTreeMap<RequestId, NodeId>,
     /// How many nodes may run.
     nodes_max: usize,
     /// How many names were given.
@@ -31,7 +32,7 @@ impl Operator {
         Operator {
             random,
             pending: BTreeMap::new(),
-            leaving: BTreeSet::new(),
+            leaving: BTreeMap::new(),
             nodes_max: nodes + spares,
             named: nodes,
         }
@@ -39,7 +40,7 @@ impl Operator {
 
     /// Who could become a member: nodes that run and are none, or one that does not run yet.
     pub(crate) fn candidates(&self, nodes: &[NodeId], members: &[NodeId]) -> Vec<NodeId> {
-        let staying = nodes.iter().filter(|node| !self.leaving.contains(node));
+        let staying = nodes.iter().filter(|&&node| !self.may_remove(&[node]));
         let idle: Vec<_> = staying.filter(|node| !members.contains(node)).copied().collect();
         if idle.is_empty() && nodes.len() < self.nodes_max {
             return NodeId::new(&format!("n{}", self.named + 1)).into_iter().collect();
@@ -49,7 +50,7 @@ impl Operator {
 
     /// May any of these be removed by something that was asked for?
     pub(crate) fn may_remove(&self, members: &[NodeId]) -> bool {
-        members.iter().any(|member| self.leaving.contains(member))
+        self.leaving.values().any(|node| members.contains(node))
     }
 
     /// How long a request travels.
@@ -62,7 +63,7 @@ impl Operator {
         counts.admin_asked += 1;
         match what {
             Administration::RemoveMember(node) => {
-                self.leaving.insert(node);
+                self.leaving.insert(request, node);
             }
             Administration::AddMember(node) => {
                 let number = node.as_str().trim_start_matches('n').parse();
@@ -94,14 +95,8 @@ impl Operator {
                 let delay = self.random.random_range(0..2_000 * MILLISECOND);
                 return Some((delay, node));
             }
-            (Administration::RemoveMember(node), Outcome::Rejected | Outcome::Refused(_)) => {
-                let asked_twice = self
-                    .pending
-                    .values()
-                    .any(|&pending| pending == Administration::RemoveMember(node));
-                if !asked_twice {
-                    self.leaving.remove(&node);
-                }
+            (Administration::RemoveMember(_), Outcome::Rejected | Outcome::Refused(_)) => {
+                self.leaving.remove(&request);
             }
             (Administration::AddMember(_), Outcome::Done) => counts.members_added += 1,
             (Administration::Transfer { .. }, Outcome::Done) => counts.transfers += 1,

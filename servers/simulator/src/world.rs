@@ -1,6 +1,6 @@
 //! The nodes, and what befalls them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use partita_protocols::store::Store;
 use partita_protocols::{Config, Effect, Input, NodeId, Protocol, Random, Role};
@@ -21,8 +21,6 @@ use crate::trace::{Happened, Recorder};
 /// All nodes and what is between them.
 pub(crate) struct World<P: Protocol> {
     pub(crate) nodes: BTreeMap<NodeId, Node<P>>,
-    /// Those that are no more. Their names are not used again: what they promised might not be known any more.
-    retired: BTreeSet<NodeId>,
     pub(crate) now: Time,
     pub(crate) network: Network,
     pub(crate) disk_random: Random,
@@ -51,7 +49,6 @@ impl<P: Protocol> World<P> {
     ) -> Self {
         let mut world = World {
             nodes: BTreeMap::new(),
-            retired: BTreeSet::new(),
             now: 0,
             network,
             disk_random,
@@ -79,11 +76,6 @@ impl<P: Protocol> World<P> {
     /// A node stops for ever.
     pub(crate) fn retire(&mut self, id: NodeId) {
         self.nodes.remove(&id);
-        self.retired.insert(id);
-    }
-
-    pub(crate) fn is_retired(&self, id: NodeId) -> bool {
-        self.retired.contains(&id)
     }
 
     /// Every node there is, up or down.
