@@ -14,7 +14,7 @@
 //! the later one. Here who is behind takes the word of who is ahead: it votes when it is asked to, member or
 //! not as far as it knows, and joins whoever is ahead of it and says that it leads.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::defects;
 use super::message::{Body, Message, Standing};
@@ -33,6 +33,8 @@ pub(super) struct Election {
     votes: BTreeMap<NodeId, Vote>,
     /// What nodes say that look for no leader.
     elsewhere: BTreeMap<NodeId, Elsewhere>,
+    /// Those that are no members, as far as is known here, and were answered since the last tick.
+    answered: BTreeSet<NodeId>,
     /// Ticks until it is decided, if a quorum agrees.
     decide_in: Option<u32>,
     to_heartbeat: u32,
@@ -63,6 +65,7 @@ impl Zab {
         self.state = State::Looking(Election {
             votes: [(self.config.me, self.vote)].into(),
             elsewhere: BTreeMap::new(),
+            answered: BTreeSet::new(),
             decide_in: None,
             to_heartbeat: self.config.heartbeat_ticks,
             ticks_left: self.config.election_ticks,
@@ -99,6 +102,7 @@ impl Zab {
         let State::Looking(election) = &mut self.state else {
             return;
         };
+        election.answered.clear();
         election.to_heartbeat = election.to_heartbeat.saturating_sub(1);
         let notify = election.to_heartbeat == 0;
         if notify {
@@ -112,7 +116,8 @@ impl Zab {
             None => false,
         };
         election.ticks_left = election.ticks_left.saturating_sub(1);
-        let stuck = election.ticks_left == 0;
+        // Not while a quorum agrees: with short timeouts, one node or another would always begin anew before the decision.
+        let stuck = election.ticks_left == 0 && election.decide_in.is_none();
         if decided {
             self.conclude(effects);
         } else if stuck {
@@ -223,10 +228,13 @@ impl Zab {
             election.votes.insert(self.config.me, self.vote);
         }
         election.votes.insert(from, vote);
+        // Once a tick: two nodes that are strangers to each other would answer each other's answers without end.
+        let is_stranger = !self.ensembles.current().contains(from);
+        let answers = is_stranger && election.answered.insert(from);
         if newer || adopt {
             self.notify_all(effects);
         }
-        if !self.ensemble().contains(from) {
+        if answers {
             self.notify(from, effects);
         }
         self.consider_votes(effects);

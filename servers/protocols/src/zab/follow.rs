@@ -153,8 +153,10 @@ impl Zab {
             return;
         };
         following.silence_ticks = 0;
-        if following.stage == Stage::Discovery {
+        // The leader may have restarted, and been elected again, unnoticed. It may then lack what it proposed before.
+        if following.stage == Stage::Discovery || !again {
             following.stage = Stage::Synchronization;
+            following.established = false;
         }
         let recency = self.recency();
         if !again {

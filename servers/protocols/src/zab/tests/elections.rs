@@ -134,3 +134,18 @@ fn a_vote_that_was_lost_counts_when_its_sender_follows_already() {
     ticks(&mut zab, 3);
     assert_eq!(zab.standing(), Standing::Leading);
 }
+
+#[test]
+fn a_stranger_is_answered_once_a_tick() {
+    // n4 may take this node for a stranger, too, and answer each answer.
+    let mut zab = node(3, 3, &[(1, 1)], None);
+    let vote = || notification(1, (1, z(1, 1), 3), Standing::Looking);
+    assert_eq!(step(&mut zab, from(4, vote())), [notify(4, vote())]);
+    assert_eq!(step(&mut zab, from(4, vote())), []);
+    ticks(&mut zab, 1);
+    assert_eq!(
+        step(&mut zab, from(4, vote())),
+        [notify(4, vote())],
+        "the first may be lost"
+    );
+}

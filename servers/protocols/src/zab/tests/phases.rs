@@ -340,3 +340,17 @@ fn who_has_promised_the_epoch_is_not_reset_by_what_it_said_before() {
         "it has started again since, and has the promise on its disk"
     );
 }
+
+#[test]
+fn a_later_epoch_of_the_same_leader_needs_synchronization_again() {
+    let mut zab = follower(&[(1, 1)], 2, None);
+    step(&mut zab, receive(3, 2, Body::NewLeader { last: z(1, 1) }));
+    step(&mut zab, receive(3, 2, Body::UpToDate { commit: z(1, 1) }));
+    step(&mut zab, receive(3, 2, proposal(z(1, 1), &[(2, 1)], z(1, 1))));
+    persist_all(&mut zab);
+    // The leader crashes, loses 2.1, and is elected again before this node misses it.
+    step(&mut zab, receive(3, 3, Body::NewEpoch));
+    persist_all(&mut zab);
+    assert_eq!(step(&mut zab, receive(3, 3, Body::Commit { last: z(3, 1) })), []);
+    assert_eq!((zab.status().commit, zab.leader()), (1, None));
+}
