@@ -114,6 +114,13 @@ pub enum Body {
     },
     /// "I am part of the new epoch, with all that was before it" (section 7.1).
     EpochStarted,
+    /// "My epoch is over, and nobody tells me how it ended. This is how good my log is." Not in the paper.
+    OldLog {
+        /// The last view in which the sender's status was normal.
+        normal_view: View,
+        /// Its last op-number.
+        op: u64,
+    },
 }
 
 /// Part of a log.
@@ -236,6 +243,11 @@ impl Encode for Message {
                 group.encode(out);
             }
             Body::EpochStarted => out.push(14),
+            Body::OldLog { normal_view, op } => {
+                out.push(15);
+                normal_view.encode(out);
+                put_unsigned(out, *op);
+            }
         }
     }
 }
@@ -304,6 +316,10 @@ impl Decode for Message {
                 group: Group::decode(input)?,
             },
             14 => Body::EpochStarted,
+            15 => Body::OldLog {
+                normal_view: View::decode(input)?,
+                op: input.unsigned("an op-number")?,
+            },
             tag => {
                 return Err(DecodeError::UnknownTag {
                     what: "a message",

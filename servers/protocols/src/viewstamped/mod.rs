@@ -24,6 +24,7 @@
 //! | `read.rs` | reads without a place in the log, and leases | 6.3 |
 //! | `recovery.rs` | an empty disk: is the replica new, or did it lose its disk? | 4.3 |
 //! | `reconfiguration.rs` | epochs: StartEpoch, EpochStarted | 7 |
+//! | `last_operation.rs` | an epoch has ended, and nobody knows with which operation | |
 //! | `handover.rs` | the primary lets another replica lead | |
 //! | `disk.rs`, `record.rs` | promises wait for the disk; the log as it is stored | |
 //! | `invariants/` | what the paper proves, as checks that the simulator makes after every step | 8.1 |
@@ -51,13 +52,15 @@
 //!   (section 5.3). The log is chosen as in the paper, by v'.
 //! - **A wish comes before a move** (see `view_change.rs`), so a replica that was cut off does not depose a working primary.
 //! - **A log is cut only when its replacement is there** (see `state_transfer.rs`).
-//! - **One message more:** Commit is answered, for reads, and so that a primary notices that it is alone.
+//! - **Two messages more.** Commit is answered, for reads, and so that a primary notices that it is alone. OldLog lets a group find
+//!   out how its epoch ended (see `last_operation.rs`).
 
 mod backup;
 mod defects;
 mod disk;
 mod handover;
 pub mod invariants;
+mod last_operation;
 mod log;
 mod message;
 mod node;

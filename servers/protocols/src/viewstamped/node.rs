@@ -58,6 +58,8 @@ pub struct Viewstamped {
     /// Who spoke last in the epoch of this view. Until this node knows the epoch's group, that may be a member that it
     /// has never heard of.
     pub(super) informant: Option<NodeId>,
+    /// The last normal view and op-number of members that have left the epoch of `group` without knowing how it ended.
+    pub(super) old_logs: BTreeMap<NodeId, (View, u64)>,
     /// Ticks so far.
     pub(super) now: u64,
     /// Ticks since the primary was last heard, or since this node last did something about its silence.
@@ -143,6 +145,7 @@ impl Protocol for Viewstamped {
             fetch: None,
             beginning: None,
             informant: None,
+            old_logs: BTreeMap::new(),
             now: 0,
             silence_ticks: 0,
             patience_ticks: 0,
@@ -299,6 +302,9 @@ impl Viewstamped {
         if view.epoch > self.view.epoch {
             self.learn_of_epoch(from, view.epoch, effects);
         }
+        if let Body::OldLog { normal_view, op } = body {
+            return self.compare_old_log(from, (normal_view, op), effects);
+        }
         self.informant = Some(from);
         if view < self.view {
             return self.receive_from_earlier(from, body, effects);
@@ -360,7 +366,7 @@ impl Viewstamped {
                 entries,
                 commit,
             } => self.count_do_view_change(from, normal_view, previous, entries, commit, effects),
-            Body::Recovery { .. } | Body::RecoveryResponse { .. } => {}
+            Body::Recovery { .. } | Body::RecoveryResponse { .. } | Body::OldLog { .. } => {}
         }
     }
 

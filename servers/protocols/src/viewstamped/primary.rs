@@ -50,6 +50,8 @@ impl Viewstamped {
         }
         self.leader = Some(self.config.me);
         self.wanted = None;
+        // A late answer could put operations of a later view in the place of its own, whose clients would get their results.
+        self.fetch = None;
         self.silence_ticks = 0;
         self.standing = Standing::Primary(Box::new(Primary {
             start: self.log.last().op,

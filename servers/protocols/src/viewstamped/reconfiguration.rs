@@ -240,6 +240,7 @@ impl Viewstamped {
         }
         self.group = group;
         self.wanted_by.clear();
+        self.old_logs.clear();
         self.end_waiting(effects);
         if self.view < first {
             self.move_to(first, effects);
@@ -331,6 +332,7 @@ impl Viewstamped {
             return;
         }
         self.have_all_begin(effects);
+        self.tell_of_old_log(effects);
         if self.normal_view.epoch < self.view.epoch && self.fetch.is_none() {
             // Nobody it asked has answered. Any of those it knows may, and whoever spoke of the epoch; by lot, for in turn
             // it could keep step with its own patience and come back to the same dead node each time.

@@ -95,6 +95,10 @@ fn messages_records_and_snapshots_survive_the_round_trip() {
         },
         Body::StartEpoch { group: group.clone() },
         Body::EpochStarted,
+        Body::OldLog {
+            normal_view: view,
+            op,
+        },
     ];
     for body in bodies {
         check(&Message { view, body });

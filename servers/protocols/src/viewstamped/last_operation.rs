@@ -1,0 +1,47 @@
+//! An epoch has ended, and nobody knows with which operation.
+//!
+//! Who hears of a later epoch leaves its own, and asks others for what was committed in it. But the old primary may be
+//! the only one that knew the reconfiguration to be committed, and may crash before that is on its disk, or for good.
+//! Then all ask each other for ever, and no view change helps: they have no vote in either epoch.
+//!
+//! They do know that *some* reconfiguration was committed, so f + 1 of the old group hold it. As in a view change, the
+//! best log of any f + 1 has it, too, and nothing follows it there. So those who get no answer tell each other how
+//! good their logs are, and whoever has the best of f + 1 takes all of it for committed.
+
+use super::message::Body;
+use super::node::{Effects, Viewstamped};
+use super::view::View;
+use crate::config::NodeId;
+
+impl Viewstamped {
+    /// Was it a member with a vote in an epoch that is over, and has not learned how that ended?
+    fn is_left_behind(&self) -> bool {
+        self.nonce.is_none()
+            && self.group.epoch < self.view.epoch
+            && self.group.epoch == self.normal_view.epoch
+            && self.group.contains(self.config.me)
+    }
+
+    /// Tells the old group how good its log is, if state transfer has not helped for long.
+    pub(super) fn tell_of_old_log(&mut self, effects: &mut Effects) {
+        if !self.is_left_behind() || self.silence_ticks < self.patience_ticks {
+            return;
+        }
+        let (normal_view, op) = (self.normal_view, self.log.last().op);
+        for peer in self.others() {
+            self.promise_message(peer, Body::OldLog { normal_view, op }, effects);
+        }
+    }
+
+    pub(super) fn compare_old_log(&mut self, from: NodeId, rank: (View, u64), effects: &mut Effects) {
+        if !self.is_left_behind() || rank.0.epoch != self.group.epoch || !self.group.contains(from) {
+            return;
+        }
+        self.old_logs.insert(from, rank);
+        let own = (self.normal_view, self.log.last().op);
+        let no_better = self.old_logs.values().filter(|&&other| other <= own).count();
+        if no_better + 1 >= self.group.quorum() && self.last_is_reconfiguration().is_some() {
+            self.learn_commit(self.log.last().op, effects);
+        }
+    }
+}
