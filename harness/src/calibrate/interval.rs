@@ -1,7 +1,7 @@
 //! Confidence intervals for proportions and medians.
 
 /// The 97.5th percentile of the normal distribution: for intervals of 95 %.
-const Z: f64 = 1.959_963_984_540_054;
+pub(super) const Z: f64 = 1.959_963_984_540_054;
 
 /// Wilson's 95 % score interval for the probability of a hit (E. B. Wilson, Journal of the American Statistical
 /// Association 22, 1927). Unlike the normal approximation, it also works for few trials, and for no hits or only hits.

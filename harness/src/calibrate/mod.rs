@@ -6,6 +6,7 @@
 //! - [`aimed`]: schedules written for one bug.
 //! - [`interval`]: confidence intervals for the detection rate.
 //! - [`search`]: one seed after another until a bug is found.
+//! - [`speedup`]: how much sooner guided runs find them.
 //! - [`trial`]: one trial, and rows of them.
 //! - [`processes`]: trials in real processes, each a `partita run` of its own.
 //! - [`render`]: the table, the heat map.
@@ -15,12 +16,13 @@ pub(crate) mod interval;
 pub(crate) mod processes;
 pub(crate) mod render;
 pub(crate) mod search;
+pub(crate) mod speedup;
 pub(crate) mod trial;
 
 use partita_protocols::Defect;
 
 /// Findings of a simulation that are not safety properties. They count for a defect only if it names them.
-const NOT_SAFETY: [&str; 4] = ["progress", "assertion", "recovery", "decoding"];
+const NOT_SAFETY: [&str; 5] = ["progress", "bounded traffic", "assertion", "recovery", "decoding"];
 
 /// Is this a finding that the defect should cause in virtual time? Any safety property is: the protocol's own invariants
 /// are violated before a client sees the effect.

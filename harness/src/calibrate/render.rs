@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use partita_reports::escaped;
 use serde::Serialize;
 
+use super::speedup::Speedup;
 use super::trial::Row;
 
 /// All that was measured.
@@ -21,6 +22,9 @@ pub(crate) struct Calibration {
     pub(crate) simulated: Vec<Row>,
     /// In virtual time, one seed after another until the defect is found.
     pub(crate) searched: Vec<Row>,
+    /// How much sooner guided runs found the defects there, if they were tried.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) speedup: Option<Speedup>,
     /// In real processes.
     pub(crate) processes: Vec<Row>,
 }
@@ -92,6 +96,9 @@ pub(crate) fn markdown(calibration: &Calibration) -> String {
             );
         }
     }
+    if let Some(speedup) = &calibration.speedup {
+        let _ = writeln!(out, "\n{speedup}");
+    }
     out
 }
 
@@ -113,10 +120,11 @@ fn parts(calibration: &Calibration) -> impl Iterator<Item = (&'static str, &'sta
     .filter(|(_, _, rows)| !rows.is_empty())
 }
 
-/// CPU time is often less than a second.
+/// CPU time is often less than a second, and may be less than a millisecond.
 fn seconds_text(seconds: Option<f64>) -> String {
     match seconds {
         None => "-".into(),
+        Some(seconds) if seconds < 0.01 => format!("{seconds:.5}"),
         Some(seconds) if seconds < 1.0 => format!("{seconds:.3}"),
         Some(seconds) => format!("{seconds:.1}"),
     }
@@ -186,6 +194,9 @@ pub(crate) fn html(calibration: &Calibration) -> String {
         }
         out.push_str("</table>\n");
     }
+    if let Some(speedup) = &calibration.speedup {
+        let _ = writeln!(out, "<p>{speedup}</p>");
+    }
     out
 }
 
@@ -207,7 +218,7 @@ fn cell(row: &Row, seconds: &str) -> String {
         _ => "",
     };
     let title = match row.seconds_median {
-        Some(median) => format!("median {median:.1} {seconds}"),
+        Some(median) => format!("median {} {seconds}", seconds_text(Some(median))),
         None => "nothing was found".to_owned(),
     };
     format!(
@@ -247,6 +258,7 @@ mod tests {
                 row(None, "partition", vec![trial("a lie")]),
             ],
             searched: Vec::new(),
+            speedup: None,
             processes: Vec::new(),
         }
     }

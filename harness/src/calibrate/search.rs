@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use nix::time::{ClockId, clock_gettime};
+use partita_protocols::Defect;
 use partita_simulator::{Options, Simulator};
 
 use super::is_expected_in_simulation;
@@ -10,6 +11,7 @@ use super::trial::Trial;
 
 /// So many seeds lie between the first ones of two trials. None needs as many.
 const SEEDS_APART: u64 = 1 << 32;
+const DEFECTS_APART: u64 = 1 << 24;
 
 /// Tries one seed after another until the defect shows, or, without one, anything at all; for at most so long. The time is
 /// that of this thread, so what else the machine does hardly counts.
@@ -19,19 +21,24 @@ const SEEDS_APART: u64 = 1 << 32;
 pub(crate) fn until_found(
     simulator: &Simulator,
     options: &Options,
+    guided: bool,
     number: u64,
     limit: Duration,
 ) -> anyhow::Result<Trial> {
     let spent = || clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map(Duration::from);
     let began = spent()?;
     let mut found = Vec::new();
-    for seed in number.wrapping_mul(SEEDS_APART).. {
-        let violation = (simulator.simulate)(seed, options).violation;
+    for seed in first_seed(options, number).. {
+        let report = match guided {
+            true => (simulator.simulate)(seed, &options.guided(seed)),
+            false => (simulator.simulate)(seed, options),
+        };
         // With a defect, what it should not lead to is passed over, such as a cluster that only stands still.
         let counts =
             |property: &&str| options.defect.is_none() || is_expected_in_simulation(options.defect, property);
         found.extend(
-            violation
+            report
+                .violation
                 .map(|violation| violation.property)
                 .filter(counts)
                 .map(str::to_owned),
@@ -46,10 +53,15 @@ pub(crate) fn until_found(
     })
 }
 
+/// Each defect has its own seeds. With the same ones, luck would be the same for many, and would not even out in a mean.
+fn first_seed(options: &Options, number: u64) -> u64 {
+    let place = Defect::all().position(|defect| Some(defect) == options.defect);
+    let of_defect = place.map_or(0, |place| place as u64 + 1) * DEFECTS_APART;
+    number.wrapping_mul(SEEDS_APART).wrapping_add(of_defect)
+}
+
 #[cfg(test)]
 mod tests {
-    use partita_protocols::Defect;
-
     use super::*;
 
     #[test]
@@ -60,9 +72,16 @@ mod tests {
             ..Options::default()
         };
         let early = Defect::by_name("early-acks").unwrap();
-        let trial = until_found(simulator, &options(Some(early)), 1, Duration::from_secs(60)).unwrap();
+        let trial = until_found(
+            simulator,
+            &options(Some(early)),
+            false,
+            1,
+            Duration::from_secs(60),
+        )
+        .unwrap();
         assert_eq!(trial.found.len(), 1);
-        let trial = until_found(simulator, &options(None), 1, Duration::from_millis(50)).unwrap();
+        let trial = until_found(simulator, &options(None), true, 1, Duration::from_millis(50)).unwrap();
         assert!(trial.found.is_empty() && trial.seconds >= 0.05, "{trial:?}");
     }
 }

@@ -18,6 +18,7 @@ use crate::calibrate::is_expected_in_simulation;
 use crate::calibrate::processes::{self, Faults, Run};
 use crate::calibrate::render::{Calibration, html, markdown};
 use crate::calibrate::search;
+use crate::calibrate::speedup::{GUIDED, Speedup, UNGUIDED};
 use crate::calibrate::trial::{Row, Trial};
 use crate::child;
 use crate::hunt::search::Search;
@@ -45,9 +46,9 @@ pub(super) struct Arguments {
     /// Number of runs with real processes per defect, for each fault that should expose it
     #[arg(long, default_value_t = 0)]
     runs: u64,
-    /// With --runs: also find each defect by as many hunts (see `partita hunt`), and by as many runs with the same faults at random;
-    /// --time-limit is that of a hunt
-    #[arg(long, requires = "runs")]
+    /// Compare guided searches with random faults. With --until-found, or alone: in virtual time (see `partita simulate --guided`).
+    /// With --runs: by as many hunts (see `partita hunt`) of --time-limit each
+    #[arg(long)]
     guided: bool,
     /// Time limit of a run with real processes
     #[arg(long, default_value = "120s", value_parser = units::duration)]
@@ -69,6 +70,13 @@ pub(super) struct Arguments {
     json: bool,
 }
 
+impl Arguments {
+    /// Is the time until each defect is found in virtual time asked for?
+    fn searches(&self) -> bool {
+        self.until_found || (self.guided && self.runs == 0)
+    }
+}
+
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let (protocols, defects) = chosen(arguments).map_err(Failure::Usage)?;
     if arguments.seeds == 0 && arguments.runs == 0 {
@@ -85,6 +93,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         date: format_rfc3339_seconds(SystemTime::now()).to_string()[..10].to_owned(),
         simulated: Vec::new(),
         searched: Vec::new(),
+        speedup: None,
         processes: Vec::new(),
     };
     for &protocol in &protocols {
@@ -97,12 +106,16 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             if arguments.seeds > 0 {
                 let simulator =
                     Simulator::by_name(protocol.name()).context("the protocol has no simulation")?;
-                let row = simulated(arguments, simulator, defect);
-                tell(arguments, &row, "virtual time");
-                match arguments.until_found {
-                    true => calibration.searched.push(row),
-                    false => calibration.simulated.push(row),
-                }
+                let (rows, table) = match arguments.searches() {
+                    true => (searched(arguments, simulator, defect), &mut calibration.searched),
+                    false => (
+                        vec![simulated(arguments, simulator, defect)],
+                        &mut calibration.simulated,
+                    ),
+                };
+                rows.iter().for_each(|row| tell(arguments, row, "virtual time"));
+                table.extend(rows);
+                calibration.speedup = Speedup::of(&calibration.searched);
             }
             if arguments.runs > 0 {
                 let kinds = kinds(defect, &fitting);
@@ -120,7 +133,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                     calibration.processes.push(row);
                 }
             }
-            if arguments.guided {
+            if arguments.guided && arguments.runs > 0 {
                 let hunts = by_hunts(arguments, protocol, defect, &directory)?;
                 let by_lot = in_processes(
                     arguments,
@@ -235,11 +248,7 @@ fn aimed_schedules(
 }
 
 /// The result of each trial, in order. `--jobs` of them run at the same time.
-fn trials(
-    arguments: &Arguments,
-    count: u64,
-    trial: impl Fn(u64) -> anyhow::Result<Trial> + Sync,
-) -> Vec<anyhow::Result<Trial>> {
+fn trials<T: Send>(arguments: &Arguments, count: u64, trial: impl Fn(u64) -> T + Sync) -> Vec<T> {
     let next = AtomicU64::new(0);
     let done = Mutex::new(BTreeMap::new());
     let jobs = arguments
@@ -268,21 +277,29 @@ fn trials(
         .collect()
 }
 
-fn simulated(arguments: &Arguments, simulator: &Simulator, defect: Option<&'static Defect>) -> Row {
-    let options = Options {
+fn simulation(arguments: &Arguments, defect: Option<&'static Defect>) -> Options {
+    Options {
         nodes: arguments.nodes,
         defect,
         ..Options::default()
-    };
-    // Without a defect nothing ends a trial early: all of them together take as long as one may.
-    let limit = match defect {
-        Some(_) => arguments.time_limit,
-        None => arguments.time_limit.div_f64(arguments.seeds as f64),
-    };
+    }
+}
+
+fn simulated_row(
+    simulator: &Simulator,
+    defect: Option<&'static Defect>,
+    faults: &str,
+    trials: Vec<anyhow::Result<Trial>>,
+) -> Row {
+    let name = defect.map(|defect| defect.name);
+    Row::new(simulator.name, name, faults, trials, |found| {
+        is_expected_in_simulation(defect, found)
+    })
+}
+
+fn simulated(arguments: &Arguments, simulator: &Simulator, defect: Option<&'static Defect>) -> Row {
+    let options = simulation(arguments, defect);
     let trials = trials(arguments, arguments.seeds, |seed| {
-        if arguments.until_found {
-            return search::until_found(simulator, &options, seed, limit);
-        }
         let violation = (simulator.simulate)(seed, &options).violation;
         let seconds = violation
             .as_ref()
@@ -295,13 +312,26 @@ fn simulated(arguments: &Arguments, simulator: &Simulator, defect: Option<&'stat
             seconds,
         })
     });
-    Row::new(
-        simulator.name,
-        defect.map(|defect| defect.name),
-        "all",
-        trials,
-        |found| is_expected_in_simulation(defect, found),
-    )
+    simulated_row(simulator, defect, UNGUIDED, trials)
+}
+
+/// Searches until the defect is found; with `--guided` in both ways, by turns, because the speed of a machine drifts.
+fn searched(arguments: &Arguments, simulator: &Simulator, defect: Option<&'static Defect>) -> Vec<Row> {
+    let options = simulation(arguments, defect);
+    // Without a defect nothing ends a trial early: all of them together take as long as one may.
+    let limit = match defect {
+        Some(_) => arguments.time_limit,
+        None => arguments.time_limit.div_f64(arguments.seeds as f64),
+    };
+    let pairs = trials(arguments, arguments.seeds, |number| {
+        let search = |guided| search::until_found(simulator, &options, guided, number, limit);
+        (search(false), arguments.guided.then(|| search(true)))
+    });
+    let (unguided, guided): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
+    let mut rows = vec![simulated_row(simulator, defect, UNGUIDED, unguided)];
+    let guided: Option<Vec<_>> = guided.into_iter().collect();
+    rows.extend(guided.map(|trials| simulated_row(simulator, defect, GUIDED, trials)));
+    rows
 }
 
 fn in_processes(

@@ -53,6 +53,58 @@ fn a_violation_is_told_made_smaller_and_drawn() {
 }
 
 #[test]
+fn a_guided_search_finds_the_same_on_any_number_of_threads_and_says_how_to_repeat_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
+    let (scenario, report) = (file("scenario.json"), file("report"));
+    let search = [
+        "raft",
+        "--guided",
+        "--defect",
+        "old-term-commits",
+        "--nodes",
+        "4",
+        "--until-found",
+        "--json",
+    ];
+    let found = json(&simulate(&[&search[..], &["--jobs", "1"]].concat()));
+    assert_eq!(
+        (&found["verdict"], &found["guided"]),
+        (&"invalid".into(), &true.into())
+    );
+    let written = ["--jobs", "3", "--report", &report];
+    let beside = json(&simulate(&[&search[..], &written].concat()));
+    assert_eq!(found["violations"], beside["violations"]);
+
+    let command = found["violations"][0]["command"].as_str().unwrap();
+    let words: Vec<&str> = command.split(' ').skip(2).chain(["--json"]).collect();
+    assert_eq!(json(&simulate(&words))["violations"], found["violations"]);
+
+    std::fs::copy(file("report/scenario.json"), &scenario).unwrap();
+    let again = json(&simulate(&["raft", "--scenario", &scenario, "--json"]));
+    assert_eq!(again["violations"][0]["what"], found["violations"][0]["what"]);
+    assert_eq!(again["options"]["nodes"], 4, "what is given is not drawn");
+    assert!(again["options"]["stress"]["election_ticks"].is_u64(), "{again}");
+}
+
+#[test]
+fn calibrate_puts_guided_runs_beside_usual_ones() {
+    let directory = tempfile::tempdir().unwrap();
+    let words = "calibrate --guided --defect forgotten-votes --seeds 6 --time-limit 3s --json --runs-dir";
+    let words: Vec<&str> = words.split(' ').collect();
+    let output = partita(&words).arg(directory.path()).output().unwrap();
+    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    let calibration = json(&output);
+    let rows = calibration["searched"].as_array().unwrap().iter();
+    let found: Vec<_> = rows
+        .map(|row| (row["faults"].as_str().unwrap(), row["found"].as_u64().unwrap()))
+        .collect();
+    assert_eq!(found, [("all", 6), ("guided", 6), ("all", 0), ("guided", 0)]);
+    assert_eq!(calibration["speedup"]["compared"], 1);
+    assert_eq!(calibration["processes"], serde_json::json!([]));
+}
+
+#[test]
 fn a_search_that_runs_out_of_time_says_where_to_go_on() {
     let printed = |more: &[&str]| {
         String::from_utf8(simulate(&[&["raft", "--first", "500"], more].concat()).stdout).unwrap()
@@ -70,6 +122,7 @@ fn what_can_not_be_simulated_is_a_usage_error() {
         &["no-such-protocol"][..],
         &["raft", "--defect", "no-such-defect"],
         &["raft", "--nodes", "0"],
+        &["raft", "--guided", "--clients", "0"],
         &["raft", "--scenario", "/no/such/file"],
     ] {
         let output = simulate(wrong);

@@ -13,7 +13,7 @@ use partita_protocols::{
     Command, Config, Effect, Facts, Input, NodeId, OnDisk, Protocol, Random, RecoverError, RequestId, Role,
     Status, coded,
 };
-use partita_simulator::{Options, hunt};
+use partita_simulator::{Options, hunt_guided};
 
 /// The bug to try.
 pub(crate) static HASTY: AtomicBool = AtomicBool::new(false);
@@ -28,7 +28,7 @@ pub(crate) fn options() -> Options {
 
 fn main() {
     HASTY.store(std::env::args().any(|it| it == "hasty"), Ordering::Relaxed);
-    match hunt::<FixedLeader>(0..1_000, &options()) {
+    match hunt_guided::<FixedLeader>(0..1_000, &options()) {
         Some(failure) => println!("{failure}"),
         None => println!("1000 runs, and nothing wrong"),
     }

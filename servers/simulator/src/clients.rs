@@ -4,14 +4,13 @@ use std::fmt;
 
 use partita_protocols::store::{self, Answer};
 use partita_protocols::{Administration, Decode, NodeId, Proposal, Query, Random, RequestId};
+use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
+use crate::conditions::Habits;
 use crate::load::{Ask, ClientDid, ClientEvent, Ended, Load};
 use crate::queue::{MILLISECOND, Time};
 use crate::trace::shortened;
-
-/// How long a client waits before it asks elsewhere.
-const CLIENT_PATIENCE: Time = 300 * MILLISECOND;
 
 /// A request on its way.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +66,7 @@ impl fmt::Display for Outcome {
 /// All clients.
 pub(crate) struct Clients {
     random: Random,
+    habits: Habits,
     /// Whom they know of.
     pub(crate) nodes: Vec<NodeId>,
     clients: Vec<Client>,
@@ -107,7 +107,13 @@ pub(crate) enum Patience {
 }
 
 impl Clients {
-    pub(crate) fn new(random: Random, nodes: Vec<NodeId>, count: usize, load: Box<dyn Load>) -> Clients {
+    pub(crate) fn new(
+        random: Random,
+        habits: Habits,
+        nodes: Vec<NodeId>,
+        count: usize,
+        load: Box<dyn Load>,
+    ) -> Clients {
         let client = |&target: &NodeId| Client {
             target,
             doing: None,
@@ -115,6 +121,7 @@ impl Clients {
         };
         Clients {
             random,
+            habits,
             // Each begins where it likes: where there is a leader it is soon told of it.
             clients: nodes.iter().map(client).cycle().take(count).collect(),
             nodes,
@@ -137,15 +144,33 @@ impl Clients {
         }
     }
 
-    /// How long a client thinks before its next request, or a request or its answer travels.
+    /// How long a request or its answer travels.
     pub(crate) fn delay(&mut self) -> Time {
-        self.random.random_range(MILLISECOND / 2..10 * MILLISECOND)
+        self.random.random_range(MILLISECOND / 2..self.habits.travel)
+    }
+
+    /// How long a client thinks before its next request.
+    pub(crate) fn thought(&mut self, now: Time) -> Time {
+        match self.habits.burst {
+            Some(every) => every - now % every,
+            None => self.delay(),
+        }
+    }
+
+    /// Clients that ask in bursts mostly turn to one of the nodes that take themselves for leaders.
+    pub(crate) fn find_leader(&mut self, client: usize, leaders: impl FnOnce() -> Vec<NodeId>) {
+        if self.habits.burst.is_some()
+            && self.random.random_bool(0.7)
+            && let Some(&leader) = leaders().choose(&mut self.random)
+        {
+            self.clients[client].target = leader;
+        }
     }
 
     /// The client's next request, and the node that it goes to.
     pub(crate) fn next(&mut self, client: usize, request: RequestId, now: Time) -> Option<(NodeId, Request)> {
         let asked = self.load.ask(client, now)?;
-        if self.random.random_bool(0.02) {
+        if self.random.random_bool(self.habits.stray) {
             // Now and then somebody asks where nobody else does, as at a leader that has been replaced.
             self.clients[client].target = self.any_node();
         }
@@ -154,7 +179,7 @@ impl Clients {
         me.doing = Some(Doing {
             request,
             writes: matches!(asked, Ask::Apply(_)),
-            until: now + CLIENT_PATIENCE,
+            until: now + self.habits.patience,
         });
         let asked = match asked {
             Ask::Apply(command) => Request::Apply(Proposal { request, command }),
@@ -185,7 +210,7 @@ impl Clients {
     /// planned already: one look ahead is enough for all requests that come before it.
     pub(crate) fn begin_to_wait(&mut self, client: usize) -> Option<Time> {
         let looks = std::mem::replace(&mut self.clients[client].looks, true);
-        (!looks).then_some(CLIENT_PATIENCE)
+        (!looks).then_some(self.habits.patience)
     }
 
     /// What is left of a client's patience when it looks.

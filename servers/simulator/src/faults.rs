@@ -1,4 +1,4 @@
-//! Draws what goes wrong.
+//! Draws what goes wrong, by the clock.
 //!
 //! Each run draws some of the [`KINDS`] and leaves the others out: a run in which everything goes wrong at
 //! once hides what only one thing going wrong again and again shows.
@@ -7,6 +7,7 @@ use partita_protocols::{NodeId, Random};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
+use crate::membership::{self, Spans};
 use crate::queue::{MILLISECOND, Time};
 use crate::schedule::{Entry, Fault};
 
@@ -193,7 +194,14 @@ impl Faults {
             }
             Kind::SlowDisk => entry(Fault::SlowDisk(first)),
             Kind::Rot => self.rot(first, &nodes, view),
-            Kind::Members => self.change_members(view),
+            Kind::Members => {
+                let spans = Spans {
+                    apart: 300 * MILLISECOND,
+                    cut_within: 30 * MILLISECOND,
+                    cut_for: 200 * MILLISECOND..self.lasts_max,
+                };
+                membership::change(&mut self.random, view, spans)
+            }
             Kind::Transfer => {
                 let to = view.members.choose(&mut self.random).copied();
                 entry(Fault::Transfer(to.filter(|_| self.random.random_bool(0.6))))
@@ -244,54 +252,6 @@ impl Faults {
         entries
     }
 
-    /// Adds and removes members, some shortly after another, so that there are never fewer than three of them
-    /// for long. Often the leader is cut off just then, with a change in its log that few others have; or with
-    /// so many of those who stay that they are a majority of the new members.
-    fn change_members(&mut self, view: &View) -> Vec<Entry> {
-        let mut members = view.members.clone();
-        let mut candidates = view.candidates.clone();
-        let mut at_us = view.now + 1;
-        let mut entries = Vec::new();
-        let changes = self.random.random_range(1..=3);
-        for _ in 0..changes {
-            let removable = if members.len() > 3 { members.len() } else { 0 };
-            // Of many rather fewer: two majorities that do not meet are two removals apart.
-            let add_share = if members.len() > 4 { 0.3 } else { 0.5 };
-            let add = removable == 0 || self.random.random_bool(add_share);
-            let fault = if add && !candidates.is_empty() {
-                let node = candidates.swap_remove(self.random.random_range(0..candidates.len()));
-                Fault::AddMember(node)
-            } else if removable > 0 {
-                Fault::RemoveMember(members.swap_remove(self.random.random_range(0..removable)))
-            } else {
-                break;
-            };
-            entries.push(Entry {
-                at_us,
-                fault,
-                for_us: 0,
-            });
-            at_us += self.random.random_range(1..300 * MILLISECOND);
-        }
-        if let Some(leader) = view.leader.filter(|_| self.random.random_bool(0.5)) {
-            let mut nodes = view.nodes.clone();
-            nodes.retain(|&node| node != leader);
-            nodes.shuffle(&mut self.random);
-            nodes.insert(0, leader);
-            let mut size = self.random.random_range(1..=nodes.len().div_ceil(2));
-            if self.random.random_bool(0.5) {
-                nodes[1..].sort_by_key(|node| !members.contains(node));
-                size = members.len() / 2 + 1;
-            }
-            entries.push(Entry {
-                at_us: view.now + self.random.random_range(1..30 * MILLISECOND),
-                fault: split(&nodes, size, false),
-                for_us: self.random.random_range(200 * MILLISECOND..self.lasts_max),
-            });
-        }
-        entries
-    }
-
     /// The same, some times, for a short while each.
     fn repeat(&mut self, mut at_us: Time, longest_ms: Time, fault: &Fault) -> Vec<Entry> {
         let times = self.random.random_range(3..=8);
@@ -322,7 +282,8 @@ pub(crate) fn speed_percent(random: &mut Random, drift_percent: u32) -> u32 {
     random.random_range(slowest..=fastest)
 }
 
-fn split(nodes: &[NodeId], size: usize, one_way: bool) -> Fault {
+/// Cuts the first so many off from the rest.
+pub(crate) fn split(nodes: &[NodeId], size: usize, one_way: bool) -> Fault {
     let (one, other) = nodes.split_at(size.min(nodes.len()));
     Fault::Partition {
         one: one.to_vec(),

@@ -26,10 +26,21 @@ pub struct Failure {
 ///
 /// A test of a protocol is one line: `assert!(hunt::<MyRaft>(0..1_000, &Options::default()).is_none())`.
 pub fn hunt<P: Protocol>(seeds: Range<u64>, options: &Options) -> Option<Failure> {
+    first_failure::<P>(seeds.map(|seed| (seed, options.clone())))
+}
+
+/// The same with [guided](Options::guided) runs, which find most bugs sooner.
+///
+/// The protocol must take its timeouts from its [`Config`](partita_protocols::Config), or it gains little.
+pub fn hunt_guided<P: Protocol>(seeds: Range<u64>, options: &Options) -> Option<Failure> {
+    first_failure::<P>(seeds.map(|seed| (seed, options.guided(seed))))
+}
+
+fn first_failure<P: Protocol>(runs: impl Iterator<Item = (u64, Options)>) -> Option<Failure> {
     let run =
         |seed, options: &Options, extras| Ok::<_, Infallible>(simulate_with::<P>(seed, options, extras));
-    for seed in seeds {
-        let Ok(recorded) = run(seed, options, Extras::default());
+    for (seed, options) in runs {
+        let Ok(recorded) = run(seed, &options, Extras::default());
         let Some(violation) = recorded.report.violation else {
             continue;
         };
@@ -37,7 +48,7 @@ pub fn hunt<P: Protocol>(seeds: Range<u64>, options: &Options) -> Option<Failure
             protocol: P::NAME.to_owned(),
             seed,
             workload: None,
-            options: options.clone(),
+            options,
             schedule: recorded.schedule,
             turns: None,
             independent_turns: false,

@@ -12,8 +12,11 @@
 //! - [`TraceEvent`]: what happened, for a reader. `fingerprint`: the same, for a comparison.
 //! - [`Simulator`]: the protocols by name.
 //! - `network`: delays, losses, doubles, cuts. `disk`: what a crash leaves. `node`: one node and its clock.
-//! - [`minimize`]: a smaller [`Scenario`] that still fails. [`hunt`]: the first failure of a protocol of your own, and that.
-//! - [`schedule`]: faults as data. `faults`: draws them. `operator`: changes members, moves leaders.
+//! - [`minimize`]: a smaller [`Scenario`] that still fails. [`hunt_guided`], [`hunt`]: the first failure of a protocol of
+//!   your own, and that.
+//! - [`schedule`]: faults as data. `faults`, `membership`: draw them. `operator`: changes members, moves leaders.
+//! - [`Options::guided`]: runs that find bugs sooner. `swarm` draws their sizes, `conditions` has their timeouts
+//!   ([`Stress`]), and `aim` draws their faults.
 //! - [`invariants`]: what must hold after every step. [`Repeat`]: the same for the steps of real processes.
 //! - [`Load`]: what clients do, and who judges it; [`ClientEvent`]: what they did and saw. [`Lists`]: single-writer lists, of which every read must be
 //!   a prefix, no shorter than what was acknowledged or read before it. [`Registers`]: registers that are
@@ -26,7 +29,9 @@
 //! a later one.
 
 mod ahead;
+mod aim;
 mod clients;
+mod conditions;
 mod disk;
 mod faults;
 mod fingerprint;
@@ -35,6 +40,7 @@ mod hunting;
 pub mod invariants;
 mod lists;
 mod load;
+mod membership;
 mod minimize;
 mod mishaps;
 mod names;
@@ -51,10 +57,12 @@ pub mod schedule;
 mod settings;
 mod simulation;
 mod step;
+mod swarm;
 mod trace;
 mod world;
 
-pub use hunting::{Failure, hunt};
+pub use conditions::Stress;
+pub use hunting::{Failure, hunt, hunt_guided};
 pub use invariants::{Invariant, Observed};
 pub use lists::Lists;
 pub use load::{Ask, ClientDid, ClientEvent, Ended, Load};

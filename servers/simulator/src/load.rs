@@ -5,6 +5,7 @@ use partita_protocols::{Command, NodeId, Protocol, Random, Serves};
 
 use crate::lists::Lists;
 use crate::registers::Registers;
+use crate::report::Options;
 
 /// What a client wants.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,9 +63,10 @@ pub trait Load {
 }
 
 /// What clients of a protocol do if nothing else is said.
-pub(crate) fn of<P: Protocol>(clients: usize, random: Random) -> Box<dyn Load> {
+pub(crate) fn of<P: Protocol>(options: &Options, random: Random) -> Box<dyn Load> {
     match P::FACTS.serves {
-        Serves::Store => Box::new(Lists::new(clients, random)),
+        Serves::Store => Box::new(Lists::new(options.clients, random)),
+        Serves::WriteOnceRegisters if options.stress.is_some() => Box::new(Registers::contended(random)),
         Serves::WriteOnceRegisters => Box::new(Registers::new(random)),
     }
 }

@@ -135,13 +135,18 @@ impl<P: Protocol> Simulation<P> {
     }
 
     /// A bit rots, unless a majority could then be gone for good: because another has rotted, or because the
-    /// members are few, or becoming fewer. Says whether it did.
+    /// members are few, or becoming fewer; or because they have not started yet. Says whether it did.
     fn rot(&mut self, node: NodeId) -> bool {
         let members = self
             .world
             .leader()
             .map_or_else(Vec::new, |leader| self.world.members(leader));
-        let rots = members.len() >= 3 && self.world.rotten().is_none() && !self.operator.may_remove(&members);
+        // To tell a lost disk from a new one, such a protocol needs every member for its first start.
+        let is_starting = P::FACTS.recovers_lost_disks && !self.world.has_committed;
+        let rots = self.operator.established(&members) >= 3
+            && !is_starting
+            && self.world.rotten().is_none()
+            && !self.operator.may_remove(&members);
         if rots {
             self.world.rot(node);
         }
@@ -181,7 +186,7 @@ impl<P: Protocol> Simulation<P> {
         self.world.fingerprint.text("healed");
         self.note(None, || Happened::Healed);
         self.world.network.heal();
-        self.world.network.stormy = false;
+        self.world.aim = None;
         self.world.set_clocks_going();
         for node in self.world.names() {
             self.world.resume(node, &mut self.ahead);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use partita_protocols::{NodeId, Random};
 use rand::RngExt;
 
+use crate::conditions::{Conditions, Weather};
 use crate::queue::{MILLISECOND, Time};
 
 /// The network between nodes. Messages overtake each other, as each has a delay of its own.
@@ -13,6 +14,8 @@ pub(crate) struct Network {
     random: Random,
     /// Directed links that let nothing through, and how often each was cut: partitions overlap.
     cut: BTreeMap<(NodeId, NodeId), u32>,
+    /// What befalls messages outside a storm.
+    weather: Weather,
     /// Is it a bad time: losses, doubles, and long delays?
     pub(crate) stormy: bool,
 }
@@ -26,10 +29,11 @@ pub(crate) enum Deliveries {
 }
 
 impl Network {
-    pub(crate) fn new(random: Random) -> Network {
+    pub(crate) fn new(random: Random, weather: Weather) -> Network {
         Network {
             random,
             cut: BTreeMap::new(),
+            weather,
             stormy: false,
         }
     }
@@ -39,7 +43,7 @@ impl Network {
         let (loss, double, slow) = if self.stormy {
             (0.2, 0.1, 0.2)
         } else {
-            (0.001, 0.002, 0.01)
+            (self.weather.loss, self.weather.double, self.weather.slow)
         };
         if self.is_cut(from, to) || self.random.random_bool(loss) {
             return Deliveries::None;
@@ -54,7 +58,7 @@ impl Network {
 
     fn delay(&mut self, slow: f64) -> Time {
         let longest = if self.random.random_bool(slow) {
-            200 * MILLISECOND
+            self.weather.slowest
         } else {
             2 * MILLISECOND
         };
@@ -85,8 +89,10 @@ impl Network {
         }
     }
 
-    /// Mends all links.
+    /// Mends all links, ends a storm, and loses no more messages than usual.
     pub(crate) fn heal(&mut self) {
+        self.stormy = false;
+        self.weather.loss = Conditions::USUAL.weather.loss;
         self.cut.clear();
     }
 }

@@ -10,11 +10,8 @@ use crate::clients::Request;
 use crate::disk::Disk;
 use crate::queue::{MILLISECOND, Time};
 
-/// The length of a tick by a clock that goes right, and heartbeats and elections in ticks: as in the real
-/// replica.
-const TICK: Time = 10 * MILLISECOND;
-pub(crate) const HEARTBEAT_TICKS: u32 = 5;
-pub(crate) const ELECTION_TICKS: u32 = 50;
+/// The length of a tick by a clock that goes right: as in the real replica.
+pub(crate) const TICK: Time = 10 * MILLISECOND;
 
 /// What happens at a node.
 #[derive(Clone, Debug)]

@@ -21,6 +21,8 @@ pub(crate) struct Operator {
     /// The removals that were asked for and may have happened. That one is turned down says nothing about another of
     /// the same node.
     leaving: BTreeMap<RequestId, NodeId>,
+    /// The additions that were asked for and may be half done.
+    joining: BTreeMap<RequestId, NodeId>,
     /// How many nodes may run.
     nodes_max: usize,
     /// How many names were given.
@@ -33,6 +35,7 @@ impl Operator {
             random,
             pending: BTreeMap::new(),
             leaving: BTreeMap::new(),
+            joining: BTreeMap::new(),
             nodes_max: nodes + spares,
             named: nodes,
         }
@@ -53,6 +56,12 @@ impl Operator {
         self.leaving.values().any(|node| members.contains(node))
     }
 
+    /// How many of these are members for certain. While one is being added, a quorum of those before is needed, too.
+    pub(crate) fn established(&self, members: &[NodeId]) -> usize {
+        let is_joining = |member| self.joining.values().any(|node| node == member);
+        members.iter().filter(|&member| !is_joining(member)).count()
+    }
+
     /// How long a request travels.
     pub(crate) fn delay(&mut self) -> Time {
         self.random.random_range(MILLISECOND / 2..10 * MILLISECOND)
@@ -66,6 +75,7 @@ impl Operator {
                 self.leaving.insert(request, node);
             }
             Administration::AddMember(node) => {
+                self.joining.insert(request, node);
                 let number = node.as_str().trim_start_matches('n').parse();
                 self.named = self.named.max(number.unwrap_or(0));
             }
@@ -88,6 +98,16 @@ impl Operator {
             Outcome::Rejected => counts.admin_rejected += 1,
             Outcome::Refused(_) => counts.admin_refused += 1,
             Outcome::Unknown | Outcome::Answer(_) => counts.admin_unknown += 1,
+        }
+        match (what, outcome) {
+            // Members change one at a time, so what was asked for earlier is over.
+            (Administration::AddMember(_) | Administration::RemoveMember(_), Outcome::Done) => {
+                self.joining.retain(|&asked, _| asked > request);
+            }
+            (_, Outcome::Rejected | Outcome::Refused(_)) => {
+                self.joining.remove(&request);
+            }
+            _ => {}
         }
         match (what, outcome) {
             (Administration::RemoveMember(node), Outcome::Done) => {

@@ -76,6 +76,11 @@ impl<E> Queue<E> {
         self.order.push(Reverse(key));
     }
 
+    /// How many events are to come.
+    pub(crate) fn len(&self) -> usize {
+        self.order.len()
+    }
+
     /// When the next event is.
     pub(crate) fn next_time(&self) -> Option<Time> {
         self.order.peek().map(|&Reverse(key)| key.time())

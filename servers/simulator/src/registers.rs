@@ -12,17 +12,24 @@ use rand::{RngExt, SeedableRng};
 
 use crate::load::{Ask, Ended, Load};
 
-/// After how many requests there is a new register.
-const REQUESTS_A_REGISTER: u64 = 12;
-/// Most requests are about one of so many that are the newest, about which clients compete;
-const NEWEST: u64 = 3;
-/// some about one of so many, with which something may have gone wrong; and a few about any.
-const RECENT: u64 = 30;
+/// What is asked for.
+#[derive(Clone, Copy, Debug)]
+struct Mix {
+    /// After how many requests there is a new register.
+    requests_a_register: u64,
+    /// Most requests are about one of so many that are the newest, about which clients compete;
+    newest: u64,
+    /// some about one of so many, with which something may have gone wrong; and a few about any.
+    recent: u64,
+    /// The share of reads.
+    reads: f64,
+}
 
 /// The registers, and what is known of each.
 #[derive(Debug)]
 pub struct Registers {
     random: Random,
+    mix: Mix,
     requests: u64,
     registers: BTreeMap<u64, Register>,
     /// What each client waits for.
@@ -53,16 +60,16 @@ enum Asked {
 impl Load for Registers {
     fn ask(&mut self, client: usize, _now_us: u64) -> Option<Ask> {
         self.requests += 1;
-        let newest = self.requests / REQUESTS_A_REGISTER;
+        let newest = self.requests / self.mix.requests_a_register;
         let age = match self.random.random_range(0..10) {
-            0..6 => self.random.random_range(0..NEWEST),
-            6..9 => self.random.random_range(0..RECENT),
+            0..6 => self.random.random_range(0..self.mix.newest),
+            6..9 => self.random.random_range(0..self.mix.recent),
             _ => self.random.random_range(0..=newest),
         };
         let register = newest.saturating_sub(age);
         let state = self.registers.entry(register).or_default();
         let key = name(register);
-        let reads = self.random.random_bool(0.5);
+        let reads = self.random.random_bool(self.mix.reads);
         let (asked, operation) = if reads {
             let was_decided = state.decided.is_some();
             (
@@ -106,9 +113,28 @@ impl Registers {
     pub fn new(random: Random) -> Registers {
         Registers {
             random,
+            mix: Mix {
+                requests_a_register: 12,
+                newest: 3,
+                recent: 30,
+                reads: 0.5,
+            },
             requests: 0,
             registers: BTreeMap::new(),
             doing: BTreeMap::new(),
+        }
+    }
+
+    /// For few clients that ask at the same moment: they mostly propose for the same register, which is still undecided.
+    pub(crate) fn contended(random: Random) -> Registers {
+        Registers {
+            mix: Mix {
+                requests_a_register: 8,
+                newest: 1,
+                recent: 6,
+                reads: 0.3,
+            },
+            ..Registers::new(random)
         }
     }
 

@@ -4,6 +4,8 @@ use partita_protocols::config::CLOCK_DRIFT_PERCENT_MAX;
 use partita_protocols::{Defect, NodeId};
 use serde::{Deserialize, Serialize};
 
+use crate::conditions::Stress;
+
 /// What to run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Options {
@@ -31,6 +33,10 @@ pub struct Options {
     /// fault of the protocol's.
     #[serde(default)]
     pub jumps_under_leases: bool,
+    /// Harsher conditions than those of a real cluster, as in [guided](Options::guided) runs. Faults are then drawn right
+    /// after steps, not by the clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stress: Option<Stress>,
     /// The deliberate bug that all nodes have, if any.
     #[serde(with = "crate::names::defect")]
     pub defect: Option<&'static Defect>,
@@ -51,6 +57,7 @@ impl Default for Options {
             lease_reads: None,
             clock_drift_percent: CLOCK_DRIFT_PERCENT_MAX,
             jumps_under_leases: false,
+            stress: None,
             defect: None,
         }
     }

@@ -40,6 +40,7 @@ impl<P: Protocol> Simulation<P> {
             self.clients
                 .reseed(self.seed ^ now.wrapping_mul(SPREAD).wrapping_mul(client));
         }
+        self.clients.find_leader(client, || self.world.leaders());
         let request = self.new_request(Requester::Client(client));
         let Some((node, asked)) = self.clients.next(client, request, self.ahead.events.now()) else {
             self.ahead.events.after(IDLE, Event::ClientNext(client));
@@ -97,7 +98,7 @@ impl<P: Protocol> Simulation<P> {
                 node: None,
                 what,
             })?;
-        let delay = self.clients.delay();
+        let delay = self.clients.thought(now);
         if self.script.is_none() {
             self.ahead.events.after(delay, Event::ClientNext(client));
         }

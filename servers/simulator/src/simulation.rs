@@ -7,7 +7,9 @@ use partita_protocols::{NodeId, Protocol, Random, RequestId};
 use rand::{RngExt, SeedableRng};
 
 use crate::ahead::Ahead;
+use crate::aim::Aim;
 use crate::clients::{Clients, Outcome};
+use crate::conditions::Conditions;
 use crate::faults::{Faults, View};
 use crate::load::{self, ClientEvent, Load};
 use crate::network::Network;
@@ -21,9 +23,9 @@ use crate::settings::Settings;
 use crate::trace::{Happened, Recorder, TraceEvent};
 use crate::world::World;
 
-/// How long a run goes on when the cluster has shown that it works again: what was wrong before may show only when
-/// those that were behind have caught up.
-const SETTLING: Time = 500 * MILLISECOND;
+/// So many events may be to come for each link and each client under stress, where no fault lasts for long. A sound
+/// protocol has a few.
+const EVENTS_EACH_MAX: usize = 300;
 
 /// Something that happens.
 #[derive(Debug)]
@@ -155,11 +157,24 @@ fn assertion(panic: &dyn Any) -> Violation {
     }
 }
 
+/// Where nodes answer each other's answers, every message that comes twice adds to those under way. The run would never
+/// end.
+fn flood(events_max: usize) -> Violation {
+    Violation {
+        time_us: 0,
+        property: "bounded traffic",
+        node: None,
+        what: format!(
+            "about {events_max} messages are under way at once: do nodes answer each other without end?"
+        ),
+    }
+}
+
 pub(crate) struct Simulation<P: Protocol> {
     pub(crate) ahead: Ahead<P>,
     pub(crate) world: World<P>,
     pub(crate) clients: Clients,
-    /// Draws faults, unless a schedule was given.
+    /// Draws faults by the clock, unless there is stress or a schedule was given.
     faults: Option<Faults>,
     pub(crate) agenda: Agenda,
     pub(crate) operator: Operator,
@@ -194,23 +209,21 @@ impl<P: Protocol> Simulation<P> {
         let mut drawn = random(6);
         let lease_reads = drawn.random_bool(0.5);
         let fewest_entries = options.snapshot_entries.min(5);
+        let conditions = options.stress.map_or(Conditions::USUAL, Conditions::under);
         let settings = Settings {
+            conditions,
             snapshot_entries: drawn.random_range(fewest_entries..=options.snapshot_entries),
             lease_reads: options.lease_reads.unwrap_or(lease_reads),
             jumps_under_leases: options.jumps_under_leases,
             defect: options.defect,
             members: members.clone(),
         };
-        let load = extras
-            .load
-            .unwrap_or_else(|| load::of::<P>(options.clients, random(9)));
-        let faults = match extras.schedule {
-            Some(_) => None,
-            None => Some(Faults::new(
-                random(5),
-                options.clock_drift_percent,
-                options.faulty_ms,
-            )),
+        let load = extras.load.unwrap_or_else(|| load::of::<P>(options, random(9)));
+        let drift = options.clock_drift_percent;
+        let (faults, aim) = match (&extras.schedule, options.stress) {
+            (Some(_), _) => (None, None),
+            (None, Some(stress)) => (None, Some(Aim::new(random(5), stress, drift))),
+            (None, None) => (Some(Faults::new(random(5), drift, options.faulty_ms)), None),
         };
         let mut agenda = Agenda::default();
         let given = extras.schedule.unwrap_or_default();
@@ -218,13 +231,14 @@ impl<P: Protocol> Simulation<P> {
         let configs = members.iter().filter_map(|&node| settings.config(node));
         let mut world = World::new(
             configs.collect(),
-            Network::new(random(1)),
+            Network::new(random(1), conditions.weather),
             random(2),
             random(3),
             random(8),
-            options.clock_drift_percent,
+            drift,
         );
-        let mut clients = Clients::new(random(4), members, options.clients, load);
+        world.aim = aim;
+        let mut clients = Clients::new(random(4), conditions.habits, members, options.clients, load);
         if extras.traced {
             world.recorder = Recorder::on();
             clients.record = Some(Vec::new());
@@ -279,6 +293,7 @@ impl<P: Protocol> Simulation<P> {
             .events
             .after((options.faulty_ms + options.calm_ms) * MILLISECOND, Event::End);
         self.answer_all();
+        let events_max = self.events_max(options);
         while let Some(next) = self.ahead.events.next_time() {
             if let Some(due) = self.agenda.next_time().filter(|&due| due <= next) {
                 self.ahead.events.advance_to(due);
@@ -295,16 +310,36 @@ impl<P: Protocol> Simulation<P> {
             }
             self.answer_all();
             self.watch_leaders();
+            self.follow_aim();
+            if self.ahead.events.len() > events_max {
+                return Err(flood(events_max));
+            }
             if !self.works
                 && self
                     .calm_operations()
                     .is_some_and(|done| done >= options.calm_operations_min)
             {
                 self.works = true;
-                self.ahead.events.after(SETTLING, Event::End);
+                self.ahead
+                    .events
+                    .after(self.settings.conditions.settling, Event::End);
             }
         }
         self.judge_progress(options)
+    }
+
+    /// How many events may be to come before that is a flood.
+    fn events_max(&self, options: &Options) -> usize {
+        if options.stress.is_none() {
+            return usize::MAX;
+        }
+        // A schedule may add more nodes than there are spares.
+        let nodes = options.nodes.saturating_add(options.spares).max(5);
+        let links = nodes.saturating_pow(2);
+        let each = links
+            .saturating_add(options.clients)
+            .saturating_mul(EVENTS_EACH_MAX);
+        each.saturating_add(self.ahead.events.len())
     }
 
     /// How many writes ended well since all faults were over, or reads, if those are fewer.
@@ -382,6 +417,19 @@ impl<P: Protocol> Simulation<P> {
         let view = self.view();
         if let Some(faults) = &mut self.faults {
             let drawn = faults.draw_at_new_leader(&view);
+            drawn.into_iter().for_each(|entry| self.agenda.push(entry));
+        }
+    }
+
+    /// Something may go wrong because of the last step.
+    fn follow_aim(&mut self) {
+        let now = self.world.now;
+        let Some(target) = self.world.aim.as_mut().and_then(|aim| aim.take_target(now)) else {
+            return;
+        };
+        let view = self.view();
+        if let Some(aim) = &mut self.world.aim {
+            let drawn = aim.draw(&view, target);
             drawn.into_iter().for_each(|entry| self.agenda.push(entry));
         }
     }

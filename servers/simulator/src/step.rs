@@ -170,6 +170,10 @@ impl<P: Protocol> World<P> {
         };
         let status = core.status();
         let before = node.status.replace(status);
+        self.has_committed |= status.commit > 0;
+        if let (Some(aim), Some(before)) = (&mut self.aim, &before) {
+            aim.see(id, before, &status);
+        }
         let same = before.is_some_and(|before| (before.role, before.term) == (status.role, status.term));
         if self.recorder.is_on() && !same {
             self.recorder.note(self.now, Some(id), || Happened::Became {

@@ -8,6 +8,7 @@ use rand::RngExt;
 use rand::SeedableRng;
 
 use crate::ahead::Ahead;
+use crate::aim::Aim;
 use crate::disk::Disk;
 use crate::faults::speed_percent;
 use crate::fingerprint::Fingerprint;
@@ -28,12 +29,16 @@ pub(crate) struct World<P: Protocol> {
     clock_random: Random,
     clock_drift_percent: u32,
     pub(crate) invariants: Vec<Box<dyn Invariant<P>>>,
+    /// Draws faults after steps, under stress, unless a schedule was given or all faults are over.
+    pub(crate) aim: Option<Aim>,
     pub(crate) counts: Counts,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) recorder: Recorder,
     /// How many messages were sent.
     pub(crate) messages: u64,
     pub(crate) last_leadership: u64,
+    /// Some node has called something committed.
+    pub(crate) has_committed: bool,
     /// Where the effects of a step are gathered; kept, so that its memory is.
     pub(crate) effects: Vec<Effect<P::Message>>,
 }
@@ -56,11 +61,13 @@ impl<P: Protocol> World<P> {
             clock_random,
             clock_drift_percent,
             invariants: invariants::of(),
+            aim: None,
             counts: Counts::default(),
             fingerprint: Fingerprint::default(),
             recorder: Recorder::default(),
             messages: 0,
             last_leadership: 0,
+            has_committed: false,
             effects: Vec::new(),
         };
         configs.into_iter().for_each(|config| world.insert(config));
@@ -97,6 +104,14 @@ impl<P: Protocol> World<P> {
             .filter_map(|(&id, node)| Some((node.core.as_ref()?.status(), id)));
         let leading = leading.filter(|(status, _)| status.role == Role::Leader);
         leading.max_by_key(|(status, _)| status.term).map(|(_, id)| id)
+    }
+
+    /// All nodes that are up and take themselves for leaders.
+    pub(crate) fn leaders(&self) -> Vec<NodeId> {
+        let leads =
+            |node: &Node<P>| node.core.is_some() && node.status.is_some_and(|it| it.role == Role::Leader);
+        let leading = self.nodes.iter().filter(|(_, node)| leads(node));
+        leading.map(|(&id, _)| id).collect()
     }
 
     /// Starts a node from its disk, if it is down.

@@ -10,23 +10,30 @@ mod own_raft;
 use std::sync::atomic::Ordering;
 
 use fixed_leader::{FixedLeader, HASTY, options};
-use own_raft::OwnRaft;
+use own_raft::{FORGETFUL, OwnRaft};
 use partita_protocols::Protocol;
-use partita_simulator::{Options, hunt, simulate};
+use partita_simulator::{Options, hunt, hunt_guided, simulate};
 
 fn nothing_is_wrong_with<P: Protocol>(options: &Options) {
     let mut working = 0;
     for seed in 0..40 {
         let report = simulate::<P>(seed, options);
         assert_eq!(report.violation, None, "seed {seed}");
+        let guided = simulate::<P>(seed, &options.guided(seed));
+        assert_eq!(guided.violation, None, "guided seed {seed}");
         working += u64::from(report.counts.calm_writes > 0);
     }
     assert!(working > 20, "{working} of 40");
 }
 
 #[test]
-fn nothing_is_wrong_with_the_raft() {
-    nothing_is_wrong_with::<OwnRaft>(&Options::default());
+fn the_raft_is_right_until_it_forgets_its_votes() {
+    let options = Options::default();
+    nothing_is_wrong_with::<OwnRaft>(&options);
+    FORGETFUL.store(true, Ordering::Relaxed);
+    let failure = hunt_guided::<OwnRaft>(0..1_000, &options).unwrap();
+    assert_eq!(failure.violation.property, "election safety", "{failure}");
+    assert!(failure.scenario.options.stress.is_some());
 }
 
 #[test]

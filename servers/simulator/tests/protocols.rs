@@ -4,7 +4,7 @@
 //! more.
 
 use partita_protocols::{Defect, ProtocolKind};
-use partita_simulator::{Counts, Options, Report, Simulator};
+use partita_simulator::{Counts, Extras, Options, Report, Simulator};
 
 /// Tests for each protocol.
 macro_rules! tests {
@@ -20,6 +20,16 @@ macro_rules! tests {
             #[test]
             fn every_defect_is_found() {
                 super::every_defect_is_found(ProtocolKind::$kind);
+            }
+
+            #[test]
+            fn guided_runs_find_nothing_without_a_defect() {
+                super::guided_runs_find_nothing(ProtocolKind::$kind);
+            }
+
+            #[test]
+            fn guided_runs_find_every_defect_and_their_schedules_repeat_it() {
+                super::guided_runs_find_every_defect(ProtocolKind::$kind);
             }
 
             #[test]
@@ -138,5 +148,48 @@ fn the_same_seed_is_the_same_run(protocol: ProtocolKind) {
         traces.sort_unstable();
         traces.dedup();
         assert_eq!(traces.len(), reports.len(), "different seeds are different runs");
+    }
+}
+
+fn guided_runs_find_nothing(protocol: ProtocolKind) {
+    let name = protocol.name();
+    let simulator = Simulator::by_name(name).expect("it can be simulated");
+    let mut total = Counts::default();
+    let seeds = seeds(200);
+    for seed in seeds.clone() {
+        let report = (simulator.simulate)(seed, &Options::default().guided(seed));
+        assert_eq!(report.violation, None, "{name}, seed {seed}");
+        total += report.counts;
+    }
+    // Faults are dense, and clients are served all the same.
+    let each = |count| count / (seeds.end - seeds.start);
+    assert!(
+        each(total.crashes) >= 10 && each(total.partitions) >= 5,
+        "{name}: {total:?}"
+    );
+    assert!(each(total.writes - total.calm_writes) >= 10, "{name}: {total:?}");
+}
+
+fn guided_runs_find_every_defect(protocol: ProtocolKind) {
+    let name = protocol.name();
+    let simulator = Simulator::by_name(name).expect("it can be simulated");
+    for defect in Defect::all().filter(|defect| defect.fits(name)) {
+        let common = Options {
+            defect: Some(defect),
+            ..Options::default()
+        };
+        let run = |seed, extras| (simulator.simulate_with)(seed, &common.guided(seed), extras);
+        let mut runs = seeds(1_000).map(|seed| run(seed, Extras::default()));
+        let found = runs.find(|recorded| recorded.report.violation.is_some());
+        let found = found.unwrap_or_else(|| panic!("{name}: {defect} is not found"));
+        let given = Extras {
+            schedule: Some(found.schedule),
+            ..Extras::default()
+        };
+        assert_eq!(
+            run(found.report.seed, given).report,
+            found.report,
+            "{name}, {defect}"
+        );
     }
 }

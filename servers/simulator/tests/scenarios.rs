@@ -22,6 +22,7 @@ fn what_was_mended_stays_so() {
         let simulator = Simulator::by_name(&scenario.protocol).expect("a protocol");
         let recorded = (simulator.simulate_with)(scenario.seed, &scenario.options, scenario.extras());
         assert_eq!(recorded.report.violation, None, "{}", file.display());
-        assert!(recorded.report.counts.leaderships > 0, "{}", file.display());
+        let counts = recorded.report.counts;
+        assert!(counts.leaderships + counts.writes > 0, "{}", file.display());
     }
 }

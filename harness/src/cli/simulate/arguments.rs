@@ -28,6 +28,10 @@ pub(in crate::cli) struct Arguments {
     /// Start no further seed once one has violated a property
     #[arg(long, conflicts_with_all = ["seed", "scenario"])]
     pub(super) until_found: bool,
+    /// Find bugs sooner: short runs with short timeouts, and faults right after the steps of nodes. Each seed draws
+    /// --nodes, --clients and --faulty, unless they are given
+    #[arg(long, conflicts_with = "scenario")]
+    pub(super) guided: bool,
     /// Run this seed only
     #[arg(long)]
     pub(super) seed: Option<u64>,
@@ -97,6 +101,20 @@ impl Arguments {
         self.trace.is_some() || self.svg.is_some() || self.report.is_some()
     }
 
+    /// The options of one seed, from those that all have in common.
+    pub(super) fn options_of(&self, seed: u64, common: &Options) -> Options {
+        if !self.guided {
+            return common.clone();
+        }
+        let drawn = common.guided(seed);
+        Options {
+            nodes: self.nodes.unwrap_or(drawn.nodes),
+            clients: self.clients.unwrap_or(drawn.clients),
+            faulty_ms: self.faulty.map_or(drawn.faulty_ms, |_| common.faulty_ms),
+            ..drawn
+        }
+    }
+
     /// The command that repeats a seed.
     pub(super) fn repeat(&self, seed: u64) -> String {
         let mut command = format!("partita simulate {} --seed {seed}", self.protocol);
@@ -115,6 +133,9 @@ impl Arguments {
         add("clock-drift", self.clock_drift.map(|it| it.to_string()));
         add("defect", self.defect.clone());
         add("workload", self.workload.clone());
+        if self.guided {
+            command += " --guided";
+        }
         if self.jumps_under_leases {
             command += " --jumps-under-leases";
         }

@@ -105,7 +105,7 @@ fn carry_out(
         Some(scenario) => Tally::of(runs.again(scenario)?.report),
         None => sweep::run(&Sweep {
             runs,
-            options,
+            options: &|seed| arguments.options_of(seed, options),
             seeds: match alone {
                 Some(seed) => seed..seed.saturating_add(1),
                 None => arguments.first..arguments.first.saturating_add(arguments.seeds),
@@ -142,7 +142,14 @@ fn carry_out(
             Some(file) => scenario::again(&arguments.protocol, file),
             None => arguments.repeat(seed),
         };
-        let json = tally.json(runs.simulator.name, options, verdict, &command, report.as_deref());
+        let json = tally.json(
+            runs.simulator.name,
+            options,
+            arguments.guided,
+            verdict,
+            &command,
+            report.as_deref(),
+        );
         print(&format!("{json}\n"));
     } else if let Some(report) = report {
         print(&format!("report of seed {seed}: {}\n", report.display()));
@@ -162,7 +169,7 @@ fn write_run(
 ) -> Result<Option<PathBuf>, Failure> {
     let mut shown = match scenario {
         Some(scenario) => scenario,
-        None => runs.drawn(seed, options.clone())?,
+        None => runs.drawn(seed, arguments.options_of(seed, options))?,
     };
     if let Some(file) = &arguments.minimize {
         shown = scenario::minimize(runs, shown, file, arguments)?;

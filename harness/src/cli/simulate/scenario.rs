@@ -126,6 +126,11 @@ mod tests {
         .drawn(7, Options::default())
         .unwrap();
         assert_documented("scenario", &json(&drawn).unwrap());
+        let guided = Scenario {
+            options: drawn.options.guided(7),
+            ..drawn.clone()
+        };
+        assert_documented("scenario", &json(&guided).unwrap());
         let text = r#"{"protocol": "raft", "seed": 7, "options": {"nodes": 3, "spares": 0, "clients": 2, "faulty_ms": 2000,
             "calm_ms": 1000, "calm_operations_min": 1, "snapshot_entries": 50, "lease_reads": null,
             "clock_drift_percent": 10, "defect": "stale-reads"}, "schedule": [

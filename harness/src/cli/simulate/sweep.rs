@@ -23,7 +23,8 @@ const PLAIN_PROGRESS: Duration = Duration::from_secs(10);
 /// What to run.
 pub(super) struct Sweep<'a> {
     pub(super) runs: Runs,
-    pub(super) options: &'a Options,
+    /// Those of each seed.
+    pub(super) options: &'a (dyn Fn(u64) -> Options + Sync),
     pub(super) seeds: Range<u64>,
     /// Whether the first seed that fails is the last one.
     pub(super) until_found: bool,
@@ -91,7 +92,7 @@ pub(super) fn run(sweep: &Sweep<'_>) -> anyhow::Result<Tally> {
                     if seed >= end.load(Ordering::Relaxed) {
                         return;
                     }
-                    let report = sweep.runs.report(seed, sweep.options);
+                    let report = sweep.runs.report(seed, &(sweep.options)(seed));
                     if sweep.until_found && report.as_ref().is_ok_and(|report| report.violation.is_some()) {
                         end.fetch_min(seed, Ordering::Relaxed);
                     }
@@ -257,6 +258,7 @@ impl Tally {
         &self,
         protocol: &str,
         options: &Options,
+        guided: bool,
         verdict: Verdict,
         command: &dyn Fn(u64) -> String,
         report: Option<&Path>,
@@ -283,6 +285,7 @@ impl Tally {
             "reason": self.reason(verdict),
             "protocol": protocol,
             "options": options,
+            "guided": guided,
             "seeds": self.seeds,
             "violations": found.collect::<Vec<_>>(),
             "counts": counts,
@@ -376,6 +379,7 @@ pub(super) mod tests {
         let mut told = tally.json(
             "raft",
             &options,
+            false,
             Verdict::Invalid,
             &|seed| format!("partita simulate raft --seed {seed}"),
             Some(Path::new("/runs/seed 7/report.html")),
