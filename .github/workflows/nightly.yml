@@ -102,8 +102,9 @@ jobs:
         run: |
           seeds=100000000
           for nodes in 3 4 5; do
-            target/release/partita simulate "$PROTOCOL" --nodes "$nodes" --first "$((GITHUB_RUN_NUMBER * seeds))" \
-              --seeds "$seeds" --time-limit 10m --until-found --quiet
+            search=("$PROTOCOL" --nodes "$nodes" --first "$((GITHUB_RUN_NUMBER * seeds))" --seeds "$seeds")
+            target/release/partita simulate "${search[@]}" --time-limit 5m --until-found --quiet --guided
+            target/release/partita simulate "${search[@]}" --time-limit 5m --until-found --quiet
           done
 
   # The checker against an exhaustive one, with far more random histories than its normal tests have.
