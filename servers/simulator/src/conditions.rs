@@ -89,12 +89,13 @@ impl Conditions {
     };
 
     /// Stored scenarios repeat their runs only as long as these numbers, and what clients draw, stay as they are.
-    pub(crate) fn under(stress: Stress) -> Conditions {
+    pub(crate) fn under(stress: Stress, clients: usize) -> Conditions {
         let election = stress.election();
         Conditions {
             heartbeat_ticks: (stress.ticks() / 3).max(1),
             election_ticks: stress.ticks(),
-            window: 3,
+            // Too small a one for the clients would keep them waiting until they give up, however long the calm is.
+            window: (clients as u64 * 3 / 4).max(3),
             weather: Weather {
                 loss: f64::from(stress.loss_percent.min(100)) / 100.0,
                 double: 0.02,

@@ -160,7 +160,9 @@ impl<P: Protocol> Simulation<P> {
             .world
             .leader()
             .is_some_and(|leader| members(leader).contains(&node));
-        if P::FACTS.recovers_lost_disks && is_member {
+        // One that began alone knows nobody who could tell it that the cluster is not new.
+        let knows_others = self.settings.members != [node];
+        if P::FACTS.recovers_lost_disks && is_member && knows_others {
             self.world.replace_disk(node, &mut self.ahead)?;
         }
         Ok(())

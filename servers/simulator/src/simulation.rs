@@ -209,7 +209,9 @@ impl<P: Protocol> Simulation<P> {
         let mut drawn = random(6);
         let lease_reads = drawn.random_bool(0.5);
         let fewest_entries = options.snapshot_entries.min(5);
-        let conditions = options.stress.map_or(Conditions::USUAL, Conditions::under);
+        let conditions = options.stress.map_or(Conditions::USUAL, |stress| {
+            Conditions::under(stress, options.clients)
+        });
         let settings = Settings {
             conditions,
             snapshot_entries: drawn.random_range(fewest_entries..=options.snapshot_entries),

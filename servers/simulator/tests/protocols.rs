@@ -193,3 +193,13 @@ fn guided_runs_find_every_defect(protocol: ProtocolKind) {
         );
     }
 }
+
+#[test]
+fn many_clients_do_not_choke_a_guided_run() {
+    let simulator = Simulator::by_name("multi-paxos").expect("it can be simulated");
+    let options = Options {
+        clients: 40,
+        ..Options::default().guided(1)
+    };
+    assert_eq!((simulator.simulate)(1, &options).violation, None);
+}

@@ -12,7 +12,8 @@
 //! may have promised was of effect only together with others that had started, f of them at least. The first
 //! start therefore needs every member, once. It goes in two steps, so that a crash in the midst of it does
 //! not leave some started, and others that can not tell that they are new: first each writes down that the
-//! cluster is new (*founded*), and only when all have it, they start.
+//! cluster is new (*founded*), and only when all have it, they start. A node that began a cluster alone has
+//! nobody to ask, so it must not come back with an empty disk.
 //!
 //! **If it is not new**, the node that forgot is a failed one, and comes back by a reconfiguration: it asks
 //! the primary (Recovery), which has the group agree on an epoch in which this life of the node, by its
