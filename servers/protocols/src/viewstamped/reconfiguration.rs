@@ -241,7 +241,6 @@ impl Viewstamped {
         self.group = group;
         self.wanted_by.clear();
         self.old_logs.clear();
-        self.end_waiting(effects);
         if self.view < first {
             self.move_to(first, effects);
         }
@@ -259,6 +258,9 @@ impl Viewstamped {
             self.view_unsaved &= self.view > first;
             self.save_view(effects);
         }
+        // After the epoch is written: if only this survived a crash, the node would have a vote in the epoch before, whose
+        // promises it has forgotten.
+        self.end_waiting(effects);
         if self.view == first {
             self.take_part_in_view(effects);
         }
