@@ -87,8 +87,9 @@ impl Zab {
     /// Does it take part in elections? So does a node whose removal is not known to be committed: it may be
     /// the only one to hold the activation, and so the only one that the others may follow.
     fn takes_part(&self) -> bool {
-        let committed = self.ensembles.at(self.commit);
-        self.ensemble().contains(self.config.me) || committed.contains(self.config.me)
+        // After a restart, not even its own addition may be known to be committed.
+        let mut possible = self.ensembles.since(self.commit);
+        possible.any(|ensemble| ensemble.contains(self.config.me))
     }
 
     pub(super) fn own_vote(&self) -> Vote {

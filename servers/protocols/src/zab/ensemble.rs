@@ -105,6 +105,12 @@ impl Ensembles {
         &self.at[after.saturating_sub(1)].1
     }
 
+    /// The one that holds at this index, and all later ones.
+    pub(super) fn since(&self, index: u64) -> impl Iterator<Item = &Ensemble> {
+        let later = self.at.iter().filter(move |(since, _)| *since > index);
+        std::iter::once(self.at(index)).chain(later.map(|(_, ensemble)| ensemble))
+    }
+
     /// The index of the last transaction that changed it, or of the place that the history begins at.
     pub(super) fn changed_at(&self) -> u64 {
         self.at[self.at.len() - 1].0
