@@ -81,7 +81,9 @@ mod tests {
         )
         .unwrap();
         assert_eq!(trial.found.len(), 1);
-        let trial = until_found(simulator, &options(None), true, 1, Duration::from_millis(50)).unwrap();
-        assert!(trial.found.is_empty() && trial.seconds >= 0.05, "{trial:?}");
+        for guided in [false, true] {
+            let trial = until_found(simulator, &options(None), guided, 1, Duration::from_millis(50)).unwrap();
+            assert!(trial.found.is_empty() && trial.seconds >= 0.05, "{trial:?}");
+        }
     }
 }

@@ -23,6 +23,12 @@ fn what_was_mended_stays_so() {
         let recorded = (simulator.simulate_with)(scenario.seed, &scenario.options, scenario.extras());
         assert_eq!(recorded.report.violation, None, "{}", file.display());
         let counts = recorded.report.counts;
-        assert!(counts.leaderships + counts.writes > 0, "{}", file.display());
+        // Viewstamped's first view is not counted, and a guided run may be too short for a second.
+        let worked_in_first_view = scenario.options.stress.is_some() && counts.writes > 0;
+        assert!(
+            counts.leaderships > 0 || worked_in_first_view,
+            "{}",
+            file.display()
+        );
     }
 }
