@@ -114,6 +114,8 @@ impl Raft {
     /// a time: the next begins when the last is committed.
     fn free_for_change(&mut self, request: RequestId, effects: &mut Effects) -> Option<&mut Leadership> {
         let under_way = self.members.current().is_joint() || self.members.current_index() > self.commit;
+        // A leader without a vote steps down with its first commit.
+        let is_leaving = !self.members.current().is_voter(self.config.me);
         let Role::Leader(leadership) = &mut self.role else {
             let leader = self.leader;
             effects.push(Effect::Refuse { request, leader });
@@ -121,7 +123,7 @@ impl Raft {
         };
         let why = if under_way || leadership.change.is_some() {
             "another change of members is under way"
-        } else if leadership.handover.is_some() {
+        } else if is_leaving || leadership.handover.is_some() {
             "the leader is handing over"
         } else {
             return Some(leadership);

@@ -83,6 +83,13 @@ impl Raft {
     pub(super) fn answer_pre_vote(&mut self, from: NodeId, last: Position, effects: &mut Effects) {
         let granted = self.is_up_to_date(last);
         self.promise_message(from, Body::PreVoteReply { granted }, effects);
+        // Whoever refuses for its better log must offer that log instead, or there may never be a leader. A voter
+        // does so anyway. A learner is asked by one whose uncommitted membership gives it a vote, and so it stands
+        // this once. That is safe: it needs the majority that its own log names, in which it does not count.
+        let is_in_the_way = last < self.log.last() && !self.may_stand();
+        if is_in_the_way && self.silence_ticks >= self.patience_ticks {
+            self.begin_pre_vote(effects);
+        }
     }
 
     pub(super) fn count_pre_vote(&mut self, from: NodeId, granted: bool, effects: &mut Effects) {

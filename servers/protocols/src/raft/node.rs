@@ -201,10 +201,11 @@ impl Raft {
         self.bound_ticks = self.bound_ticks.saturating_sub(1);
         match self.role {
             Role::Leader(_) => self.tick_leader(effects),
-            _ if self.silence_ticks >= self.patience_ticks && self.may_stand() => {
-                self.begin_pre_vote(effects)
-            }
-            _ => {}
+            _ if self.silence_ticks < self.patience_ticks => {}
+            _ if self.may_stand() => self.begin_pre_vote(effects),
+            Role::Follower => {}
+            // A learner that stood because it was asked does not try again by itself.
+            Role::PreCandidate { .. } | Role::Candidate { .. } => self.become_follower(effects),
         }
     }
 

@@ -229,6 +229,69 @@ fn a_node_that_nobody_has_welcomed_waits_and_elects_nobody() {
     );
 }
 
+/// The learner n4 with an entry of term 2, long after it has last heard of the leader.
+fn forsaken_learner() -> Raft {
+    let config = Config::new(n(4), [n(1), n(2), n(3)], HEARTBEAT_TICKS, ELECTION_TICKS);
+    let mut raft = recover(config.expect("a configuration").joining(), &[]).expect("an empty log");
+    let append = Body::Append {
+        previous: at(0, 0),
+        entries: vec![noop(2)],
+        commit: 0,
+    };
+    step(&mut raft, receive(1, 2, append));
+    persist_all(&mut raft);
+    for _ in 0..ELECTION_TICKS * 2 {
+        assert_eq!(step(&mut raft, Input::Tick), []);
+    }
+    raft
+}
+
+#[test]
+fn a_learner_stands_once_when_it_refuses_for_its_better_log() {
+    let mut raft = forsaken_learner();
+    let ask = |last| receive(2, 2, Body::PreVote { last });
+    let answer = |granted| send(2, 2, Body::PreVoteReply { granted });
+    assert_eq!(step(&mut raft, ask(at(2, 1))), [answer(true)]);
+    let stand = |to| send(to, 2, Body::PreVote { last: at(2, 1) });
+    assert_eq!(
+        step(&mut raft, ask(at(1, 5))),
+        [answer(false), stand(1), stand(2), stand(3)]
+    );
+    assert_eq!(step(&mut raft, ask(at(1, 5))), [answer(false)]);
+    for _ in 0..ELECTION_TICKS * 2 {
+        assert_eq!(step(&mut raft, Input::Tick), []);
+    }
+    assert_eq!(raft.status().role, Role::Learner);
+}
+
+#[test]
+fn a_learner_wins_without_its_own_vote_and_hands_over_at_its_first_commit() {
+    let mut raft = forsaken_learner();
+    step(&mut raft, receive(2, 2, Body::PreVote { last: at(1, 5) }));
+    for voter in [2, 3] {
+        assert_eq!(raft.term, 2);
+        step(&mut raft, receive(voter, 2, Body::PreVoteReply { granted: true }));
+    }
+    persist_all(&mut raft);
+    for voter in [2, 3] {
+        assert_eq!(raft.status().role, Role::Candidate);
+        step(&mut raft, receive(voter, 3, Body::Vote { granted: true }));
+    }
+    persist_all(&mut raft);
+    assert_eq!(
+        step(&mut raft, administer(7, Administration::AddMember(n(4)))),
+        [Effect::Reject {
+            request: RequestId(7),
+            why: "the leader is handing over"
+        }]
+    );
+    appended(&mut raft, 2, 2);
+    assert_eq!((raft.status().role, raft.commit), (Role::Leader, 0));
+    let effects = appended(&mut raft, 3, 2);
+    assert!(effects.contains(&send(3, 3, Body::TimeoutNow)), "{effects:?}");
+    assert_eq!((raft.status().role, raft.commit), (Role::Learner, 2));
+}
+
 /// It holds the one copy of a membership in which it has no vote, and without it nobody can win.
 #[test]
 fn a_node_stands_while_its_removal_is_not_committed() {
