@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::viewstamped::node::Standing;
-use crate::viewstamped::{Body, View, Viewstamped};
+use crate::viewstamped::{Body, Position, View, Viewstamped};
 use crate::{Effect, NodeId};
 
 use crate::invariant::{Invariant, Observed};
@@ -15,8 +15,8 @@ use crate::invariant::{Invariant, Observed};
 pub struct Acknowledgements {
     /// For each node, the view and the op-number of its furthest PrepareOK.
     given: BTreeMap<NodeId, (View, u64)>,
-    /// For each node, its commit-number after its last step.
-    commits: BTreeMap<NodeId, u64>,
+    /// For each node, the outline of its log after its last step.
+    outlines: BTreeMap<NodeId, Vec<Position>>,
 }
 
 impl Invariant<Viewstamped> for Acknowledgements {
@@ -31,14 +31,14 @@ impl Invariant<Viewstamped> for Acknowledgements {
     fn check(&mut self, observed: &Observed<'_, Viewstamped>) -> Result<(), String> {
         let Observed { node, core, .. } = *observed;
         let given = self.given.entry(node).or_default();
-        let commit = observed.status.commit;
-        let has_learned = self
-            .commits
-            .insert(node, commit)
-            .is_some_and(|before| before < commit);
-        if has_learned && core.log().last().op == commit {
-            // What was committed may be older than what it displaced, and shorter.
-            given.1 = given.1.min(commit);
+        let last = core.log().last();
+        let outline = self.outlines.entry(node).or_default();
+        if outline.first() != Some(&last) {
+            if last.op == observed.status.commit && differs(outline, last) {
+                // What was committed may be older than what it displaced, and shorter.
+                given.1 = given.1.min(last.op);
+            }
+            *outline = core.log().outline(last.op);
         }
         for effect in observed.effects {
             if let Effect::Send { message, .. } = effect
@@ -47,7 +47,7 @@ impl Invariant<Viewstamped> for Acknowledgements {
                 *given = (*given).max((message.view, op));
             }
         }
-        let ((view, op), last) = (*given, core.log().last());
+        let (view, op) = *given;
         let has_vote = core.has_vote() && !matches!(core.standing, Standing::Unstarted(_));
         if has_vote && (core.normal_view(), last.op) < (view, op) && last.view <= view {
             return Err(format!(
@@ -55,5 +55,31 @@ impl Invariant<Viewstamped> for Acknowledgements {
             ));
         }
         Ok(())
+    }
+}
+
+/// Does the log with this outline hold another operation at that op-number?
+fn differs(outline: &[Position], position: Position) -> bool {
+    let run = outline.iter().rfind(|run| run.op >= position.op);
+    run.is_some_and(|run| run.view != position.view)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_that_is_only_cut_or_extended_displaces_nothing() {
+        let at = |number, op| Position {
+            view: View { epoch: 0, number },
+            op,
+        };
+        let outline = [at(3, 6), at(1, 4), at(0, 0)];
+        for same in [at(1, 2), at(1, 4), at(3, 5), at(3, 7), at(4, 7)] {
+            assert!(!differs(&outline, same), "{same}");
+        }
+        for other in [at(0, 2), at(1, 5), at(2, 4), at(4, 6)] {
+            assert!(differs(&outline, other), "{other}");
+        }
     }
 }
