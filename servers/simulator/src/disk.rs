@@ -54,6 +54,11 @@ impl Disk {
         self.lies
     }
 
+    /// Does all that was written survive a crash?
+    pub(crate) fn is_synced(&self) -> bool {
+        self.unsynced.is_empty()
+    }
+
     /// Cuts off what a crash has torn, as recovery does before anything else. Was there anything?
     pub(crate) fn repair(&mut self) -> bool {
         let torn = std::mem::take(&mut self.torn);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use partita_protocols::store::Store;
-use partita_protocols::{Command, Config, NodeId, Protocol, RequestId, Status, WriteId, defect};
+use partita_protocols::{Command, Config, NodeId, Protocol, RequestId, Role, Status, WriteId, defect};
 
 use crate::clients::Request;
 use crate::disk::Disk;
@@ -77,6 +77,8 @@ pub(crate) struct Node<P: Protocol> {
     pub(crate) at_sync: Option<AtSync>,
     /// Its disk is not the first: what it had promised before is forgotten.
     pub(crate) disk_replaced: bool,
+    /// A crash now could leave that disk without the vote that the node is given in its new life.
+    pub(crate) vote_unsynced: bool,
 }
 
 impl<P: Protocol> Node<P> {
@@ -94,7 +96,27 @@ impl<P: Protocol> Node<P> {
             status: None,
             at_sync: None,
             disk_replaced: false,
+            vote_unsynced: false,
             config,
+        }
+    }
+
+    /// Is it up, and no learner?
+    fn votes(&self) -> bool {
+        let core = self.core.as_ref();
+        core.is_some_and(|core| core.status().role != Role::Learner)
+    }
+
+    /// Has its disk rotted, or has it an empty one instead and no certain vote yet?
+    pub(crate) fn is_rotten(&self) -> bool {
+        self.disk.rotten || self.vote_unsynced || self.disk_replaced && !self.votes()
+    }
+
+    /// A sync is done, up to this write.
+    pub(crate) fn end_sync(&mut self, last: WriteId) {
+        self.disk.end_sync(last);
+        if self.vote_unsynced && self.votes() && self.disk.is_synced() {
+            self.vote_unsynced = false;
         }
     }
 

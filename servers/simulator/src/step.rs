@@ -36,7 +36,7 @@ impl<P: Protocol> World<P> {
             && incarnation == node.incarnation
         {
             // The disk works on even when the process is paused; it learns of it later.
-            node.disk.end_sync(last);
+            node.end_sync(last);
             self.recorder
                 .note(self.now, Some(id), || Happened::Synced { write: last.0 });
             if !node.disk.lies() {

@@ -221,12 +221,8 @@ impl<P: Protocol> World<P> {
     /// A node whose disk has a bit that rotted, or that has an empty one instead and no vote yet, if there is
     /// one.
     pub(crate) fn rotten(&self) -> Option<NodeId> {
-        let votes = |core: &P| core.status().role != Role::Learner;
-        let forgetful = |node: &Node<P>| node.disk_replaced && !node.core.as_ref().is_some_and(votes);
         let mut nodes = self.nodes.iter();
-        nodes
-            .find(|(_, node)| node.disk.rotten || forgetful(node))
-            .map(|(&id, _)| id)
+        nodes.find(|(_, node)| node.is_rotten()).map(|(&id, _)| id)
     }
 
     /// A node whose disk has rotted starts with an empty one.
@@ -234,6 +230,7 @@ impl<P: Protocol> World<P> {
         if let Some(node) = self.nodes.get_mut(&id).filter(|node| node.disk.rotten) {
             node.disk = Disk::new(node.disk.lies());
             node.disk_replaced = true;
+            node.vote_unsynced = true;
             self.start(id, ahead)?;
         }
         Ok(())
