@@ -46,7 +46,7 @@ impl Raft {
         }
     }
 
-    /// May this node be elected? If it has a vote; or if it had one before a membership that is not known to
+    /// May this node stand unasked? If it has a vote; or if it had one before a membership that is not known to
     /// be committed: it may hold the one copy of that membership, without which nobody else could win (thesis
     /// 4.2.2).
     pub(super) fn may_stand(&self) -> bool {

@@ -2,11 +2,10 @@
 
 use super::defects;
 use super::log::Entry;
-use super::message::{Body, Message};
+use super::message::Body;
 use super::node::{Effects, Standing, Viewstamped};
 use super::record::Record;
 use crate::config::NodeId;
-use crate::protocol::Effect;
 
 impl Viewstamped {
     /// Takes operations that the primary has given op-numbers to, if all before them are here (section 4.1,
@@ -100,15 +99,18 @@ impl Viewstamped {
         if self.view_unsaved {
             return;
         }
-        let message = Message {
-            view: self.view,
-            body: Body::CommitOk {
-                round,
-                op: if normal { self.disk.durable_op() } else { 0 },
-                nonce: self.nonce,
-            },
+        let body = Body::CommitOk {
+            round,
+            op: if normal { self.disk.durable_op() } else { 0 },
+            nonce: self.nonce,
         };
-        effects.push(Effect::Send { to: primary, message });
+        // A newcomer is admitted under its nonce, so that must survive a crash. It does once any operation is
+        // durable, but while none is committed, the primary waits for none.
+        if self.nonce.is_some() && commit == 0 {
+            self.promise_message(primary, body, effects);
+        } else {
+            self.send(primary, body, effects);
+        }
     }
 
     /// The sender is the primary of this view, and it has begun.

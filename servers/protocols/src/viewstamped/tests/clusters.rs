@@ -1,6 +1,7 @@
 //! What clusters do.
 
 use super::*;
+use crate::viewstamped::{Body, View};
 
 #[test]
 fn the_first_start_needs_every_member_once() {
@@ -212,6 +213,33 @@ fn members_come_and_go_by_epochs() {
     cluster.crash(3);
     let request = cluster.propose(2, "without n1 and n3");
     assert_eq!(cluster.how(request), Some("applied"));
+}
+
+/// Else a crash would leave the group with a member that has no vote, and a group of two without a quorum.
+#[test]
+fn a_newcomer_tells_an_empty_group_its_nonce_only_when_that_is_durable() {
+    let config = Config::new(n(2), [n(1)], HEARTBEAT_TICKS, ELECTION_TICKS).expect("good");
+    let (random, mut effects) = (Random::seed_from_u64(1), Vec::new());
+    let core = Viewstamped::recover(config.joining(), OnDisk::default(), random, &mut effects);
+    let mut core = core.expect("an empty disk");
+    let [Effect::Persist { write, .. }] = effects[..] else {
+        panic!("the nonce is written: {effects:?}");
+    };
+    let message = |body| Message {
+        view: View::default(),
+        body,
+    };
+    let (round, op, commit, nonce) = (0, 0, 0, core.nonce);
+    let asked = Input::Receive {
+        from: n(1),
+        message: message(Body::Commit { round, op, commit }),
+    };
+    effects.clear();
+    core.step(asked, &mut effects);
+    assert_eq!(effects, []);
+    core.step(Input::Persisted(write), &mut effects);
+    let message = message(Body::CommitOk { round, op, nonce });
+    assert_eq!(effects, [Effect::Send { to: n(1), message }]);
 }
 
 #[test]
