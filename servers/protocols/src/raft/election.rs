@@ -86,6 +86,7 @@ impl Raft {
         // Whoever refuses for its better log must offer that log instead, or there may never be a leader. A voter
         // does so anyway. A learner is asked by one whose uncommitted membership gives it a vote, and so it stands
         // this once. That is safe: it needs the majority that its own log names, in which it does not count.
+        // Until its log names one, that is a majority of `Config::members`: a node that joins must be told those rightly.
         let is_in_the_way = last < self.log.last() && !self.may_stand();
         if is_in_the_way && self.silence_ticks >= self.patience_ticks {
             self.begin_pre_vote(effects);
