@@ -38,7 +38,11 @@ impl Invariant<Zab> for PromisesKept {
             let last = match body {
                 Body::AckEpoch { .. } => Zxid::default(),
                 // Before NEWLEADER none counts, and a late TRUNC may take it back.
-                Body::Ack { last } | Body::AckNewLeader { last } if core.current == *epoch => *last,
+                _ if core.current != *epoch => continue,
+                Body::AckNewLeader { last } => *last,
+                // An ACK waits for the disk, so it may leave after NEWLEADER and still be from before that TRUNC. It then
+                // names a transaction of an earlier epoch, and those count by ACK-LD, which covers them all.
+                Body::Ack { last } if last.epoch == *epoch => *last,
                 _ => continue,
             };
             *given = (*given).max((*epoch, last));

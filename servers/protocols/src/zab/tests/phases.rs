@@ -1,7 +1,9 @@
 //! Discovery, synchronization and broadcast, message by message (paper section 4.1, algorithms 1 to 3).
 
 use super::*;
+use crate::invariant::{Invariant, Observed};
 use crate::zab::defects;
+use crate::zab::invariants::PromisesKept;
 
 #[test]
 fn a_leader_goes_through_the_phases() {
@@ -353,4 +355,43 @@ fn a_later_epoch_of_the_same_leader_needs_synchronization_again() {
     persist_all(&mut zab);
     assert_eq!(step(&mut zab, receive(3, 3, Body::Commit { last: z(3, 1) })), []);
     assert_eq!((zab.status().commit, zab.leader()), (1, None));
+}
+
+#[test]
+fn transactions_of_earlier_epochs_are_promised_only_by_the_answer_to_new_leader() {
+    let mut promises = PromisesKept::default();
+    let mut check = |zab: &Zab, effects: &[Effect<Message>]| {
+        promises.check(&Observed {
+            node: n(1),
+            core: zab,
+            status: zab.status(),
+            effects,
+        })
+    };
+    let mut zab = follower(&[(1, 1), (1, 2)], 3, None);
+    let last = z(2, 1);
+    // All comes twice, before the disk has any of it: writes 2 to 5, and the current epoch as write 6.
+    for _ in 0..2 {
+        step(&mut zab, receive(3, 3, Body::Truncate { to: z(1, 1) }));
+        step(&mut zab, receive(3, 3, proposal(z(1, 1), &[(2, 1)], z(1, 1))));
+    }
+    step(&mut zab, receive(3, 3, Body::NewLeader { last }));
+    let records = [
+        epochs(3, 3, 1).to_bytes(),
+        history(0, Zxid::ZERO, &[(1, 1)]).to_bytes(),
+    ];
+    let crashed_after_the_second_cut = recover(zab.config.clone(), None, &records);
+
+    let effects = step(&mut zab, Input::Persisted(WriteId(4)));
+    assert_eq!(effects, [send(3, 3, Body::Ack { last })]);
+    assert_eq!(check(&zab, &effects), Ok(()));
+    assert_eq!(check(&crashed_after_the_second_cut, &[]), Ok(()));
+
+    let effects = persist_all(&mut zab);
+    assert_eq!(effects.last(), Some(&send(3, 3, Body::AckNewLeader { last })));
+    assert_eq!(check(&zab, &effects), Ok(()));
+    assert_eq!(
+        check(&crashed_after_the_second_cut, &[]),
+        Err("n1 acknowledged 2.1 in epoch 3, but its history ends at 1.1".to_owned())
+    );
 }
