@@ -1,17 +1,16 @@
 //! The smallest protocol to start from: one node leads for ever, and the others copy its log. When that node is down,
 //! nothing can be done; [`own_raft`](own_raft.rs) elects another.
 //!
-//! `cargo run --release -p partita-simulator --example fixed_leader` finds nothing wrong with it. With `-- hasty`, messages do
-//! not wait for the disk: the example prints the faults that expose this, and what is violated.
+//! `cargo run --release -p partita-simulator --example fixed_leader` finds nothing wrong with it. With `-- hasty`, nodes do
+//! not wait for their disks: the example prints the faults that expose this, and what is violated.
 #![expect(clippy::print_stdout, reason = "it is there to tell")]
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use partita_protocols::durable::Writes;
 use partita_protocols::{
-    Command, Config, Effect, Facts, Input, NodeId, OnDisk, Protocol, Random, RecoverError, RequestId, Role,
-    Status, coded,
+    Command, Config, Effect, Encode, Facts, Input, NodeId, OnDisk, Protocol, Random, RecoverError, RequestId,
+    Role, Status, WriteId, coded,
 };
 use partita_simulator::{Options, hunt_guided};
 
@@ -34,129 +33,78 @@ fn main() {
     }
 }
 
-/// From the leader, and on disk: what follows this place in the log. To the leader: how much of the log the sender has.
+/// The sender has `held` entries on disk. These are the last of them, which the receiver may lack.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Message {
-    index: u64,
-    commit: u64,
+    held: u64,
     entries: Vec<Option<Command>>,
 }
+coded!(Message { held, entries });
 
-coded!(Message {
-    index,
-    commit,
-    entries
-});
+type Effects = Vec<Effect<Message>>;
 
-/// A node. The first member leads.
+/// A node. The first member leads. Only entries on disk are passed on, so every log is a prefix of the leader's.
 pub(crate) struct FixedLeader {
     config: Config,
     /// A read is an entry, too, without a command. When it is applied, so is all that was before it.
     log: Vec<Option<Command>>,
-    commit: u64,
-    applied: u64,
-    /// How much of the log each node has on its disk, as far as the leader knows.
+    /// How many entries each node has on disk, as far as this one knows.
     held: BTreeMap<NodeId, u64>,
+    applied: u64,
     /// The requests that entries of the leader's log answer.
     asked: BTreeMap<u64, RequestId>,
-    /// Messages leave when all that was written before them is on disk.
-    writes: Writes<(NodeId, Message)>,
 }
-
-type Effects = Vec<Effect<Message>>;
 
 impl FixedLeader {
     fn leads(&self) -> bool {
         self.config.me == self.config.members()[0]
     }
 
-    fn last(&self) -> u64 {
-        self.log.len() as u64
-    }
-
-    /// What follows this place in the log, or its end.
-    fn after(&self, index: u64) -> Message {
-        let index = index.min(self.last());
-        Message {
-            index,
-            commit: self.commit,
-            entries: self.log[index as usize..].to_vec(),
+    fn append(&mut self, entry: Option<Command>, effects: &mut Effects) {
+        let (write, record) = (WriteId(self.log.len() as u64 + 1), entry.to_bytes());
+        effects.push(Effect::Persist { write, record });
+        self.log.push(entry);
+        if HASTY.load(Ordering::Relaxed) {
+            self.step(Input::Persisted(write), effects);
         }
     }
 
-    fn append(&mut self, entries: Vec<Option<Command>>, effects: &mut Effects) {
-        let before = self.last();
-        self.log.extend(entries);
-        self.writes.persist(&self.after(before), effects);
+    fn ask(&mut self, request: RequestId, entry: Option<Command>, effects: &mut Effects) {
+        if !self.leads() {
+            let leader = self.status().leader;
+            return effects.push(Effect::Refuse { request, leader });
+        }
+        self.asked.insert(self.log.len() as u64 + 1, request);
+        self.append(entry, effects);
     }
 
-    fn send(&mut self, to: NodeId, message: Message, effects: &mut Effects) {
-        let message = (to, message);
-        let due = match HASTY.load(Ordering::Relaxed) {
-            true => Some(message),
-            false => self.writes.promise(message),
-        };
-        due.into_iter().for_each(|due| self.deliver(due, effects));
-    }
-
-    fn deliver(&mut self, (to, message): (NodeId, Message), effects: &mut Effects) {
-        match to == self.config.me {
-            true => self.receive(to, message, effects),
-            false => effects.push(Effect::Send { to, message }),
+    /// Tells each peer how much this node has. The leader adds what the peer may lack.
+    fn tell(&self, effects: &mut Effects) {
+        let held = self.held[&self.config.me];
+        for to in self.config.peers() {
+            let known = held.min(self.held.get(&to).copied().unwrap_or(0));
+            let first = if self.leads() { known } else { held };
+            let entries = self.log[first as usize..held as usize].to_vec();
+            let message = Message { held, entries };
+            effects.push(Effect::Send { to, message });
         }
     }
 
-    /// Sends each follower what it may lack. To itself the leader says how much it has.
-    fn replicate(&mut self, effects: &mut Effects) {
-        self.send(self.config.me, self.after(self.last()), effects);
-        for peer in self.config.peers().collect::<Vec<_>>() {
-            let held = self.held.get(&peer).copied().unwrap_or(0);
-            self.send(peer, self.after(held), effects);
-        }
-    }
-
-    fn receive(&mut self, from: NodeId, message: Message, effects: &mut Effects) {
-        let committed = if self.leads() {
-            let held = self.held.entry(from).or_default();
-            *held = message.index.max(*held);
-            let mut all: Vec<u64> = self.held.values().copied().collect();
-            all.sort_unstable_by(|one, other| other.cmp(one));
-            all.get(self.config.quorum() - 1).copied().unwrap_or(0)
-        } else {
-            let known = self.last().saturating_sub(message.index) as usize;
-            self.append(message.entries.into_iter().skip(known).collect(), effects);
-            self.send(from, self.after(self.last()), effects);
-            message.commit
-        };
-        self.commit = committed.min(self.last()).max(self.commit);
-        while self.applied < self.commit {
+    /// Notes what a node has on disk, and applies what a majority has.
+    fn note(&mut self, node: NodeId, held: u64, effects: &mut Effects) {
+        self.held.insert(node, held);
+        let holders = |index| self.held.values().filter(|&&held| held > index).count();
+        while self.applied < self.log.len() as u64 && holders(self.applied) >= self.config.quorum() {
             let command = self.log[self.applied as usize].clone();
             self.applied += 1;
-            let (index, is_read) = (self.applied, command.is_none());
-            let asked = self.asked.remove(&index);
-            let request = asked.filter(|_| !is_read);
+            let (index, mut request) = (self.applied, self.asked.remove(&self.applied));
+            let read = request.take_if(|_| command.is_none());
             effects.push(Effect::Apply {
                 index,
                 command,
                 request,
             });
-            effects.extend(asked.filter(|_| is_read).map(Effect::ReadReady));
-        }
-    }
-
-    fn add(&mut self, asked: impl Iterator<Item = (RequestId, Option<Command>)>, effects: &mut Effects) {
-        let (requests, entries): (Vec<_>, Vec<_>) = asked.unzip();
-        if self.leads() {
-            self.asked.extend((self.last() + 1..).zip(requests));
-            self.append(entries, effects);
-            self.replicate(effects);
-        } else {
-            let leader = self.status().leader;
-            effects.extend(
-                requests
-                    .into_iter()
-                    .map(|request| Effect::Refuse { request, leader }),
-            );
+            effects.extend(read.map(Effect::ReadReady));
         }
     }
 }
@@ -166,61 +114,54 @@ impl Protocol for FixedLeader {
     const FACTS: Facts = Facts::one_log("a log that one node leads for ever");
     type Message = Message;
 
-    fn recover(
-        config: Config,
-        mut disk: OnDisk<'_>,
-        _: Random,
-        _: &mut Effects,
-    ) -> Result<Self, RecoverError> {
+    fn recover(config: Config, mut disk: OnDisk, _: Random, _: &mut Effects) -> Result<Self, RecoverError> {
         let mut log = Vec::new();
-        while let Some((_, record)) = disk.records.read::<Message>()? {
-            log.extend(record.entries);
+        while let Some((_, entry)) = disk.records.read()? {
+            log.push(entry);
         }
-        let (held, asked, writes) = Default::default();
-        let (commit, applied) = (0, 0);
         Ok(FixedLeader {
+            held: [(config.me, log.len() as u64)].into(),
             config,
             log,
-            commit,
-            applied,
-            held,
-            asked,
-            writes,
+            applied: 0,
+            asked: BTreeMap::new(),
         })
     }
 
     fn step(&mut self, input: Input<Message>, effects: &mut Effects) {
         match input {
-            Input::Tick if self.leads() => self.replicate(effects),
-            Input::Receive { from, message } => self.receive(from, message, effects),
-            Input::Persisted(write) => {
-                let due = self.writes.persisted(write);
-                due.into_iter().for_each(|due| self.deliver(due, effects));
+            Input::Tick => self.tell(effects),
+            Input::Receive { from, message } => {
+                let first = message.held as usize - message.entries.len();
+                if let Some(known) = self.log.len().checked_sub(first) {
+                    for entry in message.entries.into_iter().skip(known) {
+                        self.append(entry, effects);
+                    }
+                }
+                self.note(from, message.held, effects);
             }
-            Input::Propose(all) => {
-                self.add(all.into_iter().map(|it| (it.request, Some(it.command))), effects)
-            }
-            Input::Read(all) => self.add(all.into_iter().map(|it| (it.request, None)), effects),
-            Input::Administer { request, .. } => effects.push(Effect::Refuse {
+            Input::Persisted(WriteId(held)) => self.note(self.config.me, held, effects),
+            Input::Propose(all) => all
+                .into_iter()
+                .for_each(|it| self.ask(it.request, Some(it.command), effects)),
+            Input::Read(all) => all.iter().for_each(|it| self.ask(it.request, None, effects)),
+            Input::Administer { request, .. } => effects.push(Effect::Reject {
                 request,
-                leader: None,
+                why: "it is fixed",
             }),
-            Input::Tick | Input::SnapshotTaken { .. } => {}
+            Input::SnapshotTaken { .. } => {}
         }
     }
 
     fn status(&self) -> Status {
+        let leads = self.leads();
         Status {
-            role: if self.leads() {
-                Role::Leader
-            } else {
-                Role::Follower
-            },
+            role: if leads { Role::Leader } else { Role::Follower },
             term: 1,
             leader: Some(self.config.members()[0]),
-            commit: self.commit,
+            commit: self.applied,
             applied: self.applied,
-            last_index: self.last(),
+            last_index: self.log.len() as u64,
             snapshot_index: 0,
         }
     }
