@@ -60,6 +60,7 @@ impl FixedLeader {
         self.config.me == self.config.members()[0]
     }
 
+    /// A write has the number of its entry, so `Persisted` tells how many are on disk. With other records, use `Writes`.
     fn append(&mut self, entry: Option<Command>, effects: &mut Effects) {
         let (write, record) = (WriteId(self.log.len() as u64 + 1), entry.to_bytes());
         effects.push(Effect::Persist { write, record });
