@@ -14,6 +14,11 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 
 pub use number::Number;
 
+/// The only member of a [`Value::unreadable`].
+const UNREADABLE: &str = "unreadable";
+/// How many bytes of an unreadable answer are kept.
+const UNREADABLE_BYTES_MAX: usize = 200;
+
 /// An argument or a result of an operation. In JSON: any value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Value {
@@ -79,6 +84,34 @@ impl Value {
         entries.sort_by(|(a, _), (b, _)| a.cmp(b));
         entries.dedup_by(|(a, _), (b, _)| a == b);
         Value::Map(Map(entries.into()))
+    }
+
+    /// The result of an operation that succeeded with an answer that no client could have written: `{"unreadable": TEXT}`,
+    /// with the first bytes of the answer, escaped as in `\xff` unless they are printable ASCII. It stands for the whole
+    /// value of the completion. The checker takes it for a violation if it understood other results of that function.
+    pub fn unreadable(bytes: &[u8]) -> Value {
+        let mut text = String::new();
+        for &byte in bytes.iter().take(UNREADABLE_BYTES_MAX) {
+            match byte {
+                b'"' | b'\'' => text.push(char::from(byte)),
+                _ => text.extend(std::ascii::escape_default(byte).map(char::from)),
+            }
+        }
+        if bytes.len() > UNREADABLE_BYTES_MAX {
+            text.push_str(&format!("... ({} bytes)", bytes.len()));
+        }
+        Value::map([(UNREADABLE.into(), Value::Str(text))])
+    }
+
+    /// The text of a [`Value::unreadable`]; none of any other value.
+    pub fn as_unreadable(&self) -> Option<&str> {
+        match self {
+            Value::Map(map) => match map.entries() {
+                [(Value::Str(name), Value::Str(text))] if name == UNREADABLE => Some(text.as_str()),
+                _ => None,
+            },
+            _ => None,
+        }
     }
 
     /// The value that a JSON text says, every digit of it.
@@ -308,6 +341,19 @@ mod tests {
         assert_eq!(map(&[("a", 1), ("b", 2)]), map(&[("b", 2), ("a", 1)]));
         assert_eq!(map(&[("a", 1), ("a", 2)]), map(&[("a", 2)]));
         assert_eq!(map(&[("a", 1), ("b", 2)]).to_string(), "{a: 1, b: 2}");
+    }
+
+    #[test]
+    fn an_unreadable_answer_is_short_printable_text_and_survives_json() {
+        let value = Value::unreadable(b"\"7\xff\n\x1b[2J");
+        assert_eq!(value.as_unreadable(), Some(r#""7\xff\n\x1b[2J"#));
+        let json = serde_json::to_string(&value).unwrap();
+        assert_eq!(Value::from_json(&json).unwrap(), value);
+        let long = Value::unreadable(&[b'a'; 5000]);
+        let expected = format!("{}... (5000 bytes)", "a".repeat(200));
+        assert_eq!(long.as_unreadable(), Some(expected.as_str()));
+        let other = Value::from_json(r#"{"unreadable": "x", "more": 1}"#).unwrap();
+        assert_eq!(other.as_unreadable(), None);
     }
 
     /// A history of a million operations may have as many values.
