@@ -11,6 +11,18 @@ use crate::BoxFuture;
 pub trait Client: Send {
     /// Performs one operation. Returns when it has ended, or at the client's timeout.
     fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion>;
+
+    /// Returns when the client can begin an operation at once, or has given up on that. It is awaited before each
+    /// operation, outside of any operation's time. Why it gave up is for [`perform`](Client::perform) to say.
+    fn ready(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
+    /// Whether an operation goes to the node that the client was made for, unless its [completion](Completion::node) names
+    /// another. If not, the history names a node only where the completion does.
+    fn asks_its_own_node(&self) -> bool {
+        true
+    }
 }
 
 /// How a client works.
@@ -54,7 +66,8 @@ pub struct Request<'a> {
 ///
 /// If an operation is reported as failed but did happen, a correct system looks broken. So use
 /// [`refused`](Completion::refused) only if the operation certainly had no effect, and [`unknown`](Completion::unknown) for
-/// timeouts, broken connections and unfamiliar errors.
+/// timeouts, broken connections and unfamiliar errors. A value that can't be decoded is neither: it is
+/// [`unreadable`](Completion::unreadable), or a system that damages data would pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Completion {
     /// `Ok`, `Fail` or `Info`.
@@ -70,6 +83,14 @@ pub struct Completion {
 }
 
 impl Completion {
+    /// What stands in the error of an operation whose answer said neither that it happened nor that it did not. A run counts
+    /// these in its summary.
+    pub const UNCLEAR: &str = "an answer that can't be read";
+
+    /// What the error of an operation begins with that seems to have read something, if nobody can tell what. It may have been
+    /// the answer that shows a violation, so a run with such an operation does not pass.
+    pub const NO_RESULT: &str = "no result was found in the answer";
+
     /// The operation happened.
     pub fn ok(value: Value) -> Self {
         Completion {
@@ -79,6 +100,17 @@ impl Completion {
             node: None,
             error: None,
         }
+    }
+
+    /// The system answered in full and without an error, and what it has read is nothing that a client could have written:
+    /// these bytes. That is a violation. It is also how an operation ends that read them in order to change something.
+    pub fn unreadable(bytes: impl AsRef<[u8]>) -> Self {
+        Completion::ok(Value::unreadable(bytes.as_ref()))
+    }
+
+    /// There is an answer, but it does not say whether the operation happened.
+    pub fn unclear(request: Request<'_>, answer: impl std::fmt::Display) -> Self {
+        Completion::unknown(request, format!("{}: {answer}", Completion::UNCLEAR))
     }
 
     /// The operation certainly did not happen.
