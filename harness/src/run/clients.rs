@@ -1,9 +1,11 @@
 //! The clients: each worker plays one logical process after another.
 
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context, anyhow};
+use futures_util::future::join_all;
 use partita_generator::Client;
 use partita_history::{Outcome, Value};
 use partita_targets::{ClientOptions, ClusterTarget, Node, Request};
@@ -27,6 +29,53 @@ pub(super) struct Clients {
     pub(super) options: ClientOptions,
     /// What they do.
     pub(super) operations: Arc<Operations>,
+    /// Those that were started before the clock.
+    pub(super) started: Started,
+}
+
+/// Clients that are ready for their first operation, by process.
+#[derive(Clone)]
+pub(super) struct Started(Arc<Mutex<BTreeMap<u64, Box<dyn partita_targets::Client>>>>);
+
+impl Started {
+    /// Starts the clients of the first processes, and waits until all are ready: a program may need seconds for that.
+    ///
+    /// # Errors
+    /// When one can't be created.
+    pub(super) async fn new(
+        target: &ClusterTarget,
+        cluster: &[Node],
+        prefix: &str,
+        concurrency: u32,
+        options: ClientOptions,
+    ) -> anyhow::Result<Started> {
+        let mut clients = BTreeMap::new();
+        for number in 0..concurrency {
+            let (process, home) = (u64::from(number), number as usize % cluster.len());
+            clients.insert(process, create(target, cluster, home, prefix, process, options)?);
+        }
+        join_all(clients.values_mut().map(|client| client.ready())).await;
+        Ok(Started(Arc::new(Mutex::new(clients))))
+    }
+
+    fn take(&self, process: u64) -> Option<Box<dyn partita_targets::Client>> {
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&process)
+    }
+}
+
+fn create(
+    target: &ClusterTarget,
+    cluster: &[Node],
+    home: usize,
+    prefix: &str,
+    process: u64,
+    options: ClientOptions,
+) -> anyhow::Result<Box<dyn partita_targets::Client>> {
+    let client = target.client(cluster, home, &format!("{prefix}client-{process}"), options);
+    client.map_err(|error| anyhow!("can't create a client: {error}"))
 }
 
 impl Clients {
@@ -58,28 +107,33 @@ async fn worker(
     let concurrency = u64::from(clients.concurrency);
     let home = number as usize % cluster.len();
     let seat = number / u32::try_from(cluster.len())?;
-    let node = &cluster[home].name;
     let mut process = first + u64::from(number);
-    let mut idle = None;
+    let mut idle = clients.started.take(process);
     loop {
-        let begin = tokio::time::Instant::from_std(operations.next_begin());
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|&stop| stop) => return Ok(process + concurrency),
-            () = tokio::time::sleep_until(begin) => {}
+        if *stop.borrow() {
+            return Ok(process + concurrency);
         }
         let mut client = match idle.take() {
             Some(client) => client,
-            None => clients
-                .target
-                .client(
-                    cluster,
-                    home,
-                    &format!("{}client-{process}", clients.prefix),
-                    clients.options,
-                )
-                .map_err(|error| anyhow!("can't create a client: {error}"))?,
+            None => create(
+                &clients.target,
+                cluster,
+                home,
+                &clients.prefix,
+                process,
+                clients.options,
+            )?,
         };
+        let turn = async {
+            client.ready().await;
+            tokio::time::sleep_until(operations.next_begin().into()).await;
+        };
+        tokio::select! {
+            biased;
+            _ = stop.wait_for(|&stop| stop) => return Ok(process + concurrency),
+            () = turn => {}
+        }
+        let node = client.asks_its_own_node().then_some(cluster[home].name.as_str());
         let invoked = operations.invoke(Client { process, seat }, node);
         let Some(op) = invoked.context(CANNOT_RECORD)? else {
             return Ok(process + concurrency);

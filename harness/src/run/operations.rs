@@ -53,7 +53,7 @@ impl Operations {
     }
 
     /// Draws an operation for `client` and records that it begins now; `None` when there are no more.
-    pub(super) fn invoke(&self, client: Client, node: &str) -> io::Result<Option<Op>> {
+    pub(super) fn invoke(&self, client: Client, node: Option<&str>) -> io::Result<Option<Op>> {
         let mut inner = self.lock();
         let inner = &mut *inner;
         let Some(op) = inner.generator.next(client, &mut inner.rng) else {
@@ -68,7 +68,7 @@ impl Operations {
             key: op.key.clone(),
             value: op.value.clone(),
             observed: None,
-            node: Some(node.to_owned()),
+            node: node.map(str::to_owned),
             error: None,
         };
         inner.record(&self.recorder, invocation)?;
@@ -80,7 +80,7 @@ impl Operations {
         &self,
         process: u64,
         op: Op,
-        node: &str,
+        node: Option<&str>,
         completion: Completion,
     ) -> io::Result<()> {
         let completion = OpEvent {
@@ -96,7 +96,7 @@ impl Operations {
             key: op.key,
             value: completion.value,
             observed: completion.observed,
-            node: Some(completion.node.unwrap_or_else(|| node.to_owned())),
+            node: completion.node.or_else(|| node.map(str::to_owned)),
             error: completion.error,
         };
         self.lock().record(&self.recorder, completion)

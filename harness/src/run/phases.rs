@@ -18,7 +18,7 @@ use partita_targets::{ClientOptions, ClusterTarget, Node, Options, Program, Targ
 use partita_workloads::Workload;
 use tokio::sync::oneshot;
 
-use super::clients::Clients;
+use super::clients::{Clients, Started};
 use super::invariants::Invariants;
 use super::judge::{self, Observed, VIOLATION};
 use super::judging::{CHECK, Judged, Judging, checker_options, model};
@@ -288,6 +288,18 @@ async fn start(
         administrator: Some(Arc::new(Operator::new(cluster, starter)?)),
     };
 
+    let prefix = prefix(plan);
+    let options = ClientOptions {
+        object: setting.workload.object(),
+        reads: plan.reads,
+        isolation: plan.isolation,
+        timeout: Duration::from_millis(plan.operation_timeout_ms),
+    };
+    let started = tokio::select! {
+        started = Started::new(&target, &nodes, &prefix, plan.concurrency, options) => started?,
+        () = setting.progress.interrupted() => return Ok(None),
+    };
+
     let recorder = Arc::new(Recorder::new(setting.directory).context("can't create the history")?);
     let zero = SystemTime::now();
     notes.observed.time_zero_us = Some(microseconds(zero));
@@ -297,7 +309,6 @@ async fn start(
     );
     let since_command = setting.began.elapsed().as_millis();
     notes.fact("time to first operation", format!("{since_command} ms"));
-    let prefix = prefix(plan);
     if !prefix.is_empty() {
         notes.fact("names of keys begin with", prefix.clone());
     }
@@ -306,12 +317,8 @@ async fn start(
         target,
         cluster: nodes,
         concurrency: plan.concurrency,
-        options: ClientOptions {
-            object: setting.workload.object(),
-            reads: plan.reads,
-            isolation: plan.isolation,
-            timeout: Duration::from_millis(plan.operation_timeout_ms),
-        },
+        options,
+        started,
         operations: Arc::new(Operations::new(
             plan,
             setting.workload,

@@ -34,7 +34,7 @@ use self::exchanges::Exchanges;
 use self::meaning::{Clients, Definition, Host};
 use self::observer::DefinedObserver;
 use self::places::Place;
-use self::program::{ProgramClient, Start as ProgramStart};
+use self::program::{Habits, ProgramClient, Start as ProgramStart};
 use self::template::Template;
 use crate::http;
 use crate::{
@@ -50,6 +50,7 @@ pub(crate) struct Defined {
     data: Arc<Mutex<BTreeMap<String, PathBuf>>>,
     is_founded: Arc<AtomicBool>,
     exchanges: Arc<Exchanges>,
+    habits: Arc<Habits>,
 }
 
 /// The target that the file defines. It is read once, so that what it says holds for the whole run.
@@ -70,6 +71,7 @@ pub(crate) fn target(path: &Path) -> Result<&'static dyn Target, String> {
         data: Arc::default(),
         is_founded: Arc::default(),
         exchanges: Arc::default(),
+        habits: Arc::default(),
     }));
     read.insert(absolute, defined);
     Ok(defined)
@@ -387,10 +389,16 @@ impl Target for Defined {
             .environment
             .extend(told.map(|(name, value)| (name.to_owned(), value)));
         let log = self.data(&home).parent().map(|folder| folder.join("clients.log"));
-        let start = ProgramStart { order, log };
+        let start = ProgramStart {
+            order,
+            log,
+            limit: self.start_limit(),
+            habits: Arc::clone(&self.habits),
+        };
         Ok(Box::new(ProgramClient::new(
             options.object,
             options.timeout,
+            cluster,
             start,
             exchanges,
         )?))

@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 use super::answer::{self, Pointer};
 use super::calls::Ask;
 use super::meaning::{Question, Ready, Status as Told};
-use super::{Defined, calls};
+use super::{Defined, calls, places};
 use crate::http::{self, NoAnswer};
 use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Status, tcp};
 
@@ -148,16 +148,8 @@ impl DefinedObserver {
 
     /// The node that this means: by its name, its number, or one of its addresses.
     fn named(&self, text: &str) -> Option<usize> {
-        let text = text.trim();
-        let is_meant = |(number, node): (usize, &Node)| {
-            let addresses = [node.client, node.client_listen, node.peer, node.peer_listen];
-            let is_address = |address: &std::net::SocketAddr| {
-                let address = address.to_string();
-                text.split(['/', '@', '=', ',']).any(|part| part == address)
-            };
-            text == node.name || text == (number + 1).to_string() || addresses.iter().any(is_address)
-        };
-        (0..).zip(&self.cluster).position(is_meant)
+        let numbered = || (0..self.cluster.len()).find(|node| text.trim() == (node + 1).to_string());
+        places::named(&self.cluster, text).or_else(numbered)
     }
 }
 

@@ -123,6 +123,24 @@ fn formed(text: String, form: Form) -> Cow<'static, str> {
     }
 }
 
+/// The node that a text means: by its name, by one of its addresses, or by its host if no other is there.
+pub(super) fn named(cluster: &[Node], text: &str) -> Option<usize> {
+    let text = text.trim();
+    let is_at = |address: &std::net::SocketAddr| {
+        let address = address.to_string();
+        text.split(['/', '@', '=', ',']).any(|part| part == address)
+    };
+    let is_meant = |node: &Node| {
+        text == node.name
+            || [node.client, node.client_listen, node.peer, node.peer_listen]
+                .iter()
+                .any(is_at)
+    };
+    let mut at_host = (0..cluster.len()).filter(|&node| cluster[node].client.ip().to_string() == text);
+    let alone = at_host.next().filter(|_| at_host.next().is_none());
+    cluster.iter().position(is_meant).or(alone)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,6 +3,9 @@
 //! A program is trusted with what its answers mean, and with nothing else. One that does not answer in time, answers
 //! what it was not asked, or writes without end is killed; its operation may then have happened, and a new program takes
 //! its place.
+//!
+//! A program need not say that it is up. Every operation begins with `{`, so that byte is sent ahead: once the program has
+//! taken it from the pipe, it is waiting for the rest.
 
 use std::fs::File;
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -11,6 +14,7 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use partita_history::Value;
@@ -23,10 +27,9 @@ use tokio::time::{Instant, sleep, timeout};
 use super::answer;
 use super::commands::{self, Order};
 use super::exchanges::Exchanges;
-use crate::{BoxFuture, Client, Completion, Request};
+use super::places;
+use crate::{BoxFuture, Client, Completion, Node, Request};
 
-/// How long a program may take to read its first operation: some languages start slowly.
-const START_LIMIT: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 /// Longer answers than this are none.
 const LINE_BYTES_MAX: u64 = 1 << 20;
@@ -40,11 +43,30 @@ pub(super) struct Start {
     pub(super) order: Order,
     /// Where its standard error goes.
     pub(super) log: Option<PathBuf>,
+    /// How long it may take to begin to read: some drivers load slowly.
+    pub(super) limit: Duration,
+    pub(super) habits: Arc<Habits>,
+}
+
+/// What the programs of a definition have shown of themselves.
+#[derive(Debug, Default)]
+pub(super) struct Habits {
+    /// One has answered an operation whose first byte was sent ahead.
+    waits_for_the_rest: AtomicBool,
+    /// One has not. It may take whatever one `read` gives it for a whole line.
+    stumbled: AtomicBool,
+}
+
+impl Habits {
+    fn bears_a_byte_ahead(&self) -> bool {
+        self.waits_for_the_rest.load(Relaxed) || !self.stumbled.load(Relaxed)
+    }
 }
 
 pub(super) struct ProgramClient {
     object: &'static str,
     timeout: Duration,
+    cluster: Vec<Node>,
     start: Start,
     running: Option<Running>,
     exchanges: Arc<Exchanges>,
@@ -54,7 +76,10 @@ struct Running {
     child: Child,
     stdin: ChildStdin,
     stdout: BufReader<ChildStdout>,
-    has_read: bool,
+    /// Until when it may take to begin to read; none once it has been sent an operation.
+    starts_until: Option<Instant>,
+    /// Was the first byte of the next operation sent ahead?
+    is_ahead: bool,
     /// The number of the next operation. It starts anywhere, so that nothing can be answered before it is asked.
     id: u64,
 }
@@ -78,6 +103,8 @@ struct Answered {
     #[serde(default, deserialize_with = "present")]
     observed: Option<Json>,
     error: Option<Json>,
+    /// The node that answered it.
+    node: Option<Json>,
 }
 
 /// A null that is there is not the same as nothing: it is what a register holds that was never written.
@@ -106,6 +133,7 @@ impl ProgramClient {
     pub(super) fn new(
         object: &'static str,
         timeout: Duration,
+        cluster: &[Node],
         start: Start,
         exchanges: Arc<Exchanges>,
     ) -> io::Result<ProgramClient> {
@@ -113,13 +141,33 @@ impl ProgramClient {
         Ok(ProgramClient {
             object,
             timeout,
+            cluster: cluster.to_vec(),
             start,
             running,
             exchanges,
         })
     }
 
+    async fn get_ready(&mut self) {
+        if self.running.is_none() {
+            // If it can't be started, the next operation says why.
+            self.running = self.start.run().ok();
+        }
+        if let Some(running) = &mut self.running
+            && let Some(deadline) = running.starts_until
+            && self.start.habits.bears_a_byte_ahead()
+        {
+            running.is_ahead = running.is_ahead || running.write(b"{", BREATH).await.is_ok();
+            // What keeps it from reading is found again, and told, with the operation.
+            let _ = running.wait_until_read(deadline).await;
+        }
+    }
+
     async fn perform_op(&mut self, request: Request<'_>) -> Completion {
+        // It has not been told of any operation, so another program can take this one.
+        if self.running.take_if(Running::has_stumbled).is_some() {
+            self.start.habits.stumbled.store(true, Relaxed);
+        }
         let running = match self.running.take() {
             Some(running) => Ok(running),
             None => self.start.run(),
@@ -140,7 +188,8 @@ impl ProgramClient {
         };
         let mut line = serde_json::to_vec(&asked).unwrap_or_default();
         line.push(b'\n');
-        let answer = running.ask(&line, self.timeout).await;
+        let was_ahead = std::mem::take(&mut running.is_ahead);
+        let answer = running.ask(&line[usize::from(was_ahead)..], self.timeout).await;
         self.exchanges.note(|| {
             let answer = match &answer {
                 Ok(answer) => String::from_utf8_lossy(answer).trim().to_owned(),
@@ -148,7 +197,12 @@ impl ProgramClient {
             };
             (String::from_utf8_lossy(&line).trim().to_owned(), answer)
         });
-        let judged = answer.and_then(|answer| judge(self.object, running.id, request, &answer));
+        let judged = answer.and_then(|answer| self.judge(running.id, request, &answer));
+        match &judged {
+            Ok(_) if was_ahead => self.start.habits.waits_for_the_rest.store(true, Relaxed),
+            Err(Broken::Unknown(_)) if was_ahead => self.start.habits.stumbled.store(true, Relaxed),
+            _ => {}
+        }
         let completion = match judged {
             // Whoever says `info` may yet be told what became of it, and take that for the next answer.
             Ok(completion) if completion.outcome == partita_history::Outcome::Info => return completion,
@@ -165,45 +219,64 @@ impl ProgramClient {
         self.running = Some(running);
         completion
     }
+
+    /// What an answer says of the operation with this number.
+    fn judge(&self, id: u64, request: Request<'_>, line: &[u8]) -> Result<Completion, Broken> {
+        let shown = || {
+            let text = String::from_utf8_lossy(&line[..line.len().min(200)]);
+            text.trim().to_owned()
+        };
+        let answered: Answered = serde_json::from_slice(line)
+            .map_err(|error| Broken::Unknown(format!("the client answered `{}`: {error}", shown())))?;
+        if answered.id != id {
+            let told = format!("the client answered `{}`, and was asked {id}", shown());
+            return Err(Broken::Unknown(told));
+        }
+        let error = answered.error.as_ref().map(answer::text);
+        let error = error.unwrap_or_else(|| "the client does not say why".into());
+        let node = answered.node.as_ref().and_then(Json::as_str);
+        let node = node.and_then(|node| places::named(&self.cluster, node));
+        let node = node.map(|node| self.cluster[node].name.clone());
+        let completion = match (answered.outcome, answered.observed) {
+            (Outcome::Ok, _) => answer::done(self.object, request, answered.value.as_ref())
+                .unwrap_or_else(|why| Completion::unknown(request, why)),
+            (Outcome::Fail, Some(observed)) => answer::refused(request, Some(&observed)),
+            (Outcome::Fail, None) => Completion::refused(request, error),
+            (Outcome::Info, _) => Completion::unknown(request, error),
+        };
+        Ok(Completion { node, ..completion })
+    }
 }
 
 impl Client for ProgramClient {
     fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
         Box::pin(self.perform_op(request))
     }
-}
 
-/// What an answer says of the operation with this number.
-fn judge(object: &str, id: u64, request: Request<'_>, line: &[u8]) -> Result<Completion, Broken> {
-    let shown = || {
-        let text = String::from_utf8_lossy(&line[..line.len().min(200)]);
-        text.trim().to_owned()
-    };
-    let answered: Answered = serde_json::from_slice(line)
-        .map_err(|error| Broken::Unknown(format!("the client answered `{}`: {error}", shown())))?;
-    if answered.id != id {
-        let told = format!("the client answered `{}`, and was asked {id}", shown());
-        return Err(Broken::Unknown(told));
+    fn ready(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(self.get_ready())
     }
-    let error = answered.error.as_ref().map(answer::text);
-    let error = error.unwrap_or_else(|| "the client does not say why".into());
-    Ok(match (answered.outcome, answered.observed) {
-        (Outcome::Ok, _) => answer::done(object, request, answered.value.as_ref())
-            .unwrap_or_else(|why| Completion::unknown(request, why)),
-        (Outcome::Fail, Some(observed)) => answer::refused(request, Some(&observed)),
-        (Outcome::Fail, None) => Completion::refused(request, error),
-        (Outcome::Info, _) => Completion::unknown(request, error),
-    })
+
+    /// It may look for the leader, as drivers do.
+    fn asks_its_own_node(&self) -> bool {
+        false
+    }
 }
 
 impl Running {
     /// Sends a line, and gives the line that comes back.
     async fn ask(&mut self, line: &[u8], patience: Duration) -> Result<Vec<u8>, Broken> {
-        if !self.has_read {
-            self.wait_until_read(line).await?;
-            self.has_read = true;
-        } else if let Err(error) = self.write(line, patience).await {
-            return Err(self.ended(&error).await);
+        let starts_until = self.starts_until.take();
+        if let Err(error) = self.write(line, patience).await {
+            return Err(match self.ended(&error).await {
+                Broken::Unknown(why) if starts_until.is_some() => Broken::NotRead(why),
+                broken => broken,
+            });
+        }
+        // The time of the first operation begins when the program is there to read it.
+        if let Some(deadline) = starts_until {
+            self.wait_until_read(deadline.max(Instant::now() + patience))
+                .await?;
         }
         let mut answer = Vec::new();
         let mut limited = (&mut self.stdout).take(LINE_BYTES_MAX);
@@ -223,24 +296,23 @@ impl Running {
         written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
 
-    /// Sends the first line. Its time begins when the program is there to read it.
-    async fn wait_until_read(&mut self, line: &[u8]) -> Result<(), Broken> {
-        let deadline = Instant::now() + START_LIMIT;
-        if let Err(error) = self.write(line, START_LIMIT).await {
-            return Err(match self.ended(&error).await {
-                Broken::NotRead(why) | Broken::Unknown(why) => Broken::NotRead(why),
-            });
-        }
+    /// Has it taken the byte that was sent ahead, and then ended or said something?
+    fn has_stumbled(&mut self) -> bool {
+        self.is_ahead
+            && !waits(&self.stdin)
+            && (waits(self.stdout.get_ref()) || matches!(self.child.try_wait(), Ok(Some(_))))
+    }
+
+    /// Waits until it has read what it was sent.
+    async fn wait_until_read(&mut self, deadline: Instant) -> Result<(), Broken> {
         // Whatever it says before it has read is to be looked at, too.
         while waits(&self.stdin) && !waits(self.stdout.get_ref()) {
             if let Ok(Some(status)) = self.child.try_wait() {
                 return Err(Broken::NotRead(format!("the client ended by itself ({status})")));
             }
             if Instant::now() > deadline {
-                let limit = START_LIMIT.as_secs();
-                return Err(Broken::NotRead(format!(
-                    "the client has read nothing for {limit} s"
-                )));
+                let why = "the client did not begin to read in time; [cluster] start_limit gives it more";
+                return Err(Broken::NotRead(why.into()));
             }
             sleep(LOOK_EVERY).await;
         }
@@ -284,7 +356,8 @@ impl Start {
             child,
             stdin,
             stdout: BufReader::new(stdout),
-            has_read: false,
+            starts_until: Some(Instant::now() + self.limit),
+            is_ahead: false,
             // Exact in every language, as it keeps to 52 bits.
             id: RandomState::new().build_hasher().finish() >> 12,
         })
@@ -317,6 +390,7 @@ mod tests {
     use partita_history::Outcome::{Fail, Info, Ok};
 
     use super::*;
+    use crate::tcp::tests::node_at;
 
     const PATIENCE: Duration = Duration::from_millis(500);
 
@@ -330,8 +404,15 @@ mod tests {
                 folder: std::env::temp_dir(),
             },
             log: None,
+            limit: Duration::from_secs(30),
+            habits: Arc::default(),
         };
-        ProgramClient::new("register", PATIENCE, start, Arc::default()).unwrap()
+        let node = |name: &str, address: &str| Node {
+            name: name.into(),
+            ..node_at(address.parse().unwrap())
+        };
+        let cluster = [node("n1", "127.0.0.1:1"), node("n2", "127.0.0.2:1")];
+        ProgramClient::new("register", PATIENCE, &cluster, start, Arc::default()).unwrap()
     }
 
     async fn read(client: &mut ProgramClient) -> Completion {
@@ -356,6 +437,56 @@ mod tests {
                 "{:?}",
                 completion.error
             );
+        }
+    }
+
+    #[tokio::test]
+    async fn a_program_is_ready_when_it_has_started_and_gets_the_same_bytes() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("lines");
+        let mut client = client(&format!(
+            r#"sleep 1; : > {0}; ask; echo "$line" > {0}; echo "{{\"id\":$id,\"type\":\"ok\",\"value\":5}}""#,
+            file.display()
+        ));
+        for _ in 0..2 {
+            client.ready().await;
+            assert!(file.exists());
+        }
+        assert_eq!(read(&mut client).await, Completion::ok(5.into()));
+        let line = std::fs::read_to_string(file).unwrap();
+        assert!(line.starts_with(r#"{"id":"#), "{line}");
+    }
+
+    #[tokio::test]
+    async fn a_program_that_reads_only_once_for_a_line_gets_whole_lines() {
+        let mut client = client(
+            r#"while line=$(dd bs=4096 count=1); do case $line in *'}') ;; *) exit 1;; esac
+               id=${line#*:}; echo "{\"id\":${id%%,*},\"type\":\"ok\",\"value\":5}"; done"#,
+        );
+        client.timeout = Duration::from_secs(30);
+        for number in 0..4 {
+            client.ready().await;
+            let completion = read(&mut client).await;
+            assert!(number == 0 || completion.outcome == Ok, "{completion:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn only_the_answer_tells_which_node_was_asked() {
+        for (member, expected) in [
+            (r#""n2""#, Some("n2")),
+            (r#""127.0.0.1:1""#, Some("n1")),
+            (r#""http://127.0.0.2:1/""#, Some("n2")),
+            (r#""127.0.0.2""#, Some("n2")),
+            (r#""elsewhere""#, None),
+            ("1", None),
+            ("null", None),
+        ] {
+            let script = format!(r#"ask; echo '{{"id":'$id',"type":"ok","value":5,"node":{member}}}'"#);
+            let mut client = client(&script);
+            assert!(!client.asks_its_own_node());
+            let completion = read(&mut client).await;
+            assert_eq!((completion.outcome, completion.node.as_deref()), (Ok, expected));
         }
     }
 
