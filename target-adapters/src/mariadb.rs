@@ -52,11 +52,20 @@ pub(crate) const GALERA: MariaDb = MariaDb {
 
 /// Where clients find their tables.
 const DATABASE: &str = "partita";
-/// Where packages install the library that replicates.
-const PROVIDERS: [&str; 3] = [
-    "/usr/lib/galera/libgalera_smm.so",
-    "/usr/lib64/galera-4/libgalera_smm.so",
-    "/usr/lib/libgalera_smm.so",
+/// The library that replicates.
+const PROVIDER: &str = "libgalera_smm.so";
+/// The folders that may have it, below the root of an installation. Release 4 comes first, where an older one may be beside it.
+const PROVIDER_FOLDERS: [&str; 8] = [
+    // MariaDB's and Codership's RPM packages, and Percona's.
+    "lib64/galera-4",
+    "lib/galera-4",
+    "lib64/galera4",
+    "lib/galera4",
+    // Debian and MariaDB's archives; Fedora and RHEL.
+    "lib/galera",
+    "lib64/galera",
+    "lib",
+    "lib64",
 ];
 /// Where Debian's package installs the server, which is not on every user's search path.
 const PROGRAM: &str = "/usr/sbin/mariadbd";
@@ -141,8 +150,12 @@ impl Target for MariaDb {
             None => installed[1],
         };
         let program = program::ask(path, "mariadbd", self.package, version)?;
-        if self.is_cluster && provider().is_none() {
-            return Err("Galera's library is missing (Debian: apt-get install galera-4)".into());
+        if self.is_cluster && provider(&program.path).is_none() {
+            return Err(format!(
+                "Galera's library {PROVIDER} is in none of the folders {} of /usr, /usr/local or the server's own \
+                 installation (Debian: apt-get install galera-4; Fedora: dnf install mariadb-server-galera)",
+                PROVIDER_FOLDERS.join(", ")
+            ));
         }
         if options.isolation.as_deref() == Some(settings::SNAPSHOT) && !knows_snapshots(&program.path) {
             return Err(format!(
@@ -182,7 +195,7 @@ impl Target for MariaDb {
         option("port", node.client_listen.port().to_string());
         server.extend(COMMON.map(str::to_owned));
         if self.is_cluster {
-            server.extend(replication(cluster, node));
+            server.extend(replication(&program.path, cluster, node));
         }
         let before = cluster.iter().take_while(|other| *other != node).last();
         let starting = Starting {
@@ -286,9 +299,16 @@ fn version(text: &str) -> Option<String> {
     Some(format!("MariaDB {version}"))
 }
 
-/// The library that replicates.
-fn provider() -> Option<&'static str> {
-    PROVIDERS.into_iter().find(|path| Path::new(path).is_file())
+/// The library that replicates: that of the server's own installation, or else the system's.
+fn provider(server: &Path) -> Option<PathBuf> {
+    let own = server
+        .parent()
+        .and_then(Path::parent)
+        .filter(|root| root.is_dir());
+    let roots = own.into_iter().chain(["/usr", "/usr/local"].map(Path::new));
+    let mut places = roots.flat_map(|root| PROVIDER_FOLDERS.map(|folder| root.join(folder).join(PROVIDER)));
+    // The server runs in another folder.
+    std::path::absolute(places.find(|path| path.is_file())?).ok()
 }
 
 fn knows_snapshots(program: &Path) -> bool {
@@ -326,13 +346,14 @@ fn installer(server: &Path) -> Vec<String> {
 }
 
 /// What makes a server a node of a cluster. Beside the port for its peers it uses the two that follow.
-fn replication(cluster: &[Node], node: &Node) -> Vec<String> {
+fn replication(server: &Path, cluster: &[Node], node: &Node) -> Vec<String> {
+    let provider = provider(server).unwrap_or_else(|| PROVIDER.into());
     let members: Vec<String> = cluster.iter().map(|node| node.peer.to_string()).collect();
     let (ip, port) = (node.peer.ip(), node.peer.port());
     let (missed, copy) = (port + 1, port + 2);
     vec![
         "--wsrep-on=ON".into(),
-        format!("--wsrep-provider={}", provider().unwrap_or(PROVIDERS[0])),
+        format!("--wsrep-provider={}", provider.display()),
         "--wsrep-cluster-name=partita".into(),
         format!("--wsrep-cluster-address=gcomm://{}", members.join(",")),
         format!("--wsrep-node-name={}", node.name),
@@ -382,6 +403,17 @@ mod tests {
         let alone = command(&SERVER, 0);
         assert_eq!(alone[4], "alone");
         assert!(!alone.iter().any(|word| word.starts_with("--wsrep")));
+    }
+
+    #[test]
+    fn the_library_is_found_where_distributions_put_it() {
+        for folder in ["lib64/galera", "lib64/galera-4", "lib/galera", "lib"] {
+            let root = tempfile::tempdir().unwrap();
+            let library = root.path().join(folder).join("libgalera_smm.so");
+            std::fs::create_dir_all(library.parent().unwrap()).unwrap();
+            std::fs::write(&library, "").unwrap();
+            assert_eq!(provider(&root.path().join("libexec/mariadbd")), Some(library));
+        }
     }
 
     #[test]

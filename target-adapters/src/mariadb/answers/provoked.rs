@@ -27,7 +27,8 @@ impl Server {
     async fn start(target: &MariaDb) -> Option<Server> {
         let path = program("mariadbd", super::super::PROGRAM, "mariadb-server")?;
         if target.is_cluster {
-            program("libgalera_smm.so", super::super::PROVIDERS[0], "galera-4")?;
+            let found = super::super::provider(&path).unwrap_or_default();
+            program(super::super::PROVIDER, found.to_str()?, "galera-4")?;
         }
         let folder = tempfile::tempdir().unwrap();
         let mut node = node_at(free_address());
