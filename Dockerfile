@@ -1,8 +1,12 @@
 # Partita with the programs that its targets and networks need.
 #
 #   docker build -t partita .
-#   docker run --rm -v "$PWD/runs:/runs" partita run --runs-dir /runs
-#   docker run --rm -v "$PWD/runs:/runs" partita matrix --dir /runs/night
+#   mkdir -p runs
+#   docker run --rm --user "$(id -u):$(id -g)" -v "$PWD/runs:/runs" partita run --runs-dir /runs
+#   docker run --rm --user "$(id -u):$(id -g)" -v "$PWD/runs:/runs" partita matrix --dir /runs/night
+#
+# The folder must be writable by the container's user, and one that Docker creates belongs to root. With Podman or rootless
+# Docker, where you are the container's root, say --user root.
 #
 # It needs no privileges: links are then cut by forwarders on loopback. Network namespaces and faults of clocks need
 # --user root --cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_PTRACE --security-opt apparmor=unconfined

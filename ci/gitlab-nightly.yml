@@ -25,6 +25,8 @@ nightly:
     - test ! -f night/summary.md || cat night/summary.md
   cache:
     key: hunt-$CI_NODE_INDEX
+    # A hunt that finds something fails the job, after which nothing would be saved by default.
+    when: always
     paths:
       - hunt/
   artifacts:

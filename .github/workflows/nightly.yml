@@ -60,15 +60,23 @@ jobs:
           SHARD: ${{ matrix.shard }}/4
         run: target/release/partita matrix nightly.toml --dir night --seed "$SEED" --shard "$SHARD"
       - name: What earlier hunts learned
-        uses: actions/cache@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
+        id: learned
+        uses: actions/cache/restore@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
         with:
           path: hunt
-          key: hunt-${{ matrix.hunted }}-${{ github.run_id }}
+          key: hunt-${{ matrix.hunted }}-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: hunt-${{ matrix.hunted }}-
       - name: The hunt
         env:
           HUNTED: ${{ matrix.hunted }}
         run: target/release/partita hunt "$HUNTED" --dir hunt --time 20m
+      # A hunt that finds something fails the job, after which actions/cache itself would save nothing.
+      - name: What this hunt learned
+        if: ${{ !cancelled() && hashFiles('hunt/corpus.json') != '' }}
+        uses: actions/cache/save@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
+        with:
+          path: hunt
+          key: ${{ steps.learned.outputs.cache-primary-key }}
       - name: Reports and logs
         if: always()
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
