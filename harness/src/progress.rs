@@ -154,7 +154,8 @@ impl Progress {
         }
     }
 
-    fn line(&self, text: &str) {
+    /// Says something that stays.
+    pub(crate) fn line(&self, text: &str) {
         if !self.0.quiet {
             line(self.0.terminal, text);
         }

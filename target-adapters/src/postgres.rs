@@ -125,7 +125,7 @@ impl Target for Postgres {
     fn locate(&self, options: &Options) -> Result<Program, String> {
         match self.patroni {
             Some(_) => patroni::locate(options.binary.as_deref()),
-            None => program::locate(options.binary.as_deref()),
+            None => program::locate(options.binary.as_deref()).and_then(program::recent),
         }
     }
 
@@ -140,7 +140,7 @@ impl Target for Postgres {
     ) -> Vec<String> {
         let mut command = options.helper(self.name());
         match self.patroni {
-            Some(patroni) => command.extend(patroni.arguments(&program.path, data, cluster, node)),
+            Some(patroni) => command.extend(patroni.arguments(program, data, cluster, node)),
             None => {
                 let primary = cluster.first().filter(|primary| *primary != node);
                 command.extend(node::arguments(&program.path, data, node, primary));
@@ -171,7 +171,12 @@ impl Target for Postgres {
         source: Option<IpAddr>,
         timeout: Duration,
     ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(client::create_tables(cluster, source, timeout))
+        Box::pin(async move {
+            if let Some(patroni) = self.patroni {
+                patroni.settled(cluster, source, timeout).await?;
+            }
+            client::create_tables(cluster, source, timeout).await
+        })
     }
 
     fn client(

@@ -40,6 +40,9 @@ pub(super) const STOP_LIMIT: Duration = Duration::from_secs(30);
 /// How long a verdict waits for the online checker. Where many outcomes are unknown, that can be far behind.
 const SECOND_OPINION: Duration = Duration::from_secs(2);
 
+/// The fact that says what nodes do not tell.
+const STATUS: &str = "status of the nodes";
+
 /// Everything that a run needs.
 pub(crate) struct Setting<'a> {
     pub(crate) plan: &'a Plan,
@@ -282,6 +285,10 @@ async fn start(
         return Ok(None);
     }
     cluster.settle_disks();
+    if let Some(lacks) = watch.lacks() {
+        setting.progress.line(&format!("{STATUS}: {lacks}"));
+        notes.fact(STATUS, lacks);
+    }
     let ground = Ground {
         cluster: Arc::clone(cluster),
         observer: Arc::<Watch>::clone(&watch),

@@ -119,6 +119,11 @@ impl Watch {
         applied.apart.clone()
     }
 
+    /// What is missing from the status of the nodes, in words.
+    pub(crate) fn lacks(&self) -> Option<String> {
+        self.observer.lacks()
+    }
+
     /// The checksum of each node's state.
     pub(crate) async fn checksums(&self) -> Vec<Result<Option<Checksum>, String>> {
         join_all((0..self.cluster.len()).map(|node| self.observer.checksum(node))).await

@@ -1,6 +1,7 @@
 //! PostgreSQL: what each isolation level keeps, and a server that already runs.
 
 use std::fs::File;
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -83,11 +84,15 @@ struct Server {
 }
 
 impl Server {
-    fn start(programs: &Path) -> Server {
+    /// Its superuser is `somebody`, who runs these statements first.
+    fn start(programs: &Path, authentication: &str, statements: &str) -> Server {
         let folder = tempfile::tempdir().unwrap();
         let port = free_port();
+        std::fs::write(folder.path().join("statements"), statements).unwrap();
         let script = format!(
             "{programs}/initdb -U somebody -A trust -E UTF8 --locale=C --no-sync -D data && \
+             echo 'host all all all {authentication}' > data/pg_hba.conf && \
+             {programs}/postgres --single -D data -c password_encryption=scram-sha-256 postgres < statements && \
              exec {programs}/postgres -D data -c port={port} -c dynamic_shared_memory_type=mmap -c unix_socket_directories=",
             programs = programs.display()
         );
@@ -111,7 +116,7 @@ impl Server {
             .stderr(Stdio::null());
         let process = command.spawn().unwrap();
         let deadline = Instant::now() + Duration::from_secs(30);
-        while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
+        while TcpStream::connect(("127.0.0.1", port)).is_err() {
             assert!(
                 Instant::now() < deadline,
                 "{}",
@@ -140,7 +145,7 @@ fn a_server_that_already_runs_is_tested_as_the_environment_says() {
     if !can_be_tested() {
         return;
     }
-    let mut server = Server::start(&programs().unwrap());
+    let mut server = Server::start(&programs().unwrap(), "trust", "");
     let runs = tempfile::tempdir().unwrap();
     // What the first run wrote does not disturb the second.
     for _ in 0..2 {
@@ -168,28 +173,86 @@ fn a_server_that_already_runs_is_tested_as_the_environment_says() {
     assert!(server.process.try_wait().unwrap().is_none(), "it still runs");
 }
 
-/// Longer than it takes until a replica has taken over.
-const PRIMARY_ISOLATED: &str = r#"
-    [[schedule]]
-    faults = ["partition:isolate-leader"]
-    at_ms = 2000
-    for_ms = 9000
-"#;
+/// Another port of a server, at which each login takes longer than an operation or a question for the status may.
+fn with_slow_logins(port: u16) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let slow = listener.local_addr().unwrap().port();
+    let carry = |mut from: &TcpStream, mut to: &TcpStream| {
+        to.set_nodelay(true).unwrap();
+        // Either side may hang up.
+        let _ = std::io::copy(&mut from, &mut to);
+        let _ = to.shutdown(Shutdown::Both);
+    };
+    std::thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            std::thread::spawn(move || {
+                std::thread::sleep(Duration::from_millis(1_200));
+                let Ok(server) = TcpStream::connect(("127.0.0.1", port)) else {
+                    return;
+                };
+                std::thread::scope(|scope| {
+                    scope.spawn(|| carry(&client, &server));
+                    carry(&server, &client);
+                });
+            });
+        }
+    });
+    slow
+}
+
+#[test]
+fn an_ordinary_role_with_a_password_is_enough_though_logins_are_slow() {
+    let _turn = turn();
+    if !can_be_tested() {
+        return;
+    }
+    let role = "CREATE ROLE plain LOGIN PASSWORD 'secret';\nGRANT CREATE ON SCHEMA public TO plain;\n";
+    let server = Server::start(&programs().unwrap(), "scram-sha-256", role);
+    let runs = tempfile::tempdir().unwrap();
+    let attach = format!("n1=127.0.0.1:{}", with_slow_logins(server.port));
+    let options = "run postgres --concurrency 3 --time-limit 6s --json --attach";
+    let output = partita(&options.split(' ').collect::<Vec<_>>())
+        .args([&attach, "--runs-dir"])
+        .arg(runs.path())
+        .envs([
+            ("PGUSER", "plain"),
+            ("PGPASSWORD", "secret"),
+            ("PGDATABASE", "postgres"),
+        ])
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    let lacks = json(&output)["facts"]["status of the nodes"].to_string();
+    assert!(lacks.contains("pg_monitor"), "{lacks}");
+}
+
+/// For how many seconds a primary must be cut off until a replica has taken over: its lock lives for 5, and for 20 since
+/// Patroni 3.2.
+fn until_failover(version: &[u8]) -> u32 {
+    let version = String::from_utf8_lossy(version);
+    let numbers = version.trim().trim_start_matches("patroni ").split('.');
+    let numbers: Vec<u32> = numbers.map_while(|number| number.parse().ok()).collect();
+    if numbers < vec![3, 2] { 9 } else { 28 }
+}
 
 #[test]
 fn patroni_loses_commits_that_an_isolated_primary_acknowledged() {
     let _turn = turn();
-    let there = Command::new("patroni").arg("--version").output().is_ok();
+    let version = Command::new("patroni").arg("--version").output();
     if !can_be_tested()
-        || skip_unpromised("Patroni (apt-get install patroni)", there)
+        || skip_unpromised("Patroni (apt-get install patroni)", version.is_ok())
         || skip_unpromised("network namespaces", has_netns())
     {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
     let schedule = runs.path().join("schedule.toml");
-    std::fs::write(&schedule, PRIMARY_ISOLATED).unwrap();
-    let schedule = ["--time-limit", "14s", "--schedule", schedule.to_str().unwrap()];
+    let seconds = until_failover(&version.unwrap().stdout);
+    let isolated =
+        format!("[[schedule]]\nfaults = ['partition:isolate-leader']\nat_ms = 2000\nfor_ms = {seconds}000");
+    std::fs::write(&schedule, isolated).unwrap();
+    let limit = format!("{}s", seconds + 5);
+    let schedule = ["--time-limit", &limit, "--schedule", schedule.to_str().unwrap()];
     let common = [
         "patroni",
         "--workload",

@@ -21,6 +21,11 @@ pub trait Observer: Send + Sync {
         let _ = node;
         Box::pin(async { Ok(Vec::new()) })
     }
+
+    /// What the nodes have refused to tell so far though such a target usually does, and what to do about it, in words.
+    fn lacks(&self) -> Option<String> {
+        None
+    }
 }
 
 /// A checksum of a node's state. Nodes at the same position must have the same sum.

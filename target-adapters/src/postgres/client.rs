@@ -6,13 +6,16 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::answers;
-use super::connection::{Connection, Trouble};
+use super::connection::{Connection, LOGIN_LIMIT, Login, Trouble};
 use super::tables;
 use super::work::{Done, work};
 use crate::{BoxFuture, Client, ClientOptions, Completion, Node, Reads, Request, parts};
 
 /// How long a client waits that found no server for its operation, before it says so and tries the next thing.
 const TURNED_AWAY_WAIT: Duration = Duration::from_millis(100);
+
+/// The SQLSTATE of a privilege that is missing.
+const NOT_ALLOWED: &str = "42501";
 
 /// A replica has no serializable transactions. One that only reads sees there what it would see in this one.
 const LEVEL_OF_REPLICAS: &str = "repeatable-read";
@@ -25,6 +28,8 @@ pub(super) struct PostgresClient {
     writable: Option<(usize, Connection)>,
     /// A connection to the node where it begins, for local reads.
     local: Option<Connection>,
+    /// One for each node.
+    logins: Vec<Login>,
 }
 
 /// How far a transaction has come.
@@ -44,6 +49,7 @@ impl PostgresClient {
             options,
             writable: None,
             local: None,
+            logins: logins(cluster),
         }
     }
 
@@ -111,14 +117,24 @@ impl PostgresClient {
                 return Ok((self.home, connection));
             }
             let node = &self.cluster[self.home];
-            let opened = Connection::open(node, node.client, None).await;
+            let opened = self.logins[self.home].finish(node, node.client, None, self.options.timeout);
             return opened
+                .await
                 .map(|connection| (self.home, connection))
                 .map_err(|trouble| trouble.to_string());
         }
         match self.writable.take() {
             Some((at, connection)) if !connection.is_closed() => Ok((at, connection)),
-            _ => find_writable(&self.cluster, self.home, None, self.options.timeout).await,
+            _ => {
+                find_writable(
+                    &self.cluster,
+                    &mut self.logins,
+                    self.home,
+                    None,
+                    self.options.timeout,
+                )
+                .await
+            }
         }
     }
 }
@@ -138,16 +154,21 @@ fn only_reads(request: Request<'_>) -> bool {
     }
 }
 
+fn logins(cluster: &[Node]) -> Vec<Login> {
+    cluster.iter().map(|_| Login::default()).collect()
+}
+
 /// Connects to the first server that takes writes, beginning with the node `home`. Each is given its share of the time, since one
-/// that is cut off does not answer at all.
+/// that is cut off does not answer at all. A login that needs longer is taken up by the next call.
 async fn find_writable(
     cluster: &[Node],
+    logins: &mut [Login],
     home: usize,
     source: Option<IpAddr>,
     time: Duration,
 ) -> Result<(usize, Connection), String> {
     let share = time / u32::try_from(cluster.len()).unwrap_or(u32::MAX).saturating_add(1);
-    let mut why = String::new();
+    let mut why = Vec::new();
     for at in (home..cluster.len()).chain(0..home) {
         let node = &cluster[at];
         let address = match source {
@@ -155,18 +176,24 @@ async fn find_writable(
             None => node.client,
         };
         let asked = async {
-            let connection = Connection::open(node, address, source).await?;
+            let connection = logins[at].finish(node, address, source, time).await?;
             let rows = connection.rows("SHOW transaction_read_only").await?;
             Ok::<_, Trouble>((connection, rows))
         };
-        why = match timeout(share, asked).await {
-            Ok(Ok((connection, rows))) if is_off(&rows) => return Ok((at, connection)),
+        let answered = timeout(share, asked).await;
+        why.push(match answered {
+            Ok(Ok((connection, rows))) if is_off(&rows) => {
+                logins.fill_with(Login::default);
+                return Ok((at, connection));
+            }
             Ok(Ok(_)) => format!("{} is a replica", node.name),
-            Ok(Err(trouble)) if trouble.code.is_some() => format!("{}: {trouble}", node.name),
+            Ok(Err(trouble)) if trouble.is_refusal() => format!("{}: {trouble}", node.name),
             _ => format!("{} does not answer", node.name),
-        };
+        });
     }
-    Err(why)
+    // In the same words from whichever node a client begins.
+    why.sort();
+    Err(why.join("; "))
 }
 
 fn is_off(rows: &[super::connection::Row]) -> bool {
@@ -210,11 +237,24 @@ pub(super) async fn create_tables(
     source: Option<IpAddr>,
     time: Duration,
 ) -> Result<(), String> {
+    let mut logins = logins(cluster);
+    let deadline = Instant::now() + LOGIN_LIMIT;
+    let connection = loop {
+        match find_writable(cluster, &mut logins, 0, source, time).await {
+            Ok((_, connection)) => break connection,
+            Err(_) if logins.iter().any(Login::is_under_way) && Instant::now() < deadline => {}
+            Err(why) => return Err(why),
+        }
+    };
     let created = async {
-        let (_, connection) = find_writable(cluster, 0, source, time).await?;
         for statement in tables::creation() {
             let created = connection.run(&statement).await;
-            created.map_err(|trouble| trouble.to_string())?;
+            created.map_err(|trouble| match trouble.code.as_deref() {
+                Some(NOT_ALLOWED) => format!(
+                    "{trouble}: the role must be allowed to create tables (GRANT CREATE ON SCHEMA public TO ...)"
+                ),
+                _ => trouble.to_string(),
+            })?;
         }
         Ok(())
     };

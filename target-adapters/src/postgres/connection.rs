@@ -2,8 +2,11 @@
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
+use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
+use tokio::time::timeout;
 use tokio_postgres::{Config, NoTls, SimpleQueryMessage};
 
 use crate::{Node, tcp};
@@ -11,6 +14,11 @@ use crate::{Node, tcp};
 /// Whom clients are in clusters of ours, and the database that they use.
 pub(super) const USER: &str = "partita";
 pub(super) const DATABASE: &str = "postgres";
+
+/// How long a login may take once the server has accepted the connection.
+pub(super) const LOGIN_LIMIT: Duration = Duration::from_secs(10);
+
+const NO_PASSWORD: &str = "the server asks for a password: set PGPASSWORD";
 
 /// A row, as text.
 pub(super) type Row = Vec<Option<String>>;
@@ -29,6 +37,11 @@ impl Trouble {
             code: None,
             why: why.into(),
         }
+    }
+
+    /// Has the server answered, if only by asking for a password that there is not?
+    pub(super) fn is_refusal(&self) -> bool {
+        self.code.is_some() || self.why == NO_PASSWORD
     }
 }
 
@@ -69,13 +82,21 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Connects as a client of this node.
+    #[cfg(test)]
     pub(super) async fn open(
         node: &Node,
         at: SocketAddr,
         source: Option<IpAddr>,
     ) -> Result<Connection, Trouble> {
-        let stream = tcp::connect(at, source).await?;
-        let (client, connection) = access(node).connect_raw(stream, NoTls).await?;
+        Connection::log_in(node, tcp::connect(at, source).await?).await
+    }
+
+    async fn log_in(node: &Node, stream: TcpStream) -> Result<Connection, Trouble> {
+        let connected = access(node).connect_raw(stream, NoTls).await;
+        let (client, connection) = connected.map_err(|error| match Trouble::from(error) {
+            trouble if trouble.why.ends_with("password missing") => Trouble::new(NO_PASSWORD),
+            trouble => trouble,
+        })?;
         // How it ends is told to whoever waits for an answer.
         let carrier = tokio::spawn(async move { drop(connection.await) });
         Ok(Connection { client, carrier })
@@ -112,6 +133,48 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.carrier.abort();
+    }
+}
+
+/// A login at one server, which goes on when nobody waits for it any more. With SCRAM it takes thousands of hashes, and all
+/// clients log in at once: if each began anew whenever its time was over, none would ever be done.
+#[derive(Default)]
+pub(super) struct Login(Option<JoinHandle<Result<Connection, Trouble>>>);
+
+impl Login {
+    /// Waits for the login that is under way, or begins one. The server must accept the connection within `time`, since
+    /// the system would try ever more rarely to reach one that is cut off.
+    pub(super) async fn finish(
+        &mut self,
+        node: &Node,
+        at: SocketAddr,
+        source: Option<IpAddr>,
+        time: Duration,
+    ) -> Result<Connection, Trouble> {
+        let login = self.0.get_or_insert_with(|| {
+            let node = node.clone();
+            tokio::spawn(async move {
+                let connected = timeout(time, tcp::connect(at, source)).await;
+                let stream = connected.map_err(|_| Trouble::new("no connection in time"))??;
+                let logged_in = timeout(LOGIN_LIMIT, Connection::log_in(&node, stream)).await;
+                logged_in.map_err(|_| Trouble::new("no login in time"))?
+            })
+        });
+        let ended = login.await;
+        self.0 = None;
+        ended.map_err(|panic| Trouble::new(panic.to_string()))?
+    }
+
+    pub(super) fn is_under_way(&self) -> bool {
+        self.0.is_some()
+    }
+}
+
+impl Drop for Login {
+    fn drop(&mut self) {
+        if let Some(login) = &self.0 {
+            login.abort();
+        }
     }
 }
 

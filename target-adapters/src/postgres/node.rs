@@ -5,14 +5,14 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, FdFlag, Flock, FlockArg, fcntl};
 
 use super::connection::{DATABASE, USER};
-use super::program::NOT_AS_ROOT;
+use super::program::{NOT_AS_ROOT, major};
 use crate::Node;
 use crate::ordinary::become_ordinary;
 
@@ -24,8 +24,6 @@ const SETTINGS: &[(&str, &str)] = &[
     ("max_connections", "1200"),
     // Deadlocks are found before clients give up.
     ("deadlock_timeout", "100ms"),
-    // Locks of a client that is gone are released soon.
-    ("client_connection_check_interval", "500ms"),
     // The tables are small. A scan of a whole table, for which the planner would then decide, conflicts with every transaction
     // that writes into it, and few serializable transactions would be left.
     ("enable_seqscan", "off"),
@@ -33,8 +31,28 @@ const SETTINGS: &[(&str, &str)] = &[
     ("wal_retrieve_retry_interval", "200ms"),
     ("wal_receiver_timeout", "3s"),
     ("wal_sender_timeout", "3s"),
-    ("wal_keep_size", "1GB"),
 ];
+
+/// The same for a major release. A server does not start with a setting that it does not know.
+fn settings(release: u32) -> Vec<(&'static str, &'static str)> {
+    let mut settings = SETTINGS.to_vec();
+    // A replica that was away finds all that it missed. A segment has 16 MB.
+    settings.push(match release {
+        ..13 => ("wal_keep_segments", "64"),
+        _ => ("wal_keep_size", "1GB"),
+    });
+    if release >= 14 {
+        // Locks of a client that is gone are released soon.
+        settings.push(("client_connection_check_interval", "500ms"));
+    }
+    settings
+}
+
+/// The major release to which data belong.
+fn release(database: &Path) -> io::Result<u32> {
+    let text = fs::read_to_string(database.join("PG_VERSION"))?;
+    major(&text).ok_or_else(|| io::Error::other(format!("PG_VERSION names no release: {text:?}")))
+}
 
 /// Who may connect. Replicas copy this file with all others.
 fn access_file() -> String {
@@ -93,7 +111,7 @@ pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
     }
     let mut command = Command::new(program);
     command.arg("-D").arg(&database);
-    for (name, value) in SETTINGS {
+    for (name, value) in settings(release(&database)?) {
         command.arg("-c").arg(format!("{name}={value}"));
     }
     // What is left in /dev/shm by a server that is killed would stay there.
@@ -152,8 +170,10 @@ fn create(program: &Path, database: &Path, primary: Option<SocketAddr>) -> io::R
             "--locale=C",
             "--auth=trust",
         ])
-        .args(["--no-sync", "--no-instructions", "--pgdata"])
-        .arg(&unfinished);
+        .args(["--no-sync", "--pgdata"])
+        .arg(&unfinished)
+        // It would tell how to start the server by hand, and has no option against that before release 14.
+        .stdout(Stdio::null());
     succeed(&mut initialize)?;
     fs::write(unfinished.join("pg_hba.conf"), access_file())?;
     let statements = founding_file(&unfinished)?;
@@ -188,4 +208,20 @@ fn succeed(command: &mut Command) -> io::Result<()> {
     }
     let program = command.get_program().to_string_lossy();
     Err(io::Error::other(format!("`{program}`: {status}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_release_gets_the_settings_that_it_knows() {
+        let own = |release: u32| -> Vec<&str> {
+            let own = settings(release).split_off(SETTINGS.len());
+            own.into_iter().map(|(name, _)| name).collect()
+        };
+        assert_eq!(own(12), ["wal_keep_segments"]);
+        assert_eq!(own(13), ["wal_keep_size"]);
+        assert_eq!(own(14), ["wal_keep_size", "client_connection_check_interval"]);
+    }
 }

@@ -1,36 +1,90 @@
 //! How a server is, by its own word.
 
 use std::net::IpAddr;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
 
-use super::connection::{Connection, Row, Trouble};
+use super::connection::{Connection, Login, Row, Trouble};
 use crate::{BoxFuture, Node, Observer, Status};
 
-/// Positions in the log are numbers of bytes. A replica that does not follow anybody has no sender.
-const STATUS: &str = "SELECT pg_is_in_recovery(), \
-    CASE WHEN pg_is_in_recovery() \
-    THEN coalesce((SELECT received_tli FROM pg_stat_wal_receiver), 0) \
-    ELSE ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int END, \
-    CASE WHEN pg_is_in_recovery() THEN coalesce(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) \
-    ELSE pg_current_wal_flush_lsn() END - '0/0', \
-    CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - '0/0', \
-    (SELECT sender_host || ':' || sender_port FROM pg_stat_wal_receiver WHERE status = 'streaming'), \
-    (SELECT sum(size) FROM pg_ls_waldir())";
+/// How much a server is asked. If it answers with an error, whichever it is, it is asked for less.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Detail {
+    /// It needs the privileges of `pg_monitor`.
+    #[default]
+    All,
+    /// What PostgreSQL tells every role.
+    Public,
+    /// What else than PostgreSQL speaks its protocol answers at least this.
+    Alive,
+}
 
-/// What else than PostgreSQL speaks its protocol answers at least this.
-const ANSWERS: &str = "SELECT 1";
+impl Detail {
+    /// Positions in the log are numbers of bytes. A replica that does not follow anybody has no sender.
+    fn query(self) -> String {
+        let (received_timeline, sender, size) = match self {
+            Detail::All => (
+                "(SELECT received_tli FROM pg_stat_wal_receiver)",
+                "(SELECT sender_host || ':' || sender_port FROM pg_stat_wal_receiver WHERE status = 'streaming')",
+                "(SELECT sum(size) FROM pg_ls_waldir())",
+            ),
+            Detail::Public => ("NULL", "NULL", "NULL"),
+            Detail::Alive => return "SELECT 1".into(),
+        };
+        format!(
+            "SELECT pg_is_in_recovery(), \
+             CASE WHEN pg_is_in_recovery() THEN coalesce({received_timeline}, 0) \
+             ELSE ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int END, \
+             CASE WHEN pg_is_in_recovery() THEN coalesce(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) \
+             ELSE pg_current_wal_flush_lsn() END - '0/0', \
+             CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - '0/0', \
+             {sender}, {size}"
+        )
+    }
 
-/// The SQLSTATE of a function that there is not.
-const NO_FUNCTION: &str = "42883";
+    fn less(self) -> Option<Detail> {
+        match self {
+            Detail::All => Some(Detail::Public),
+            Detail::Public => Some(Detail::Alive),
+            Detail::Alive => None,
+        }
+    }
+
+    /// What a run does without, after this answer to the question for more.
+    fn lacks(self, trouble: &Trouble) -> String {
+        match self {
+            Detail::Alive => format!(
+                "no roles and no log positions; the verdict needs neither: the server said \"{trouble}\""
+            ),
+            _ => format!(
+                "no size of the log, and not whom a replica follows; the verdict needs neither, and a role in pg_monitor \
+                 gets both: the server said \"{trouble}\""
+            ),
+        }
+    }
+}
+
+/// The classes of SQLSTATE that will be the answer next time, too: what is not supported, and what is unknown or not allowed.
+const LASTING: [&str; 2] = ["0A", "42"];
+
+/// What is kept for a node.
+#[derive(Default)]
+struct Kept {
+    /// Each is a process of the server.
+    connection: Option<Connection>,
+    login: Login,
+    /// The most that it may tell. To ask for more again and again would fill its log with errors.
+    detail: Detail,
+}
 
 pub(super) struct PostgresObserver {
     cluster: Vec<Node>,
     source: Option<IpAddr>,
     timeout: Duration,
-    /// One to each node, which is kept: each is a process of the server.
-    connections: Vec<Mutex<Option<Connection>>>,
+    kept: Vec<Mutex<Kept>>,
+    lacks: OnceLock<String>,
 }
 
 impl PostgresObserver {
@@ -39,35 +93,43 @@ impl PostgresObserver {
             cluster: cluster.to_vec(),
             source,
             timeout,
-            connections: cluster.iter().map(|_| Mutex::default()).collect(),
+            kept: cluster.iter().map(|_| Mutex::default()).collect(),
+            lacks: OnceLock::new(),
         }
     }
 
     async fn ask(&self, index: usize) -> Result<Status, String> {
         let node = &self.cluster[index];
-        let mut kept = self.connections[index].lock().await;
+        let mut kept = self.kept[index].lock().await;
         // Whatever comes between, it is not used again.
-        let connection = match kept.take().filter(|open| !open.is_closed()) {
+        let connection = match kept.connection.take().filter(|open| !open.is_closed()) {
             Some(open) => open,
             None => {
-                let opened = Connection::open(node, node.control, self.source).await;
-                opened.map_err(|trouble| trouble.to_string())?
+                let opened = kept.login.finish(node, node.control, self.source, self.timeout);
+                opened.await.map_err(|trouble| trouble.to_string())?
             }
         };
-        let status = match connection.rows(STATUS).await {
-            Ok(rows) => status(&self.cluster, node, &rows)?,
-            Err(Trouble { code: Some(code), .. }) if code == NO_FUNCTION => {
-                let answered = connection.rows(ANSWERS).await;
-                answered.map_err(|trouble| trouble.to_string())?;
-                Status {
-                    role: "member".into(),
-                    ..Status::default()
-                }
-            }
-            Err(trouble) => return Err(trouble.to_string()),
+        let (mut detail, mut lacks, mut lasts) = (kept.detail, None, true);
+        let rows = loop {
+            let trouble = match connection.rows(&detail.query()).await {
+                Ok(rows) => break rows,
+                Err(trouble) => trouble,
+            };
+            let (Some(code), Some(less)) = (&trouble.code, detail.less()) else {
+                return Err(trouble.to_string());
+            };
+            lasts &= LASTING.iter().any(|class| code.starts_with(class));
+            (detail, lacks) = (less, Some(less.lacks(&trouble)));
         };
-        *kept = Some(connection);
-        Ok(status)
+        kept.connection = Some(connection);
+        if lasts {
+            kept.detail = detail;
+        }
+        // An error that passes, as while a replica is promoted, takes nothing from the run.
+        if let Some(lacks) = lacks.filter(|_| lasts || detail == Detail::Alive) {
+            self.lacks.get_or_init(|| lacks);
+        }
+        status(&self.cluster, node, detail, &rows)
     }
 }
 
@@ -78,9 +140,19 @@ impl Observer for PostgresObserver {
             asked.map_err(|_| "timed out".to_owned())?
         })
     }
+
+    fn lacks(&self) -> Option<String> {
+        self.lacks.get().cloned()
+    }
 }
 
-fn status(cluster: &[Node], node: &Node, rows: &[Row]) -> Result<Status, String> {
+fn status(cluster: &[Node], node: &Node, detail: Detail, rows: &[Row]) -> Result<Status, String> {
+    if detail == Detail::Alive {
+        return Ok(Status {
+            role: "member".into(),
+            ..Status::default()
+        });
+    }
     let [row] = rows else {
         return Err("the server does not tell its state".into());
     };
@@ -95,18 +167,19 @@ fn status(cluster: &[Node], node: &Node, rows: &[Row]) -> Result<Status, String>
     };
     let is_replica = text(0).as_deref() == Some("t");
     let leader = match is_replica {
-        false => node.name.clone(),
+        false => Some(node.name.clone()),
+        true if detail == Detail::Public => None,
         true => {
             let sender = text(4).ok_or("the replica does not follow anybody yet")?;
             let followed = cluster.iter().find(|node| node.client.to_string() == sender);
-            followed.map_or(sender, |node| node.name.clone())
+            Some(followed.map_or(sender, |node| node.name.clone()))
         }
     };
     Ok(Status {
         role: if is_replica { "follower" } else { "leader" }.into(),
         // Each promotion begins a timeline.
         term: number(1),
-        leader: Some(leader),
+        leader,
         commit: number(2),
         applied: number(3),
         log_bytes: number(5),
@@ -122,7 +195,12 @@ mod tests {
     fn told(columns: [&str; 6]) -> Result<Status, String> {
         let cluster = cluster();
         let column = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        status(&cluster, &cluster[1], &[columns.map(column).to_vec()])
+        status(
+            &cluster,
+            &cluster[1],
+            Detail::All,
+            &[columns.map(column).to_vec()],
+        )
     }
 
     #[test]
@@ -142,5 +220,16 @@ mod tests {
             ("follower", Some("n1"), 700)
         );
         assert!(told(["t", "0", "800", "700", "", "1"]).is_err());
+    }
+
+    #[test]
+    fn a_replica_that_may_not_say_whom_it_follows_is_a_follower_all_the_same() {
+        let cluster = cluster();
+        let row = ["t", "0", "800", "700"].map(|text| Some(text.to_owned()));
+        let replica = status(&cluster, &cluster[1], Detail::Public, &[row.to_vec()]).unwrap();
+        assert_eq!(
+            (replica.role.as_str(), replica.leader, replica.applied),
+            ("follower", None, 700)
+        );
     }
 }

@@ -20,7 +20,7 @@ use super::connection::USER;
 use super::node::hold;
 use super::program as postgres;
 use crate::ordinary::become_ordinary;
-use crate::{Node, Program, program};
+use crate::{Node, Program, http, program};
 
 /// How Patroni looks after the servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,10 +45,31 @@ const ETCD_CLIENTS: u16 = 2379;
 const ETCD_PEERS: u16 = 2380;
 const API: u16 = 8008;
 
-/// Patience as short as on a network without latency is reasonable: a test of half a minute must see failovers. In seconds.
-const TIME_TO_LIVE: u32 = 5;
+/// How long Patroni waits, in seconds: as short as it allows, since a short test must see failovers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Patience {
+    /// Until the lock of a primary that is gone expires, and a replica may take over.
+    ttl: u32,
+    /// Until a primary that does not reach etcd steps down.
+    retry_timeout: u32,
+}
+
+impl Patience {
+    /// For the version that [`locate`] tells. Since 3.2.0, Patroni raises whatever is less than its own minimum
+    /// (`_validate_and_adjust_timeouts` in `patroni/config.py`).
+    fn of(version: &str) -> Patience {
+        let numbers = version.trim_start_matches("Patroni ").split('.');
+        let numbers: Vec<u32> = numbers.take(2).map_while(postgres::major).collect();
+        let (ttl, retry_timeout) = match numbers[..] {
+            [major, minor] if (major, minor) < (3, 2) => (5, 2),
+            _ => (20, 3),
+        };
+        Patience { ttl, retry_timeout }
+    }
+}
+
+/// How often Patroni looks at its server, in seconds.
 const LOOP_WAIT: u32 = 1;
-const RETRY_TIMEOUT: u32 = 2;
 
 /// What the process must know.
 #[derive(Debug, Serialize, Deserialize)]
@@ -61,6 +82,7 @@ struct Place {
     /// The names and addresses of all nodes.
     cluster: Vec<(String, IpAddr)>,
     is_synchronous: bool,
+    patience: Patience,
 }
 
 /// Finds Patroni, and what it needs.
@@ -81,13 +103,13 @@ impl Patroni {
     /// What the process that [`run`]s must be told.
     pub(super) fn arguments(
         self,
-        program: &Path,
+        program: &Program,
         data: &Path,
         cluster: &[Node],
         node: &Node,
     ) -> Option<String> {
         let place = Place {
-            patroni: program.to_owned(),
+            patroni: program.path.clone(),
             data: data.to_owned(),
             name: node.name.clone(),
             listen: node.client_listen,
@@ -96,8 +118,34 @@ impl Patroni {
                 .map(|node| (node.name.clone(), node.client.ip()))
                 .collect(),
             is_synchronous: self == Patroni::Synchronous,
+            patience: Patience::of(&program.version),
         };
         serde_json::to_string(&place).ok()
+    }
+
+    /// Does it work as its name says? Patroni chooses the synchronous replica some seconds after the start. Until then no commit
+    /// waits, and no replica may take over.
+    ///
+    /// # Errors
+    /// When it does not yet.
+    pub(super) async fn settled(
+        self,
+        cluster: &[Node],
+        source: Option<IpAddr>,
+        timeout: Duration,
+    ) -> Result<(), String> {
+        if self == Patroni::Asynchronous || cluster.len() == 1 {
+            return Ok(());
+        }
+        let client = http::client(timeout, source).map_err(|error| error.to_string())?;
+        for node in cluster {
+            // It is 200 at the replica that etcd names (`do_GET` in `patroni/api.py`).
+            let url = format!("http://{}/synchronous", SocketAddr::new(node.control.ip(), API));
+            if let Ok((200, _)) = http::answer(client.get(url)).await {
+                return Ok(());
+            }
+        }
+        Err("Patroni has chosen no synchronous replica".into())
     }
 }
 
@@ -200,9 +248,9 @@ fn settings(place: &Place, server: &Path) -> Value {
         "etcd3": { "hosts": hosts },
         "bootstrap": {
             "dcs": {
-                "ttl": TIME_TO_LIVE,
+                "ttl": place.patience.ttl,
                 "loop_wait": LOOP_WAIT,
-                "retry_timeout": RETRY_TIMEOUT,
+                "retry_timeout": place.patience.retry_timeout,
                 "synchronous_mode": place.is_synchronous,
                 "postgresql": {
                     "use_pg_rewind": true,
@@ -263,11 +311,28 @@ mod tests {
     }
 
     #[test]
+    fn no_release_is_asked_for_less_patience_than_it_allows() {
+        for (release, expected) in [
+            ("2.1.7", (5, 2)),
+            ("3.1.2", (5, 2)),
+            ("3.2.0", (20, 3)),
+            ("3.10.0", (20, 3)),
+            ("4.0.6", (20, 3)),
+        ] {
+            let patience = Patience::of(&format!("Patroni {release}, PostgreSQL 15.18"));
+            assert_eq!((patience.ttl, patience.retry_timeout), expected, "{release}");
+        }
+    }
+
+    #[test]
     fn a_node_knows_all_members_of_the_cluster_and_its_own_place() {
         let cluster = cluster();
-        let (patroni, data) = (Path::new("patroni"), Path::new("/data"));
+        let patroni = Program {
+            path: "patroni".into(),
+            version: "Patroni 4.1.5, PostgreSQL 15.18".into(),
+        };
         let argument = Patroni::Synchronous
-            .arguments(patroni, data, &cluster, &cluster[1])
+            .arguments(&patroni, Path::new("/data"), &cluster, &cluster[1])
             .unwrap();
         let place: Place = serde_json::from_str(&argument).unwrap();
         let etcd = etcd_arguments(&place).join(" ");
@@ -275,6 +340,7 @@ mod tests {
         assert!(etcd.contains("--listen-client-urls http://10.0.0.2:2379"));
         let settings = settings(&place, Path::new("/bin/15/postgres"));
         assert_eq!(settings["bootstrap"]["dcs"]["synchronous_mode"], true);
+        assert_eq!(settings["bootstrap"]["dcs"]["ttl"], 20);
         assert_eq!(settings["postgresql"]["listen"], "10.0.0.2:8000");
         assert_eq!(settings["postgresql"]["bin_dir"], "/bin/15");
     }

@@ -8,6 +8,9 @@ pub(super) const PACKAGE: &str = "postgresql";
 
 pub(super) const NOT_AS_ROOT: &str = "PostgreSQL does not run as root";
 
+/// The oldest major release that Partita starts.
+const OLDEST: u32 = 12;
+
 /// Where Debian puts each release, as `15/bin/postgres`: several may be installed, none on the search path.
 const RELEASES: &str = "/usr/lib/postgresql";
 
@@ -57,6 +60,23 @@ fn version(text: &str) -> Option<String> {
     Some(format!("PostgreSQL {}", version.split_whitespace().next()?))
 }
 
+/// The number with which a version begins: `15.18`, `18beta1`.
+pub(super) fn major(version: &str) -> Option<u32> {
+    version.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+}
+
+/// Refuses a server that is too old for the way in which nodes are started.
+pub(super) fn recent(program: Program) -> Result<Program, String> {
+    match program.version.strip_prefix("PostgreSQL ").and_then(major) {
+        Some(..OLDEST) => Err(format!(
+            "`{}` is {}, and Partita starts {OLDEST} or later: name such a one with --binary, or start this one yourself and use --attach",
+            program.path.display(),
+            program.version
+        )),
+        _ => Ok(program),
+    }
+}
+
 /// Data belong to a major release: the number before the point.
 pub(super) fn compatibility(from: &Program, to: &Program) -> Compatibility {
     let major = |program: &Program| program.version.split('.').next().map(str::to_owned);
@@ -91,6 +111,15 @@ mod tests {
         let other = compatibility(&debian, &program("postgres (PostgreSQL) 18beta1\n"));
         assert!(other.upgrade.unwrap_err().contains("one major release"));
         assert_eq!(version("psql (PostgreSQL) 15.18"), None);
+        for (release, starts) in [
+            ("9.6.24", false),
+            ("11.22", false),
+            ("12.3", true),
+            ("18beta1", true),
+        ] {
+            let program = program(&format!("postgres (PostgreSQL) {release}"));
+            assert_eq!(recent(program).is_ok(), starts, "{release}");
+        }
     }
 
     #[test]

@@ -171,6 +171,30 @@ async fn answers_to_commit_are_as_the_table_has_them() {
     a_connection_that_breaks_during_commit_leaves_it_open(&server, &one).await;
 }
 
+/// As a system does that only speaks the protocol: YugabyteDB has the functions of the log, and refuses them.
+#[tokio::test]
+async fn a_server_that_refuses_to_tell_its_state_is_there_all_the_same() {
+    let Some(program) = installed() else { return };
+    let server = Server::start(&program).await;
+    let connection = server.connect().await;
+    let cluster = std::slice::from_ref(&server.node);
+    let observer = PLAIN.observer(cluster, None, PATIENCE).unwrap();
+    assert_eq!(observer.status(0).await.unwrap().role, "leader");
+    assert_eq!(observer.lacks(), None);
+    let first = format!("ALTER ROLE {USER} SET search_path = public, pg_catalog");
+    for code in ["0A000", "XX000"] {
+        let refusing = format!(
+            "CREATE OR REPLACE FUNCTION public.pg_current_wal_lsn() RETURNS pg_lsn LANGUAGE plpgsql \
+             AS $$ BEGIN RAISE 'not here' USING ERRCODE = '{code}'; END $$"
+        );
+        run(&connection, &[&refusing, &first]).await;
+        let observer = PLAIN.observer(cluster, None, PATIENCE).unwrap();
+        assert_eq!(observer.status(0).await.unwrap().role, "member");
+        let lacks = observer.lacks().unwrap();
+        assert!(lacks.starts_with("no roles") && lacks.contains(code), "{lacks}");
+    }
+}
+
 /// A client that waits for a lock gives up, and what it wrote does not appear.
 async fn what_is_not_committed_is_certain(server: &Server, other: &Connection) {
     let written = server.perform("write", 1.into(), PATIENCE).await;
