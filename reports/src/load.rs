@@ -157,7 +157,7 @@ fn read_rest(
     let messages = read_messages(&at("messages.json"))?;
     check_references(&summary, &history, &mut notes);
     check_explained(directory, &summary, &mut notes);
-    let logs = read_logs(&at("nodes"), &summary.nodes)?;
+    let logs = read_logs(&at("nodes"), &summary.nodes, &mut notes)?;
     Ok(Run {
         directory: directory.to_owned(),
         summary,
@@ -330,7 +330,7 @@ fn check_explained(directory: &Path, summary: &Summary, notes: &mut Vec<String>)
 }
 
 /// The ends of all logs: first those of the nodes that the run names, then of any others.
-fn read_logs(directory: &Path, nodes: &[String]) -> Result<Vec<NodeLog>, LoadError> {
+fn read_logs(directory: &Path, nodes: &[String], notes: &mut Vec<String>) -> Result<Vec<NodeLog>, LoadError> {
     let io_error = |source| LoadError::Io {
         path: directory.to_owned(),
         source,
@@ -348,8 +348,12 @@ fn read_logs(directory: &Path, nodes: &[String]) -> Result<Vec<NodeLog>, LoadErr
             .unwrap_or_default()
             .to_string_lossy()
             .into_owned();
-        if let Some(log) = read_log(&path.join("node.log"), node)? {
-            logs.push(log);
+        // Nodes may have left anything here, even a pipe, which would wait for a writer.
+        let file = path.join("node.log");
+        match file.is_file().then(|| read_log(&file, node)) {
+            Some(Ok(log)) => logs.extend(log),
+            Some(Err(error)) => notes.push(format!("A log is left out: {error}.")),
+            None => {}
         }
     }
     logs.sort_by_cached_key(|log| {

@@ -101,10 +101,13 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     } else {
         print(&told(&place, &tally));
     }
-    terminal::add_to_step_summary(|| markdown::markdown(&place, &tally))
-        .context("can't write the step's summary")?;
-    // Old nights that can't be removed don't change the verdict of this one.
-    if let Err(error) = remove_others(arguments, &place) {
+    let added = terminal::add_to_step_summary(|| markdown::markdown(&place, &tally));
+    let added = added.context("can't write the step's summary");
+    // Neither that nor old nights that can't be removed change the verdict of this one.
+    for error in [added.err(), remove_others(arguments, &place).err()]
+        .into_iter()
+        .flatten()
+    {
         say(&format!("warning: {error:#}"));
     }
     Ok(tally.verdict)

@@ -56,11 +56,8 @@ pub(crate) fn confirm(
             runs,
         })
     });
-    // These runs say no more than the counts do.
-    let about = || format!("`{}`", trials.runs_dir.display());
-    if trials.runs_dir.exists() {
-        std::fs::remove_dir_all(&trials.runs_dir).with_context(about)?;
-    }
+    // These runs say no more than the counts do. What stays of them only takes room, and the finding stands.
+    let _ = crate::run::directory::remove(&trials.runs_dir);
     let small = shrunk.map(|shrunk| {
         let file = directory.join("small-plan.toml");
         let text = toml::to_string(&shrunk.plan).context("can't write the plan as TOML")?;

@@ -122,10 +122,8 @@ impl Place {
         let runs = self.runs();
         let kept: BTreeSet<&str> = self.corpus.runs().collect();
         for run in self.ended.extract_if(.., |run| !kept.contains(run.as_str())) {
-            match fs::remove_dir_all(runs.join(run)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
+            // What stays only takes room, which is no reason to end a hunt.
+            let _ = directory::remove(&runs.join(run));
         }
         // It may have pointed to one of these.
         let latest = runs.join("latest");

@@ -22,6 +22,10 @@ use crate::run::{directory, messages};
 
 /// After so many episodes in a row that broke, the next one will, too.
 const BROKEN_MAX: usize = 3;
+/// How often a job looks whether the episodes that it waits for have ended.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// The number of the episode that looks for common bugs.
+const OPENING: u64 = 0;
 /// How often an episode is tried again whose cluster did not recover in time.
 const LATE_TRIES: usize = 3;
 /// Even where clients had hardly any answers, what an episode showed is worth something.
@@ -72,6 +76,15 @@ struct Shared<'a> {
     number: u64,
     /// How many episodes broke since one came to an end.
     broken: usize,
+    /// Why the last one broke, as long as none has come to an end since.
+    last_error: Option<anyhow::Error>,
+    /// Whether any has come to an end.
+    has_ended_any: bool,
+    /// How many episodes go on.
+    running: usize,
+    /// How often the opening broke, and whether it is to be tried again.
+    opening_broke: usize,
+    is_opening_due: bool,
     /// Why the search is over.
     result: Option<anyhow::Result<Finding>>,
 }
@@ -80,7 +93,7 @@ impl Search<'_> {
     /// Runs episodes until one finds a violation, or until the time is over.
     ///
     /// # Errors
-    /// When episodes break again and again, or what was learned can't be stored.
+    /// When episodes break again and again, or all did, or what was learned can't be stored.
     pub(crate) fn run(&self, hunt: &mut Hunt) -> anyhow::Result<Option<Finding>> {
         let runs = hunt.place.runs();
         let shared = Mutex::new(Shared {
@@ -88,6 +101,11 @@ impl Search<'_> {
             before: hunt.place.corpus.seconds,
             number: hunt.place.corpus.begun(),
             broken: 0,
+            last_error: None,
+            has_ended_any: false,
+            running: 0,
+            opening_broke: 0,
+            is_opening_due: false,
             result: None,
             hunt,
         });
@@ -97,8 +115,13 @@ impl Search<'_> {
             }
         });
         let shared = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
-        shared.hunt.place.tidy()?;
-        shared.result.transpose()
+        let tidied = shared.hunt.place.tidy();
+        let is_broken = shared.broken >= BROKEN_MAX || !shared.has_ended_any;
+        match (shared.result, shared.last_error) {
+            (Some(result), _) => result.map(Some),
+            (None, Some(error)) if is_broken && !(self.is_over)() => Err(error),
+            (None, _) => tidied.map(|()| None),
+        }
     }
 
     /// One episode after another. Nothing is locked while a cluster runs.
@@ -110,15 +133,28 @@ impl Search<'_> {
             if now.result.is_some() || now.began.elapsed() >= self.time || (self.is_over)() {
                 return;
             }
+            // Starts fail sooner than episodes end, so one that goes on may yet show that the target works.
+            if now.broken >= BROKEN_MAX {
+                if now.running == 0 {
+                    return;
+                }
+                drop(now);
+                thread::sleep(LOOK_EVERY);
+                continue;
+            }
             let planned = now.next();
             drop(now);
-            let learned = planned.and_then(|(schedule, plan)| {
+            let learned = planned.and_then(|(number, schedule, plan)| {
                 let ended = episode(&plan, runs, &is_found);
-                // Interrupted while it started, it has no result, and yet nothing is broken.
-                if ended.is_err() && is_found() {
-                    return Ok(None);
+                let is_needless = is_found();
+                let mut now = locked(shared);
+                now.running -= 1;
+                match ended {
+                    Ok(ended) => now.learn(schedule, plan, ended, self.tell),
+                    // Interrupted while it started, it has no result, and yet nothing is broken.
+                    Err(_) if is_needless => Ok(None),
+                    Err(error) => now.broke(number, error, self.tell).map(|()| None),
                 }
-                locked(shared).learn(schedule, plan, ended, self.tell)
             });
             let result = match learned {
                 Ok(None) => continue,
@@ -159,13 +195,38 @@ impl Search<'_> {
 }
 
 impl Shared<'_> {
-    /// The next episode.
-    fn next(&mut self) -> anyhow::Result<(Schedule, Plan)> {
+    /// Begins the next episode, and returns its number, too.
+    fn next(&mut self) -> anyhow::Result<(u64, Schedule, Plan)> {
         let hunt = &mut *self.hunt;
-        let schedule = choice::next(&hunt.place.corpus, &hunt.space, hunt.plan.seed, self.number);
-        let plan = Plan::of(hunt.options(&schedule, self.number)).context("a schedule of the hunt's own")?;
+        let number = match std::mem::take(&mut self.is_opening_due) {
+            true => OPENING,
+            false => self.number,
+        };
+        let schedule = choice::next(&hunt.place.corpus, &hunt.space, hunt.plan.seed, number);
+        let plan = Plan::of(hunt.options(&schedule, number)).context("a schedule of the hunt's own")?;
         self.number += 1;
-        Ok((schedule, plan))
+        self.running += 1;
+        Ok((number, schedule, plan))
+    }
+
+    /// Notes an episode that broke. Another schedule is next, except that the opening gets a second chance.
+    fn broke(
+        &mut self,
+        number: u64,
+        error: anyhow::Error,
+        tell: &dyn Fn(&Corpus, Told<'_>),
+    ) -> anyhow::Result<()> {
+        self.broken += 1;
+        if number == OPENING {
+            self.opening_broke += 1;
+            self.is_opening_due = self.opening_broke == 1;
+        }
+        let place = &mut self.hunt.place;
+        place.corpus.seconds = self.before + self.began.elapsed().as_secs_f64();
+        place.corpus.broken += 1;
+        tell(&place.corpus, Told::Broke(&error));
+        self.last_error = Some(error);
+        place.save()
     }
 
     /// Learns from an episode, and returns the violation that it found.
@@ -173,27 +234,13 @@ impl Shared<'_> {
         &mut self,
         schedule: Schedule,
         plan: Plan,
-        ended: anyhow::Result<Ended>,
+        (outcome, run, lesson): Ended,
         tell: &dyn Fn(&Corpus, Told<'_>),
     ) -> anyhow::Result<Option<Finding>> {
         let seconds = self.began.elapsed().as_secs_f64();
         let place = &mut self.hunt.place;
         place.corpus.seconds = self.before + seconds;
-        let (outcome, run, lesson) = match ended {
-            Ok(ended) => ended,
-            Err(error) => {
-                self.broken += 1;
-                // Another schedule is next.
-                place.corpus.broken += 1;
-                place.save()?;
-                if self.broken == BROKEN_MAX || place.corpus.episodes == 0 {
-                    return Err(error);
-                }
-                tell(&place.corpus, Told::Broke(&error));
-                return Ok(None);
-            }
-        };
-        self.broken = 0;
+        (self.broken, self.last_error, self.has_ended_any) = (0, None, true);
         place.ended.insert(run.clone());
         if outcome.verdict == Verdict::Invalid {
             place.corpus.episodes += 1;
@@ -235,9 +282,9 @@ fn episode(plan: &Plan, runs: &Path, is_needless: &dyn Fn() -> bool) -> anyhow::
     let run = partita_reports::load(&outcome.run_dir)?;
     let messages = messages::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
     let lesson = lesson(plan, &run, &messages);
-    // It is large, and of use only to find out why something went wrong.
+    // It is large, and of use only to find out why something went wrong. What stays only takes room.
     if outcome.verdict != Verdict::Invalid {
-        directory::remove_data(&outcome.run_dir)?;
+        let _ = directory::remove_data(&outcome.run_dir);
     }
     Ok((outcome, run.summary.run, lesson))
 }

@@ -109,7 +109,8 @@ impl Place {
         let mut place = Place::read(directory)?;
         // The night is not running, so these runs were killed.
         for run in directory::killed(&directory.join("runs")) {
-            directory::remove_data(&run).with_context(|| format!("`{}`", run.display()))?;
+            // What stays only takes room.
+            let _ = directory::remove_data(&run);
         }
         // An old result would make the night look finished.
         match fs::remove_file(directory.join(RESULT)) {

@@ -122,7 +122,8 @@ fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Atte
     }
     // The nodes' data is large, and useful only to find an unknown bug.
     if cell.canary.is_some() || outcome.verdict == Verdict::NotExercised {
-        directory::remove_data(&outcome.run_dir)?;
+        // What stays only takes room, and the verdict stands.
+        let _ = directory::remove_data(&outcome.run_dir);
     }
     let name = outcome.run_dir.file_name();
     Ok(Some(Attempt {

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -91,42 +91,65 @@ pub(crate) fn point_latest(runs: &Path, directory: &Path) -> io::Result<()> {
     fs::rename(&new, runs.join("latest"))
 }
 
-/// Removes what the nodes stored, but not their logs: it is of use only to find out why a run went wrong.
+/// Removes what the nodes stored, but not their logs: it is of use only to find out why a run went wrong. Nodes and the
+/// commands of a definition may have left anything beside their folders: that stays, and links are not followed.
+///
+/// # Errors
+/// The first, after all else was removed.
 pub(crate) fn remove_data(run: &Path) -> io::Result<()> {
-    for node in fs::read_dir(run.join("nodes"))? {
-        let node = node?.path();
-        match fs::remove_file(node.join(partita_targets::MESSAGES)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-        let data = node.join("data");
-        let deadline = Instant::now() + DYING;
-        loop {
-            match fs::remove_dir_all(&data) {
-                // A node that is just being killed may still make a file.
-                Err(error)
-                    if error.kind() == io::ErrorKind::DirectoryNotEmpty && Instant::now() < deadline => {}
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => break,
-            }
-        }
-    }
-    Ok(())
+    let entries = fs::read_dir(run.join("nodes"))?.flatten();
+    let nodes = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    let stored =
+        nodes.flat_map(|node| [partita_targets::MESSAGES, "data"].map(|name| node.path().join(name)));
+    let removed: Vec<_> = stored.map(|path| remove(&path)).collect();
+    removed.into_iter().collect()
 }
 
-/// What all files in a directory take, in bytes, but for their holes. Links are not followed.
-pub(crate) fn size(directory: &Path) -> io::Result<u64> {
-    let mut bytes = 0;
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        bytes += if entry.file_type()?.is_dir() {
-            size(&entry.path())?
-        } else {
-            let file = entry.metadata()?;
-            file.len().min(file.blocks() * BLOCK_BYTES)
+/// Removes a file, or a directory with all that nodes have left in it. Links are not followed.
+///
+/// # Errors
+/// When something stays.
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
+    let deadline = Instant::now() + DYING;
+    let mut is_unlocked = false;
+    loop {
+        let removed = match fs::symlink_metadata(path) {
+            Ok(found) if found.is_dir() => fs::remove_dir_all(path),
+            found => found.and_then(|_| fs::remove_file(path)),
         };
+        let Err(error) = removed else { return Ok(()) };
+        match error.kind() {
+            io::ErrorKind::NotFound => return Ok(()),
+            // A node that is just being killed may still make a file.
+            io::ErrorKind::DirectoryNotEmpty if Instant::now() < deadline => {}
+            io::ErrorKind::PermissionDenied if !is_unlocked => {
+                unlock(path);
+                is_unlocked = true;
+            }
+            _ => return Err(error),
+        }
     }
-    Ok(bytes)
+}
+
+/// Lets us change a directory and those in it, as far as they are ours: some systems make their snapshots read-only.
+fn unlock(directory: &Path) {
+    if fs::symlink_metadata(directory).is_ok_and(|found| found.is_dir()) {
+        // Who removes it hears of what stays.
+        let _ = fs::set_permissions(directory, fs::Permissions::from_mode(0o700));
+        for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+            unlock(&entry.path());
+        }
+    }
+}
+
+/// What all files in a directory take, in bytes, but for their holes. Links are not followed, and what can't be looked at in it
+/// counts as nothing.
+pub(crate) fn size(directory: &Path) -> io::Result<u64> {
+    let of = |entry: fs::DirEntry| match entry.metadata().ok()? {
+        found if found.is_dir() => size(&entry.path()).ok(),
+        file => Some(file.len().min(file.blocks() * BLOCK_BYTES)),
+    };
+    Ok(fs::read_dir(directory)?.flatten().filter_map(of).sum())
 }
 
 /// What `stat` counts in, whatever the file system (stat(2)).
@@ -195,5 +218,26 @@ mod tests {
         assert_eq!(killed(home.path()), [home.path().join("run")]);
         remove_data(&home.path().join("run")).unwrap();
         assert!(!data.exists());
+    }
+
+    #[test]
+    fn what_strays_among_the_nodes_stays_and_no_link_is_followed() {
+        let home = tempfile::tempdir().unwrap();
+        let (nodes, elsewhere) = (home.path().join("run/nodes"), home.path().join("elsewhere"));
+        for folder in [
+            nodes.join("n1/data/snapshot"),
+            nodes.join("n2"),
+            elsewhere.join("data"),
+        ] {
+            fs::create_dir_all(folder).unwrap();
+        }
+        for file in ["token", "n1/data/snapshot/state", "n2/data"] {
+            fs::write(nodes.join(file), "1").unwrap();
+        }
+        fs::set_permissions(nodes.join("n1/data/snapshot"), fs::Permissions::from_mode(0o500)).unwrap();
+        std::os::unix::fs::symlink(&elsewhere, nodes.join("link")).unwrap();
+        remove_data(&home.path().join("run")).unwrap();
+        assert!(!nodes.join("n1/data").exists() && !nodes.join("n2/data").exists());
+        assert!(nodes.join("token").exists() && elsewhere.join("data").exists());
     }
 }

@@ -23,21 +23,24 @@ const ZEROS_MAX: i64 = 64 << 20;
 /// as it is.
 ///
 /// # Errors
-/// When a file can't be looked at or changed. A file system that can't do it is none.
+/// The first file that can't be looked at or changed, after all others. A file system that can't do it is none.
 pub(crate) fn dig(directory: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        let kind = entry.file_type()?;
-        if kind.is_dir() {
-            dig(&entry.path())?;
-        } else if kind.is_file() && entry.metadata()?.blocks() * super::directory::BLOCK_BYTES >= LEAST {
-            match dig_file(&OpenOptions::new().read(true).write(true).open(entry.path())?) {
-                Err(Errno::EOPNOTSUPP | Errno::ENOSYS | Errno::EINVAL) => return Ok(()),
-                dug => dug?,
-            }
-        }
+    let dug: Vec<_> = fs::read_dir(directory)?.map(|entry| dig_entry(&entry?)).collect();
+    dug.into_iter().collect()
+}
+
+fn dig_entry(entry: &fs::DirEntry) -> io::Result<()> {
+    let found = entry.metadata()?;
+    if found.is_dir() {
+        return dig(&entry.path());
     }
-    Ok(())
+    if !found.is_file() || found.blocks() * super::directory::BLOCK_BYTES < LEAST {
+        return Ok(());
+    }
+    match dig_file(&OpenOptions::new().read(true).write(true).open(entry.path())?) {
+        Err(Errno::EOPNOTSUPP | Errno::ENOSYS | Errno::EINVAL) => Ok(()),
+        dug => Ok(dug?),
+    }
 }
 
 fn dig_file(file: &File) -> Result<(), Errno> {

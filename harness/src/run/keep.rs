@@ -84,7 +84,7 @@ fn remove(path: &Path) -> io::Result<Option<u64>> {
         return Ok(None);
     }
     let bytes = directory::size(path)?;
-    fs::remove_dir_all(path)?;
+    directory::remove(path)?;
     Ok(Some(bytes))
 }
 

@@ -67,8 +67,11 @@ pub(crate) fn of_nodes(run: &Path, nodes: &[String]) -> io::Result<Vec<Vec<Carri
 
 /// Reads the records of these times.
 fn read(lines: impl BufRead, is_wanted: impl Fn(u64) -> bool, records: &mut Vec<Carried>) -> io::Result<()> {
-    for line in lines.lines() {
-        let line = line?;
+    // A node may have a file of its own by that name.
+    for line in lines.split(b'\n') {
+        let Ok(line) = String::from_utf8(line?) else {
+            continue;
+        };
         let time = line
             .strip_prefix("{\"at_us\":")
             .and_then(|rest| rest.split(',').next());

@@ -85,3 +85,41 @@ fn who_ends_a_run_after_its_violation_keeps_that_too() {
     });
     assert!(found, "stale reads were not found");
 }
+
+#[test]
+fn nothing_that_strays_into_a_run_replaces_its_verdict() {
+    let _turn = turn();
+    let runs = tempfile::tempdir().unwrap();
+    let child = partita(&[
+        "run",
+        "--nodes",
+        "1",
+        "--nemesis",
+        "pause",
+        "--time-limit",
+        "5s",
+        "--runs-dir",
+    ])
+    .arg(runs.path())
+    .env("GITHUB_STEP_SUMMARY", runs.path())
+    .stdout(Stdio::piped())
+    .stderr(Stdio::piped())
+    .spawn()
+    .unwrap();
+    until_fault(runs.path(), r#""phase":"planned""#);
+    let run = runs.path().join("latest").canonicalize().unwrap();
+    for folder in ["nodes/pipes", "nodes/n1/messages.jsonl", "junit.xml"] {
+        std::fs::create_dir(run.join(folder)).unwrap();
+    }
+    std::fs::write(run.join("nodes/token"), "of a set-up command").unwrap();
+    std::os::unix::fs::symlink("circle", run.join("nodes/circle")).unwrap();
+    mkfifo(&run.join("nodes/pipes/node.log"), Mode::S_IRWXU).unwrap();
+    let output = child.wait_with_output().unwrap();
+    let text = told(&output);
+    assert_eq!(output.status.code(), Some(0), "{text}");
+    assert!(text.contains("warning: can't write the report"), "{text}");
+    assert!(run.join("nodes/token").exists() && !run.join("nodes/n1/data").exists());
+    std::fs::remove_dir(run.join("junit.xml")).unwrap();
+    let again = partita(&["report"]).arg(&run).output().unwrap();
+    assert_eq!(again.status.code(), Some(0), "{}", told(&again));
+}

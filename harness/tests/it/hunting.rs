@@ -155,3 +155,45 @@ fn what_can_not_be_hunted_is_refused_before_anything_is_written() {
     assert_eq!(nothing.status.code(), Some(254), "{}", told(&nothing));
     assert!(told(&nothing).contains("is not the directory of a hunt"));
 }
+
+/// A hunt with two jobs on one of our own servers, whose program does this first.
+fn hunt_after(home: &Path, first: &str, time: &str) -> Output {
+    let program = home.join("node");
+    let script = format!(
+        "#!/bin/sh\ncase \"$*\" in *--version*) ;; *) {first} ;; esac\nexec '{}' \"$@\"\n",
+        env!("CARGO_BIN_EXE_partita")
+    );
+    std::fs::write(&program, script).unwrap();
+    std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    let options = "hunt raft --nodes 1 --nemesis pause --time-limit 3s --jobs 2 --json --time";
+    let mut command = partita(&options.split(' ').collect::<Vec<_>>());
+    command.args([time, "--binary"]).arg(program);
+    command.arg("--dir").arg(home.join("hunt")).output().unwrap()
+}
+
+#[test]
+fn starts_that_fail_do_not_end_a_hunt_while_another_episode_works() {
+    let _turn = turn();
+    let home = tempfile::tempdir().unwrap();
+    // Only the second start succeeds.
+    let folder = home.path().display();
+    let first = format!("mkdir {folder}/1 && exit 7; mkdir {folder}/2 || exit 7");
+    let output = hunt_after(home.path(), &first, "2s");
+    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", told(&output));
+    assert_eq!(json(&output)["episodes"], 1, "{}", told(&output));
+}
+
+#[test]
+fn a_target_that_never_starts_ends_the_hunt_with_the_reason() {
+    let _turn = turn();
+    // Whether the hunt has time for many starts, or for no more than the first.
+    for time in ["1h", "50ms"] {
+        let home = tempfile::tempdir().unwrap();
+        let output = hunt_after(home.path(), "echo 'the reason is here' >&2; exit 7", time);
+        assert_eq!(output.status.code(), Some(255), "{}", told(&output));
+        assert!(told(&output).contains("the reason is here"), "{}", told(&output));
+        let corpus = std::fs::read_to_string(home.path().join("hunt/corpus.json")).unwrap();
+        let corpus: serde_json::Value = serde_json::from_str(&corpus).unwrap();
+        assert!(corpus["broken"].as_u64() <= Some(4), "{corpus}");
+    }
+}

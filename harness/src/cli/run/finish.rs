@@ -58,7 +58,7 @@ impl Ending<'_> {
     /// Prints and writes the results.
     ///
     /// # Errors
-    /// When the run broke, or something can't be written.
+    /// When the run broke, or its verdict can't be written.
     pub(super) fn finish(
         &self,
         mut summary: Summary,
@@ -87,13 +87,7 @@ impl Ending<'_> {
 
     /// Prints the verdict, before anything else.
     fn tell_verdict(&self, summary: &Summary) -> anyhow::Result<()> {
-        let run = Run {
-            directory: self.directory.to_owned(),
-            summary: summary.clone(),
-            judged: true,
-            ..Run::default()
-        };
-        self.tell(&run, Part::Verdict);
+        self.tell(&self.bare(summary), Part::Verdict);
         self.write(summary)?;
         self.progress.end_with(self.interruption(summary.verdict));
         self.progress.for_now(match summary.verdict {
@@ -131,15 +125,10 @@ impl Ending<'_> {
     /// judged.
     fn report(&self, summary: Summary, history: Option<History>) -> anyhow::Result<Verdict> {
         let lap = self.times.lap("report");
-        self.write(&summary)?;
-        if let Some(history) = &history
-            && let Some(diagram) = messages::diagram(self.directory, &summary, history)?
-        {
-            directory::write(self.directory, "messages.json", &serde_json::to_string(&diagram)?)?;
-        }
         let mut run = match history {
-            Some(history) => partita_reports::load_judged(self.directory, summary, history)?,
+            Some(history) => self.load(summary, history),
             None => {
+                self.write(&summary)?;
                 let run = partita_reports::load(self.directory)?;
                 self.tell(&run, Part::Verdict);
                 run
@@ -159,16 +148,16 @@ impl Ending<'_> {
                 let _lap = self.times.lap("tidying up");
                 tidy_up(self.directory, run.summary.verdict, self.keep_data)
             });
-            partita_reports::write_loaded(&run)?;
+            self.or_warn(partita_reports::write_loaded(&run).context("can't write the report"));
             drop(lap);
-            tidied.join().unwrap_or_else(|panic| resume_unwind(panic))
-        })?;
+            self.or_warn(tidied.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        });
         run.summary.phases = self.times.phases();
-        self.write(&run.summary)?;
+        self.or_warn(self.write(&run.summary));
         if self.json {
             print(&format!("{}\n", super::json(&run.summary, self.directory)));
         } else {
-            let size = units::size(directory::size(self.directory)?);
+            let size = directory::size(self.directory).map_or_else(|_| "?".into(), units::size);
             self.progress.make_room();
             print(&format!("  {:<14}{size}\n", "size"));
             self.tell(&run, Part::Time);
@@ -177,10 +166,43 @@ impl Ending<'_> {
         }
         if !self.quiet {
             // With --quiet this is one of many runs, which get one summary for all.
-            terminal::add_to_step_summary(|| partita_reports::markdown(&run))
-                .context("can't write the step's summary")?;
+            let added = terminal::add_to_step_summary(|| partita_reports::markdown(&run));
+            self.or_warn(added.context("can't write the step's summary"));
         }
         Ok(run.summary.verdict)
+    }
+
+    /// Writes what was learned since the verdict, and reads what the report shows beside it, as far as that is possible.
+    fn load(&self, summary: Summary, history: History) -> Run {
+        self.or_warn(self.write(&summary));
+        let drawn = messages::diagram(self.directory, &summary, &history);
+        if let Some(diagram) = self.or_warn(drawn.context("can't draw the messages")).flatten() {
+            let text = serde_json::to_string(&diagram).map_err(anyhow::Error::from);
+            self.or_warn(text.and_then(|text| directory::write(self.directory, "messages.json", &text)));
+        }
+        let bare = self.bare(&summary);
+        let loaded = partita_reports::load_judged(self.directory, summary, history);
+        self.or_warn(loaded.context("the report has nothing but the verdict"))
+            .unwrap_or(bare)
+    }
+
+    /// The run with nothing but its verdict.
+    fn bare(&self, summary: &Summary) -> Run {
+        Run {
+            directory: self.directory.to_owned(),
+            summary: summary.clone(),
+            judged: true,
+            ..Run::default()
+        }
+    }
+
+    /// The verdict is told and written, so it stands, whatever becomes of the files after it.
+    fn or_warn<T>(&self, done: anyhow::Result<T>) -> Option<T> {
+        done.inspect_err(|error| {
+            self.progress.make_room();
+            say(&format!("warning: {error:#}"));
+        })
+        .ok()
     }
 
     fn write(&self, summary: &Summary) -> anyhow::Result<()> {
@@ -215,9 +237,5 @@ fn tidy_up(run: &Path, verdict: Verdict, keep_data: bool) -> anyhow::Result<()> 
     if verdict == Verdict::Valid && !keep_data {
         return directory::remove_data(run).context("can't remove the nodes' data");
     }
-    if let Err(error) = holes::dig(&run.join("nodes")) {
-        // It only uses more disk space.
-        say(&format!("can't reduce the size of the nodes' data: {error}"));
-    }
-    Ok(())
+    holes::dig(&run.join("nodes")).context("can't reduce the size of the nodes' data")
 }
