@@ -157,7 +157,7 @@ impl ByKey<'_> {
             });
         summary::reason(
             self.analysis.verdict,
-            self.history.len(),
+            self.history,
             &self.analysis.keys,
             anomalies,
             inapplicable,

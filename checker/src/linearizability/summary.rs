@@ -1,6 +1,6 @@
 //! What to say of a whole check.
 
-use partita_history::counted;
+use partita_history::{History, Outcome as Ended, counted};
 
 use super::entry::Object;
 use super::judge::{Judgement, Outcome};
@@ -24,11 +24,11 @@ pub(crate) fn key_result((object, judgement): (&Object<'_>, &Judgement)) -> KeyR
     }
 }
 
-/// Why the verdict is what it is, in one sentence. `of` is how many operations the history has, `inapplicable` why a
+/// Why the verdict is what it is, in one sentence. `inapplicable` is why a
 /// monitor could not decide, if no search was allowed.
 pub(crate) fn reason(
     verdict: Verdict,
-    of: usize,
+    history: &History,
     keys: &[KeyResult],
     anomalies: &[Anomaly],
     inapplicable: Option<&str>,
@@ -60,26 +60,29 @@ pub(crate) fn reason(
                 counted(verified.into(), "event")
             )
         }
-        _ => valid(operations, of, keys.len()),
+        _ => valid(operations, history, keys.len()),
     }
 }
 
-/// Says what was counted, so that the numbers agree with those of the history.
-fn valid(judged: usize, of: usize, keys: usize) -> String {
+/// Counts as the history does, so that the numbers agree with those beside it. A refused compare-and-set is judged and a
+/// refused write is not, so how many were judged is no number that a reader could find again.
+fn valid(judged: usize, history: &History, keys: usize) -> String {
+    if judged == 0 {
+        return "No operation succeeded with a result that could be wrong.".to_owned();
+    }
     let on = if keys > 1 {
         format!(" on {keys} keys")
     } else {
         String::new()
     };
-    let others = match of.saturating_sub(judged) {
-        0 => String::new(),
-        1 => ", not counting one that failed or whose result is unknown".to_owned(),
-        others => format!(", not counting {others} that failed or whose result is unknown"),
+    let ended = |outcome| history.operations().filter(|it| it.outcome == outcome).count();
+    let outcomes = match [Ended::Ok, Ended::Fail, Ended::Info].map(ended) {
+        [_, 0, 0] => String::new(),
+        [ok, fail, info] => format!(" ({ok} ok, {fail} failed, {info} unknown)"),
     };
-    match judged {
-        0 => "No operation succeeded with a result that could be wrong.".to_owned(),
-        1 => format!("The only operation is linearizable{others}."),
-        _ => format!("All {judged} operations{on} are linearizable{others}."),
+    match history.len() {
+        1 => format!("The only operation is linearizable{outcomes}."),
+        all => format!("All {all} operations{on} are linearizable{outcomes}."),
     }
 }
 

@@ -139,6 +139,25 @@ fn lost_write_by_two_readers_or_by_building_on_the_older_value() {
 }
 
 #[test]
+fn a_pass_counts_operations_as_the_history_does() {
+    let mut lines = two_writes(true);
+    let cas = Value::pair(int(9), int(1));
+    for (process, f, value, ended) in [
+        (5, "write", int(3), Fail),
+        (6, "cas", cas, Fail),
+        (7, "write", int(4), Info),
+        (8, "read", Value::Null, Info),
+    ] {
+        lines.push((13_000, process, "n1", Invoke, f, value.clone()));
+        lines.push((13_000, process, "n1", ended, f, value));
+    }
+    assert_eq!(
+        analyse("cas-register", Some("x"), &lines).reason,
+        "All 7 operations are linearizable (3 ok, 2 failed, 2 unknown)."
+    );
+}
+
+#[test]
 fn values_that_nobody_can_have_seen() {
     let read = |at, value| {
         [
