@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use partita_history::{OpId, Value, counted};
+use partita_history::{OpId, Value, counted, printable};
 use serde::{Deserialize, Serialize};
 
 use crate::involved::Involved;
@@ -90,7 +90,7 @@ pub struct Analysis {
 /// violations, the clearest.
 impl fmt::Display for Analysis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.verdict, self.reason)?;
+        write!(f, "{}: {}", self.verdict, printable(&self.reason))?;
         match self.anomalies.first() {
             Some(anomaly) => write!(f, "\n{anomaly}"),
             None => Ok(()),
@@ -174,10 +174,10 @@ impl Anomaly {
 /// The story, and the operations that contradict each other, one a line.
 impl fmt::Display for Anomaly {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.story)?;
+        f.write_str(&printable(&self.story))?;
         let is_shown = |it: &&Involved| self.operations.contains(&it.operation);
         for operation in self.involved.iter().filter(is_shown).take(LISTED_MAX) {
-            write!(f, "\n  {operation}")?;
+            write!(f, "\n  {}", printable(&operation.to_string()))?;
         }
         match self.operations.len().saturating_sub(LISTED_MAX) {
             0 => Ok(()),

@@ -47,6 +47,7 @@ mod calibrate;
 mod child;
 mod cli;
 mod compare;
+mod console;
 #[cfg(test)]
 mod formats;
 mod hunt;

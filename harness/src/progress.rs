@@ -7,6 +7,7 @@ use std::time::Duration;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue, clock};
 use tokio::sync::watch;
 
+use crate::console;
 use crate::run::online::Alarm;
 use crate::run::recorder::{Counts, Recorder};
 use crate::units;
@@ -107,7 +108,7 @@ impl Progress {
     /// place.
     pub(crate) fn for_now(&self, text: &str) {
         if self.0.terminal && !self.0.quiet {
-            let _ = write!(io::stderr().lock(), "\r\x1b[K{text}");
+            let _ = write!(io::stderr().lock(), "\r\x1b[K{}", console::line(text));
         } else {
             self.line(text);
         }
@@ -165,7 +166,7 @@ impl Progress {
 /// A line in the place of what the terminal shows for now.
 fn line(terminal: bool, text: &str) {
     let start = if terminal { "\r\x1b[K" } else { "" };
-    let _ = writeln!(io::stderr().lock(), "{start}{text}");
+    let _ = writeln!(io::stderr().lock(), "{start}{}", console::line(text));
 }
 
 /// What happened to a fault, and when. Nothing if it is only planned.

@@ -6,7 +6,7 @@ const SVG = "http://www.w3.org/2000/svg";
 
 /** The text with characters made visible that show as nothing, or change how others show. */
 function visible(text) {
-  return text.replace(/[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu, (char) =>
+  return text.replace(/[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu, (char) =>
     (char === "\n" || char === "\t" ? char : `\\u{${char.codePointAt(0).toString(16)}}`));
 }
 

@@ -23,6 +23,7 @@ function headView(page) {
       make("h1", {}, make("span", { class: "word" }, page.word), make("span", { class: "name" }, page.run)),
       page.weak && make("p", { class: "reason strong" }, page.weak),
       make("p", { class: page.verdict === "invalid" ? "reason strong" : "reason" }, page.headline),
+      page.failover && make("p", { class: "reason strong" }, page.failover),
       page.extent && make("p", { class: "reason" }, page.extent),
       survived.length + more.length > 0 && make("div", { class: "more small" },
         survived.map((text) => make("p", {}, text)),

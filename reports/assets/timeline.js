@@ -503,7 +503,8 @@ function timelineLegend(line) {
       items.push([sample(draw("rect", { class: "without", x: 1, y: 2, width: 20, height: 10 }), draw("path", { class: "down-weave", d: weave(1, 1, 21, 2, 10) })), "no success, or no leader"]);
     }
     line.progress.forEach((node, n) => items.push([sample(draw("path", { class: `committed fault-line-${n % 6}`, d: "M1 7H21", "stroke-dasharray": DASHES[n % 6] || null })), `log of ${node.node}`]));
-    items.push([sample(draw("line", { class: "term", x1: 11, x2: 11, y1: 0, y2: 14 })), "new term"]);
+    const hasTerms = line.nodes.some((strip) => strip.stretches.some((stretch) => stretch.term !== null));
+    if (hasTerms) items.push([sample(draw("line", { class: "term", x1: 11, x2: 11, y1: 0, y2: 14 })), "new term"]);
   }
   return make("ul", { class: "legend" }, items.map(([picture, text]) => make("li", {}, picture, text)));
 }

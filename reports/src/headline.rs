@@ -26,7 +26,9 @@ impl Headline {
             .filter(|check| check.verdict == Verdict::Invalid);
         let extent = check.and_then(extent);
         let text = match check.and_then(|check| check.anomalies.first()) {
-            Some(anomaly) => of_anomaly(anomaly, &evidence::evidence(run, anomaly)),
+            Some(anomaly) => {
+                words::printable(&of_anomaly(anomaly, &evidence::evidence(run, anomaly))).into_owned()
+            }
             None => match extent {
                 // The story is still to come.
                 Some(text) => return Headline { text, extent: None },

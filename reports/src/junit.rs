@@ -149,7 +149,7 @@ fn case(run: &Run, check: &Analysis) -> Case {
         .anomalies
         .iter()
         .map(|anomaly| {
-            let name = words::sentence(&headline::name(anomaly));
+            let name = words::sentence(&words::printable(&headline::name(anomaly)));
             format!("{name}: {}", words::story(&anomaly.story))
         })
         .collect();
@@ -190,8 +190,8 @@ pub fn escape(text: &str) -> String {
             '\'' => out.push_str("&apos;"),
             '\n' => out.push_str("&#10;"),
             '\t' => out.push_str("&#9;"),
-            // XML 1.0, section 2.2: these can't be written at all, not even as references.
-            _ if char.is_control() || matches!(char, '\u{fffe}' | '\u{ffff}') => {
+            // XML 1.0, section 2.2: most of these can't be written at all, not even as references.
+            _ if !partita_history::is_printable(char) => {
                 let _ = write!(out, "\\u{{{:x}}}", u32::from(char));
             }
             _ => out.push(char),

@@ -4,7 +4,7 @@
 //! A leadership begins when the node first says that it leads. It ends at the first of these:
 //!
 //! - the node says that it is something else;
-//! - the node falls silent, and a fault had just been done to it: it was killed or paused;
+//! - the node is paused; or it falls silent, and a fault had just been done to it, such as a kill;
 //! - partitions part it from so many others that no majority is left to it. It may go on saying that it leads;
 //! - another node leads a later term.
 //!
@@ -19,7 +19,7 @@ use partita_history::{FaultEvent, FaultOutcome, FaultPhase, Operation, Outcome};
 use crate::evidence::{self, Alone};
 use crate::load::Run;
 use crate::run::Metric;
-use crate::told::{Told, leads};
+use crate::told::{Told, is_pause, leads};
 use crate::writes::Writes;
 
 /// Why a leadership ended.
@@ -76,6 +76,8 @@ pub(crate) struct Change {
 /// Who led when.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Led {
+    /// Who led first.
+    pub(crate) first: String,
     pub(crate) changes: Vec<Change>,
     pub(crate) gaps: Vec<Gap>,
     /// From the first leadership to the end, in nanoseconds.
@@ -127,7 +129,8 @@ pub(crate) fn led(run: &Run, told: &Told<'_>, until: u64) -> Option<Led> {
     let (faults, nodes) = (&run.history.faults, &run.summary.nodes);
     let signs = Signs::of(run);
     let mut by_node: BTreeMap<&str, Vec<&Metric>> = BTreeMap::new();
-    for metric in told.metrics.iter().filter(|metric| metric.time < until) {
+    let metrics = told.with_pauses(faults);
+    for metric in metrics.iter().filter(|metric| metric.time < until) {
         by_node.entry(&metric.node).or_default().push(metric);
     }
     let mut named: BTreeSet<&str> = nodes.iter().map(String::as_str).collect();
@@ -139,10 +142,11 @@ pub(crate) fn led(run: &Run, told: &Told<'_>, until: u64) -> Option<Led> {
         let own = reigns_of(node, &said, faults, &signs, until);
         reigns.extend(own.into_iter().flat_map(|reign| less(reign, &cuts, &signs)));
     }
-    let reigns = deposed(reigns);
-    let first = reigns.first()?.from;
+    let reigns = without_replaced(deposed(reigns));
+    let first = reigns.first()?;
     let mut led = Led {
-        watched_ns: until - first,
+        first: first.node.clone(),
+        watched_ns: until - first.from,
         ..Led::default()
     };
     let mut covered: Option<&Reign> = None;
@@ -208,10 +212,10 @@ fn reigns_of(
         let fault = hit(&faults, heard, known)?;
         // Before a fault acts, its victims are chosen, for which all nodes are asked.
         let at = signs.last(node, evidence::began(fault).max(heard), fault.time.min(known));
-        Some((at, evidence::were(fault)))
+        Some((at, fault))
     };
     let ended = |heard: u64, known: u64, otherwise: End| match hit(heard, known) {
-        Some((at, fault)) => (at, End::Hit(fault)),
+        Some((at, fault)) => (at, End::Hit(evidence::were(fault))),
         None => (known, otherwise),
     };
     for metric in said {
@@ -226,14 +230,14 @@ fn reigns_of(
                 // It may only have been slow to answer: then nothing has ended.
                 let stopped = silent.and_then(|silent| hit(heard, silent));
                 if let Some((at, fault)) = stopped {
-                    let same_term = metric.term.is_some_and(|term| term > 0) && metric.term == reign.term;
+                    let same_term = metric.term == reign.term && (metric.term.is_some() || is_pause(fault));
                     let next = Reign {
                         term: metric.term,
                         from: if same_term { healed(&faults, at, now) } else { now },
                         resumed: same_term,
                         ..reign.clone()
                     };
-                    (reign.to, reign.end) = (at, End::Hit(fault));
+                    (reign.to, reign.end) = (at, End::Hit(evidence::were(fault)));
                     reigns.push(reign);
                     open = Some(next);
                 } else {
@@ -342,6 +346,18 @@ fn deposed(mut reigns: Vec<Reign>) -> Vec<Reign> {
     reigns.retain(|reign| reign.from < reign.to);
     reigns.sort_by_key(|reign| reign.from);
     reigns
+}
+
+/// Where there are no terms: without a leader that comes back and has not yet heard that another was elected meanwhile.
+fn without_replaced(reigns: Vec<Reign>) -> Vec<Reign> {
+    let mut left: Vec<Reign> = Vec::new();
+    for reign in reigns {
+        let is_replaced = |last: &Reign| last.node != reign.node && reign.to <= last.to;
+        if !(reign.resumed && reign.term.is_none() && left.last().is_some_and(is_replaced)) {
+            left.push(reign);
+        }
+    }
+    left
 }
 
 #[cfg(test)]

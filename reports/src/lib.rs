@@ -18,6 +18,7 @@ mod checked;
 mod clock;
 mod columns;
 mod evidence;
+mod failover;
 mod found;
 mod headline;
 mod html;
@@ -44,6 +45,7 @@ mod write;
 mod writes;
 
 pub use clock::logged_us;
+pub use failover::no_failover;
 pub use html::html;
 pub use junit::{escape as escaped, junit};
 pub use load::{LoadError, NodeLog, Run, history, leadership, load, load_judged};

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use partita_checker::{Analysis, Anomaly, Severity, Verdict};
 
 use crate::evidence;
+use crate::failover::no_failover;
 use crate::headline::{self, Headline};
 use crate::ledger::{self, Ledger};
 use crate::load::Run;
@@ -32,7 +33,7 @@ pub fn markdown(run: &Run) -> String {
         paragraph(&mut out, &words::full_sentence(&why));
     }
     paragraph(&mut out, &Headline::of(run).whole());
-    for note in &run.notes {
+    for note in no_failover(run).iter().chain(&run.notes) {
         paragraph(&mut out, note);
     }
     let anomalies = summary.checks.iter();
@@ -49,7 +50,7 @@ pub fn markdown(run: &Run) -> String {
         );
     }
     if !summary.command.is_empty() {
-        let command = words::printable(&summary.command).replace(['\n', '\r'], " ");
+        let command = words::printable(&summary.command);
         let fence = "`".repeat(longest_ticks(&command).max(2) + 1);
         let _ = write!(out, "Reproduce:\n\n{fence}sh\n{command}\n{fence}\n\n");
     }
@@ -69,7 +70,8 @@ fn told(out: &mut String, run: &Run, check: &Analysis, anomaly: &Anomaly) {
     let title = words::sentence(&headline::name(anomaly));
     let _ = write!(out, "### {}\n\n", plain(&title));
     paragraph(out, &words::story(&anomaly.story));
-    paragraph(out, &evidence::evidence(run, anomaly).sentences.join(" "));
+    let evidence = evidence::evidence(run, anomaly).sentences.join(" ");
+    paragraph(out, &words::printable(&evidence));
     for line in anomaly.severity.iter().flat_map(Severity::lines) {
         let _ = writeln!(out, "- {}", plain(&line));
     }
@@ -139,7 +141,7 @@ fn faults(out: &mut String, run: &Run) {
 fn paragraph(out: &mut String, text: &str) {
     if !text.is_empty() {
         // Within one line of Markdown, a line of a log can't become a heading or a list.
-        let lines: Vec<String> = text.lines().map(plain).collect();
+        let lines: Vec<String> = words::lines(text).map(|line| plain(&line)).collect();
         let _ = write!(out, "{}\n\n", lines.join("<br>"));
     }
 }
@@ -157,7 +159,7 @@ fn plain(text: &str) -> String {
                 out.push('\\');
                 out.push(char);
             }
-            '\n' | '\r' | '\t' => out.push(' '),
+            '\t' => out.push(' '),
             other => out.push(other),
         }
     }

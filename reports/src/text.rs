@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use partita_checker::{Severity, Verdict};
 
 use crate::evidence;
+use crate::failover::no_failover;
 use crate::headline::{self, Headline};
 use crate::ledger;
 use crate::load::Run;
@@ -32,7 +33,7 @@ pub fn text(run: &Run, width: usize, color: bool) -> String {
 pub enum Part {
     /// The verdict and the reason for it.
     Verdict,
-    /// The anomaly's story, operations, faults and checks.
+    /// A note on a leader that never changed, the anomaly's story, operations, faults and checks.
     Story,
     /// How long each phase took. It is not in [`text`], which the page holds: the page is written before all is over.
     Time,
@@ -52,6 +53,11 @@ pub fn text_part(run: &Run, part: Part, width: usize, color: bool) -> String {
     match part {
         Part::Verdict => head(&mut page, run),
         Part::Story => {
+            // Not with the verdict, which is printed before the nodes' logs are read.
+            if let Some(note) = no_failover(run) {
+                page.paragraph(&note, 2);
+                page.gap();
+            }
             story(&mut page, run);
             operations(&mut page, run);
             faults(&mut page, run);
@@ -72,14 +78,15 @@ struct Sheet {
 }
 
 impl Sheet {
-    /// Wraps words, each line behind `margin` columns. Lines of the text begin new lines.
-    fn paragraph(&mut self, text: &str, margin: usize) {
-        for line in text.lines() {
-            self.wrapped(line, margin);
+    /// Wraps a reason, whose lines begin new lines.
+    fn reason(&mut self, text: &str, margin: usize) {
+        for line in words::lines(text) {
+            self.paragraph(&line, margin);
         }
     }
 
-    fn wrapped(&mut self, text: &str, margin: usize) {
+    /// Wraps words, each line behind `margin` columns.
+    fn paragraph(&mut self, text: &str, margin: usize) {
         let room = self.width.saturating_sub(margin).max(20);
         let mut line = String::new();
         let text = words::printable(text);
@@ -105,7 +112,7 @@ impl Sheet {
             width: self.width,
             color: false,
         };
-        inner.paragraph(text, LABEL);
+        inner.reason(text, LABEL);
         let label = format!("  {name:<14}");
         // The margin of the first line gives way to the name.
         self.out.push_str(&label);
@@ -148,7 +155,7 @@ fn head(page: &mut Sheet, run: &Run) {
     if let Some(why) = summary.weakness() {
         page.paragraph(&words::full_sentence(&why), 2);
     }
-    page.paragraph(&Headline::of(run).whole(), 2);
+    page.reason(&Headline::of(run).whole(), 2);
     for note in &run.notes {
         page.paragraph(note, 2);
     }
@@ -160,7 +167,7 @@ fn story(page: &mut Sheet, run: &Run) {
     let anomalies = anomalies.flat_map(|check| check.anomalies.iter().map(move |anomaly| (check, anomaly)));
     let anomalies: Vec<_> = anomalies.collect();
     if let Some((check, anomaly)) = anomalies.first() {
-        let title = words::printable(&words::sentence(&headline::name(anomaly)));
+        let title = words::sentence(&words::printable(&headline::name(anomaly)));
         let title = page.painted(&title, "1");
         let _ = writeln!(page.out, "  {title}");
         page.paragraph(anomaly.unsaid().unwrap_or_default(), 2);
@@ -230,7 +237,7 @@ fn faults(page: &mut Sheet, run: &Run) {
             count.uncertain,
             count.healed,
         );
-        let hit = words::printable(&words::roles(count));
+        let hit = words::printable(&words::roles(count)).into_owned();
         page.out.push_str(&counts);
         if hit.is_empty() {
             page.gap();
@@ -294,6 +301,6 @@ fn end(page: &mut Sheet, run: &Run) {
     page.out.push_str(again.out.lines().next().unwrap_or_default());
     page.gap();
     if run.verdict() == Verdict::Invalid {
-        page.paragraph(&Headline::of(run).text, 2);
+        page.reason(&Headline::of(run).text, 2);
     }
 }

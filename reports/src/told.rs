@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 use serde::Deserialize;
 
+use crate::evidence::began;
 use crate::load::Run;
 use crate::run::Metric;
 use crate::{clock, old};
@@ -35,8 +37,48 @@ pub(crate) fn told(run: &Run) -> Told<'_> {
             }
         }
     }
+    for metric in &mut metrics {
+        // A system without terms is recorded with term 0.
+        metric.term = metric.term.filter(|&term| term > 0);
+    }
     metrics.sort_by_key(|metric| metric.time);
     Told { metrics, logged }
+}
+
+impl Told<'_> {
+    /// The metrics, in which a node is silent from the moment at which it was paused. Asking does not show that: after a
+    /// short pause the answer only comes late.
+    pub(crate) fn with_pauses(&self, faults: &[FaultEvent]) -> Vec<Metric> {
+        let mut metrics = self.metrics.clone();
+        let heard: BTreeSet<&str> = self.metrics.iter().map(|metric| metric.node.as_str()).collect();
+        for pause in faults.iter().filter(|fault| is_pause(fault)) {
+            let healed = faults.iter().find(|other| {
+                other.value.phase == FaultPhase::Healed
+                    && (&other.f, other.value.id) == (&pause.f, pause.value.id)
+            });
+            let during = pause.time..healed.map_or(u64::MAX, began);
+            let nodes = &pause.value.nodes;
+            // What is stamped meanwhile was said before.
+            metrics.retain(|metric| {
+                !(metric.up && during.contains(&metric.time) && nodes.contains(&metric.node))
+            });
+            let paused = nodes.iter().filter(|node| heard.contains(node.as_str()));
+            metrics.extend(paused.map(|node| Metric {
+                time: pause.time,
+                node: node.clone(),
+                ..Metric::default()
+            }));
+        }
+        metrics.sort_by_key(|metric| metric.time);
+        metrics
+    }
+}
+
+/// Whether nodes were seen to stand still, to go on later as they were.
+pub(crate) fn is_pause(fault: &FaultEvent) -> bool {
+    matches!(fault.f.as_str(), "pause" | "freeze")
+        && fault.value.phase == FaultPhase::Injected
+        && fault.value.outcome == Some(FaultOutcome::Took)
 }
 
 /// The nodes whose wall clocks a fault changed: their logs are stamped by those.

@@ -1,6 +1,7 @@
 //! How things are called and written, the same in every format.
 
 use partita_checker::Verdict;
+pub(crate) use partita_history::printable;
 use partita_history::{Operation, Outcome, Value};
 
 use crate::run::FaultCount;
@@ -121,7 +122,7 @@ pub(crate) fn outcome(outcome: Outcome) -> &'static str {
 
 /// A value, clipped.
 pub(crate) fn value(value: &Value) -> String {
-    clip(&value.to_string(), VALUE_CHARS_MAX)
+    clip(&printable(&value.to_string()), VALUE_CHARS_MAX)
 }
 
 /// A key, the same wherever operations are looked up by it.
@@ -131,7 +132,7 @@ pub(crate) fn key(key: &Value) -> String {
 
 /// The story of an anomaly, clipped.
 pub(crate) fn story(story: &str) -> String {
-    clip(story, STORY_CHARS_MAX)
+    clip(&printable(story), STORY_CHARS_MAX)
 }
 
 /// The reason of a verdict, clipped.
@@ -241,31 +242,26 @@ pub(crate) fn rates(rate_of: &crate::run::Rate) -> String {
     )
 }
 
-/// The text without terminal escape sequences, and other control characters made visible.
-pub(crate) fn printable(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    let mut chars = text.chars().peekable();
-    while let Some(char) = chars.next() {
-        if char == '\u{1b}' && chars.peek() == Some(&'[') {
-            chars.next();
-            // A control sequence ends with a byte from 0x40 on (ECMA-48, 5.4).
-            while chars
-                .next()
-                .is_some_and(|parameter| !('@'..='~').contains(&parameter))
-            {}
-        } else if hidden(char) {
-            out.push_str(&format!("\\u{{{:x}}}", u32::from(char)));
-        } else {
-            out.push(char);
-        }
+/// A line of a log without its colors and other control sequences, which were meant for a terminal.
+pub(crate) fn logged(line: &str) -> String {
+    let mut parts = line.split("\u{1b}[");
+    let mut out = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        // A control sequence ends with a byte from 0x40 on (ECMA-48, 5.4).
+        out.extend(
+            part.split_once(|char| ('@'..='~').contains(&char))
+                .map(|(_, rest)| rest),
+        );
     }
-    out
+    printable(&out).into_owned()
 }
 
-/// Characters that show as nothing, or change how others show: controls, line separators and bidirectional overrides.
-fn hidden(char: char) -> bool {
-    (char.is_control() && char != '\t')
-        || matches!(char, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
+/// The lines of a reason. It has several only if it ends with a log.
+pub(crate) fn lines(reason: &str) -> impl Iterator<Item = String> {
+    reason.lines().enumerate().map(|(number, line)| match number {
+        0 => printable(line).into_owned(),
+        _ => logged(line),
+    })
 }
 
 #[cfg(test)]
@@ -361,8 +357,8 @@ mod tests {
 
     #[test]
     fn what_a_terminal_would_obey_is_made_harmless() {
-        assert_eq!(printable("a\u{1b}[31;1mred\u{1b}[0m\u{7}"), "ared\\u{7}");
-        assert_eq!(printable("\u{1b}]0;title"), "\\u{1b}]0;title");
-        assert_eq!(printable("x\u{202e}y\tz\u{1b}["), "x\\u{202e}y\tz");
+        assert_eq!(logged("a\u{1b}[31;1mred\u{1b}[0m\u{7}"), "ared\\u{7}");
+        assert_eq!(logged("\u{1b}]0;title"), "\\u{1b}]0;title");
+        assert_eq!(logged("x\u{202e}y\tz\u{1b}["), "x\\u{202e}y\tz");
     }
 }

@@ -8,7 +8,7 @@
 //! - [`jsonl`]: our file format, one event a line, read with the line and column of every mistake.
 //! - [`mod@format`]: every format that can be read, found by looking; and a writer of Jepsen's EDN
 //!   ([`format::edn`]).
-//! - [`clock`], [`counted`]: how moments and numbers are written.
+//! - [`clock`], [`counted`], [`printable`]: how moments, numbers and the words of others are written.
 //!
 //! Outcomes are the field's: `ok` means that the operation happened, `fail` that it certainly did not, and
 //! `info` that nobody can know: it may take effect at any later time, or never.
@@ -28,4 +28,4 @@ pub use event::{
 pub use format::{ReadError, jsonl};
 pub use history::{Call, History, Moment, OpId, Operation, Outcome, PairingError};
 pub use value::Value;
-pub use words::{clock, counted, duration};
+pub use words::{clock, counted, duration, is_printable, printable};

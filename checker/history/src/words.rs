@@ -1,5 +1,6 @@
-//! How moments and numbers are written: the same everywhere, so that a time in a text is found again in a picture.
+//! How moments, numbers and the words of others are written: the same everywhere, so that a time in a text is found again in a picture.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 /// `12.858 s`: the time of an event, in nanoseconds, with so many digits behind the point (9 at most).
@@ -24,6 +25,33 @@ pub fn clock(time: u64, digits: u32) -> String {
 /// `1 key`, `2 keys`.
 pub fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// The text on one line, with all that is not [printable](is_printable) written as Rust escapes it.
+///
+/// ```
+/// assert_eq!(partita_history::printable("a\n\u{1b}[2J"), r"a\n\u{1b}[2J");
+/// ```
+pub fn printable(text: &str) -> Cow<'_, str> {
+    if text.chars().all(is_printable) {
+        return Cow::Borrowed(text);
+    }
+    let mut out = String::with_capacity(text.len());
+    for char in text.chars() {
+        match is_printable(char) {
+            true => out.push(char),
+            false => out.extend(char.escape_default()),
+        }
+    }
+    Cow::Owned(out)
+}
+
+/// Whether a character only shows itself. Controls other than the tab don't, nor do line separators and the marks that
+/// change the direction of text.
+pub fn is_printable(char: char) -> bool {
+    let turns = matches!(char, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let other = matches!(char, '\u{2028}' | '\u{2029}' | '\u{fffe}' | '\u{ffff}');
+    char == '\t' || !(char.is_control() || turns || other)
 }
 
 /// Reads `30s`, `500ms`, `2m`, `1h` or `1.5s`.

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow};
 use partita_checker::linter;
 use partita_checker::{Analysis, Finding, Options, Severity, Told, Verdict, Witness};
-use partita_history::History;
+use partita_history::{History, printable};
 
 use super::meaning::Meaning;
 use super::reading::Reading;
 use super::terminal::{BOLD, fitted, painted};
-use super::{Failure, print, units};
+use super::{Failure, print, print_painted, units};
 use crate::plan::command;
 use crate::program;
 
@@ -132,7 +132,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             notes,
         };
         if !arguments.json {
-            print(&fitted(&result.line(is_single)));
+            print_painted(&fitted(&result.line(is_single)));
         }
         let mut orders = String::new();
         if arguments.order {
@@ -153,7 +153,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     if arguments.json {
         print(&json(verdict, &judged));
     } else if judged.len() > 1 {
-        print(&total(verdict, &judged));
+        print_painted(&total(verdict, &judged));
     }
     Ok(verdict)
 }
@@ -176,34 +176,38 @@ impl Judged<'_> {
         }
         let mut text = format!(
             "{}: {} ({counts}): {}\n",
-            file.display(),
+            printable(&file.to_string_lossy()),
             painted(analysis.verdict),
-            analysis.reason
+            printable(&analysis.reason)
         );
         for anomaly in &analysis.anomalies {
-            text.push_str(&format!("  {BOLD}{}{BOLD:#}: {}\n", anomaly.name, anomaly.story));
+            text.push_str(&format!("  {BOLD}{}{BOLD:#}", anomaly.name));
+            put(&mut text, &format!(": {}", anomaly.story));
             if let Some(gloss) = anomaly.unsaid() {
-                text.push_str(&format!("    {gloss}\n"));
+                put(&mut text, &format!("    {gloss}"));
             }
             for line in anomaly.severity.iter().flat_map(Severity::lines) {
-                text.push_str(&format!("    {line}\n"));
+                put(&mut text, &format!("    {line}"));
             }
         }
         if let Some(isolation) = &analysis.isolation {
             for anomaly in &isolation.allowed {
                 let (level, name) = (isolation.consistency, &anomaly.name);
-                text.push_str(&format!("  {name}, which {level} allows: {}\n", anomaly.story));
+                put(
+                    &mut text,
+                    &format!("  {name}, which {level} allows: {}", anomaly.story),
+                );
             }
         }
         for note in notes {
-            text.push_str(&format!("  note: {note}\n"));
+            put(&mut text, &format!("  note: {note}"));
         }
         if if_alone {
             for finding in findings {
-                text.push_str(&format!("  about the test: {}\n", in_words(finding)));
+                put(&mut text, &format!("  about the test: {}", in_words(finding)));
             }
         } else if let Some(findings) = linter::in_short(findings) {
-            text.push_str(&format!("  about the test: {findings}\n"));
+            put(&mut text, &format!("  about the test: {findings}"));
         }
         text
     }
@@ -232,6 +236,12 @@ impl Judged<'_> {
     }
 }
 
+/// Adds a line, which stays one whatever the history put into it.
+fn put(text: &mut String, line: &str) {
+    text.push_str(&printable(line));
+    text.push('\n');
+}
+
 /// Of how many keys the order is drawn.
 const DRAWN_MAX: usize = 8;
 
@@ -244,17 +254,21 @@ fn order_in_words(witness: &Witness, told: &[Told]) -> String {
         .key
         .as_ref()
         .map_or(String::new(), |key| format!(" of key {key}"));
-    let mut text = format!("  An order{of} that explains what the clients saw:\n");
+    let mut text = String::new();
+    put(
+        &mut text,
+        &format!("  An order{of} that explains what the clients saw:"),
+    );
     let mut before = None;
     for (number, told) in (1..).zip(told.iter().take(TOLD_MAX)) {
-        text.push_str(&format!("    {number}. {}", told.what));
+        let mut line = format!("    {number}. {}", told.what);
         if before != Some(&told.state) {
-            text.push_str(&format!("; then {}", told.state));
+            line.push_str(&format!("; then {}", told.state));
         }
         if !told.why.is_empty() {
-            text.push_str(&format!(" ({})", told.why));
+            line.push_str(&format!(" ({})", told.why));
         }
-        text.push('\n');
+        put(&mut text, &line);
         before = Some(&told.state);
     }
     if told.len() > TOLD_MAX {

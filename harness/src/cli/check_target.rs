@@ -213,12 +213,13 @@ fn operation(tried: &Tried) -> String {
         Outcome::Info => "info",
     };
     let value = serde_json::to_string(&completion.value).unwrap_or_default();
-    let why = completion.error.as_deref().unwrap_or_default();
+    let why = partita_history::printable(completion.error.as_deref().unwrap_or_default());
     let mut text = format!("  {:8} at {}: {outcome} {value} {why}", tried.f, tried.node)
         .trim_end()
         .to_owned();
     text.push('\n');
     for (sent, answered) in &tried.exchanges {
+        let [sent, answered] = [sent, answered].map(|text| partita_history::printable(text));
         let _ = writeln!(text, "    sent      {sent}\n    answered  {answered}");
     }
     if let Some(expected) = &tried.expected {

@@ -57,7 +57,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if arguments.json {
         print(&format!("{}\n", json(&findings, &faults)));
     } else {
-        print(&text(&findings, &faults, is_verbose()));
+        super::print_painted(&text(&findings, &faults, is_verbose()));
     }
     Ok(Verdict::Valid)
 }

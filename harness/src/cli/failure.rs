@@ -2,6 +2,7 @@
 
 use anyhow::anyhow;
 use partita_checker::Verdict;
+use partita_history::printable;
 
 /// Arguments that can't be used, or input that can't be read.
 const EXIT_USAGE: u8 = 254;
@@ -46,6 +47,15 @@ impl Failure {
         let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
         let text = text.unwrap_or("no message");
         Failure::Harness(anyhow!("bug in partita, please report it: {text}"))
+    }
+
+    /// For a failure that may quote a history, whose line ends are not ours.
+    pub(super) fn on_one_line(self) -> Failure {
+        let error = anyhow!("{}", printable(&self.message()));
+        match self {
+            Failure::Usage(_) => Failure::Usage(error),
+            Failure::Harness(_) => Failure::Harness(error),
+        }
     }
 
     pub(super) fn exit_code(&self) -> u8 {

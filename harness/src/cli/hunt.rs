@@ -148,10 +148,10 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         found: confirmed.transpose()?,
         is_interrupted: progress.is_interrupted(),
     };
-    print(&match is_json {
-        true => format!("{}\n", json(&ended)),
-        false => text(&ended),
-    });
+    match is_json {
+        true => print(&format!("{}\n", json(&ended))),
+        false => super::print_painted(&text(&ended)),
+    }
     Ok(ended.verdict())
 }
 

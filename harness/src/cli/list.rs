@@ -62,7 +62,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
         only if arguments.json => print(&format!("{}\n", json(only))),
         Some("defects") => print(&catalogue(partita_protocols::Defect::all())),
-        only => print(&text(only, table_width())),
+        only => super::print_painted(&text(only, table_width())),
     }
     Ok(Verdict::Valid)
 }

@@ -9,6 +9,7 @@ use partita_checker::Verdict;
 
 use super::clean::remove_old;
 use super::{Failure, print, say, simulate, terminal, units};
+use crate::console;
 use crate::matrix::cell::{Cell, Kind};
 use crate::matrix::file::{self, Shard};
 use crate::matrix::night::{Night, Place, RESULT};
@@ -99,7 +100,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if arguments.json {
         print(&format!("{}\n", json(&place, &tally)));
     } else {
-        print(&told(&place, &tally));
+        super::print_painted(&told(&place, &tally));
     }
     let added = terminal::add_to_step_summary(|| markdown::markdown(&place, &tally));
     let added = added.context("can't write the step's summary");
@@ -232,11 +233,16 @@ fn told(place: &Place, tally: &Tally) -> String {
     let mut text = format!(
         "{on}{}{off}: {}\n{}\n",
         tally.verdict.to_string().to_uppercase(),
-        tally.reason,
+        console::plain(&tally.reason),
         tally.work()
     );
     for done in place.done.values().filter(|done| done.verdict != Verdict::Valid) {
-        text += &format!("  {}: {}: {}\n", done.name, done.verdict, done.reason);
+        text += &format!(
+            "  {}: {}: {}\n",
+            done.name,
+            done.verdict,
+            console::plain(&done.reason)
+        );
         if let Some(attempt) = telling(done) {
             text += &format!("    reproduce: {}\n", attempt.command);
         }

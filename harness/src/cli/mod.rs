@@ -43,6 +43,7 @@ use clap::{
 use partita_checker::Verdict;
 
 use crate::child;
+use crate::console;
 use crate::program;
 use crate::units;
 use defaults::Defaults;
@@ -222,10 +223,10 @@ fn carry_out(words: &[OsString]) -> Result<u8, Failure> {
     }
     let done = match arguments.verb {
         Verb::Run(arguments) => run::main(arguments),
-        Verb::Check(arguments) => check::main(arguments),
+        Verb::Check(arguments) => check::main(arguments).map_err(Failure::on_one_line),
         Verb::New(arguments) => new::main(&arguments),
         Verb::CheckTarget(arguments) => check_target::main(&arguments),
-        Verb::Verify(arguments) => verify::main(&arguments),
+        Verb::Verify(arguments) => verify::main(&arguments).map_err(Failure::on_one_line),
         Verb::Simulate(arguments) => simulate::main(&arguments),
         Verb::Replay(arguments) => replay::main(&arguments),
         Verb::Shrink(arguments) => shrink::main(&arguments),
@@ -256,8 +257,18 @@ fn carry_out(words: &[OsString]) -> Result<u8, Failure> {
 /// Whether a result was printed.
 static PRINTED: AtomicBool = AtomicBool::new(false);
 
-/// Prints a result. That the reader went away is not our failure.
+/// Prints a result.
 fn print(text: &str) {
+    write_out(&console::plain(text));
+}
+
+/// Prints a result that has color. The words of others in it have to be [printable](partita_history::printable).
+fn print_painted(text: &str) {
+    write_out(&console::painted(text));
+}
+
+/// That the reader went away is not our failure.
+fn write_out(text: &str) {
     PRINTED.store(true, Ordering::Relaxed);
     // Color is dropped on the way if it is not wanted.
     let mut stdout = anstream::stdout().lock();
@@ -267,13 +278,13 @@ fn print(text: &str) {
 /// Prints a message on standard error, unless only results are wanted.
 fn say(text: &str) {
     if !terminal::is_quiet() {
-        let _ = writeln!(anstream::stderr().lock(), "{text}");
+        let _ = writeln!(anstream::stderr().lock(), "{}", console::plain(text));
     }
 }
 
-/// Prints an error.
+/// Prints an error. Further lines are often those of a log: indented, they don't pass for our own.
 fn complain(failure: &Failure) {
-    let message = failure.message();
+    let message = console::plain(&failure.message()).replace('\n', "\n  ");
     let _ = writeln!(anstream::stderr().lock(), "{BAD}error:{BAD:#} {message}");
 }
 

@@ -64,7 +64,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let (options, program, other) = programs(&plan)?;
     tracing_subscriber::fmt()
         .with_max_level(terminal::log_level())
-        .with_writer(std::io::stderr)
+        .with_writer(|| crate::console::Log)
         .init();
 
     // From here on this may be another process, in its own namespaces; there are no threads yet.

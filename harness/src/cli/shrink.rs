@@ -72,7 +72,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let in_run = what.join("scenario.json");
     match simulate::scenario(if in_run.is_file() { &in_run } else { what }) {
         Ok(scenario) => of_scenario(arguments, scenario),
-        Err(_) => of_history(arguments),
+        Err(_) => of_history(arguments).map_err(Failure::on_one_line),
     }
 }
 
@@ -250,7 +250,7 @@ fn told_of_history(
     format!(
         "smaller: {left} of {before} operations: {}: {}\n  reproduce: partita check {} --model {}{asked}\n",
         anomaly.name,
-        anomaly.story,
+        partita_history::printable(&anomaly.story),
         quoted(&file.display().to_string()),
         model.name
     )

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use partita_checker::{Verdict, Witness};
+use partita_history::printable;
 use serde::Deserialize;
 
 use super::meaning::Meaning;
@@ -58,7 +59,8 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             Ok(Verdict::Valid)
         }
         Err(error) => {
-            print(&format!("invalid: the witness is wrong: {error}\n"));
+            let error = error.to_string();
+            print(&format!("invalid: the witness is wrong: {}\n", printable(&error)));
             Ok(Verdict::Invalid)
         }
     }

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use partita_checker::Verdict;
+use partita_history::is_printable;
 
 use super::night::Place;
 use super::tally::{Tally, telling};
@@ -90,7 +91,7 @@ fn inline(text: &str) -> String {
                 out.push('\\');
                 out.push(char);
             }
-            _ if char.is_control() => out.push(' '),
+            _ if char == '\t' || !is_printable(char) => out.push(' '),
             _ => out.push(char),
         }
     }
@@ -101,7 +102,7 @@ fn inline(text: &str) -> String {
 fn code(text: &str) -> String {
     let text: String = text
         .chars()
-        .map(|char| if char.is_control() { ' ' } else { char })
+        .map(|char| if is_printable(char) { char } else { ' ' })
         .collect();
     let longest = text.split(|char| char != '`').map(str::len).max().unwrap_or(0);
     let fence = "`".repeat(longest + 1);

@@ -151,10 +151,7 @@ async fn with_cluster(setting: &Setting<'_>, cluster: &Arc<Cluster>) -> anyhow::
     }
     let answers = watch.look().await;
     let told = nodes.iter().zip(answers).map(|(node, answer)| match answer {
-        Ok(status) if target.has_leader() => format!(
-            "{}: {}, term {}, position {}",
-            node.name, status.role, status.term, status.applied
-        ),
+        Ok(status) if target.has_leader() => format!("{}: {}", node.name, super::watch::state(&status)),
         Ok(_) => format!("{}: answers", node.name),
         Err(why) => format!("{}: {why}", node.name),
     });

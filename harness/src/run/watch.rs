@@ -336,25 +336,34 @@ fn amiss(cluster: &[Node], answers: &[Result<Status, String>], has_leader: bool)
     ))
 }
 
+/// `leader, term 2, commit 7, applied 7`. A number that the system does not have is 0, and is left out.
+pub(super) fn state(status: &Status) -> String {
+    let role = if status.role.is_empty() {
+        "answers"
+    } else {
+        &status.role
+    };
+    let numbers = [
+        ("term", status.term),
+        ("commit", status.commit),
+        ("applied", status.applied),
+    ];
+    let told = numbers.iter().filter(|(_, number)| *number > 0);
+    told.fold(role.to_owned(), |text, (name, number)| {
+        format!("{text}, {name} {number}")
+    })
+}
+
 /// The state of every node.
 fn states(cluster: &[Node], answers: &[Result<Status, String>]) -> String {
-    let state = |(node, answer): (&Node, &Result<Status, String>)| match answer {
+    let of_node = |(node, answer): (&Node, &Result<Status, String>)| match answer {
         Err(_) => format!("{}: silent", node.name),
-        Ok(Status {
-            role,
-            term,
-            commit,
-            applied,
-            ..
-        }) => format!(
-            "{}: {role}, term {term}, commit {commit}, applied {applied}",
-            node.name
-        ),
+        Ok(status) => format!("{}: {}", node.name, state(status)),
     };
     cluster
         .iter()
         .zip(answers)
-        .map(state)
+        .map(of_node)
         .collect::<Vec<_>>()
         .join("; ")
 }
@@ -452,7 +461,7 @@ mod tests {
         ];
         assert_eq!(
             states(&cluster(), &answers),
-            "n1: candidate, term 0, commit 0, applied 0; n2: silent; n3: follower, term 0, commit 0, applied 0"
+            "n1: candidate; n2: silent; n3: follower"
         );
     }
 

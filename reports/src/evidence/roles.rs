@@ -55,10 +55,10 @@ impl Known<'_> {
 }
 
 impl Said {
-    /// `the leader of term 3`, `a follower in term 3`. A system that tells no terms is recorded with term 0.
+    /// `the leader of term 3`, `a follower in term 3`.
     pub(super) fn words(&self) -> String {
         let (article, of) = if self.leads() { ("the", "of") } else { ("a", "in") };
-        match self.term.filter(|&term| term > 0) {
+        match self.term {
             Some(term) => format!("{article} {} {of} term {term}", self.role),
             None => format!("{article} {}", self.role),
         }

@@ -214,6 +214,82 @@ fn a_leader_that_was_paused_leads_again_if_nobody_else_does() {
     assert_eq!(gaps(&of(&run)), []);
 }
 
+/// The question that a paused node is asked waits for it, so that it is never seen to be silent.
+#[test]
+fn a_paused_leader_leads_nobody_though_its_answer_only_comes_late() {
+    for terms in [[1, 2], [0, 0]] {
+        let leads = |ms: u64, node: &str| match (ms, node) {
+            (..3_200, "n1") => Some(terms[0]),
+            (2_600.., "n2") => Some(terms[1]),
+            _ => None,
+        };
+        let mut run = run(leads, |_, _| false);
+        let is_held =
+            |metric: &Metric| metric.node == "n1" && (2_050 * MS..2_950 * MS).contains(&metric.time);
+        run.metrics.retain(|metric| !is_held(metric));
+        run.history.faults = fault("pause", &["n1"], &[], 2_050, 2_950).into();
+        let led = of(&run);
+        assert_eq!(
+            gaps(&led),
+            [(2_050, 2_600, End::Hit("hit by pause".into()), Some("n2"))]
+        );
+        let change = Change {
+            node: "n2".into(),
+            term: Some(terms[1]).filter(|&term| term > 0),
+            at: 2_600 * MS,
+            without_ns: 550 * MS,
+        };
+        assert_eq!(led.changes, [change]);
+    }
+}
+
+#[test]
+fn a_system_without_terms_has_no_term_0() {
+    let run = run(|_, node| (node == "n1").then_some(0), |_, _| false);
+    let page = serde_json::to_string(&crate::view::contents(&run).page).unwrap();
+    assert!(page.contains(r#""role":"leader","term":null"#), "{page}");
+    assert!(!page.contains(r#""term":0"#), "{page}");
+}
+
+#[test]
+fn a_leader_that_was_hit_and_never_changed_is_noted_everywhere() {
+    let links = ["n1>n2", "n2>n1", "n1>n3", "n3>n1"];
+    let hit = |leads: &dyn Fn(u64, &str) -> Option<u64>, victim: &str| {
+        let mut run = run(leads, |_, _| false);
+        run.summary.verdict = partita_checker::Verdict::Valid;
+        run.history.faults = fault("pause", &[victim], &[], 1_050, 1_950).into();
+        if victim == "n1" {
+            run.history
+                .faults
+                .extend(fault("partition", &["n1"], &links, 3_000, 5_500));
+        }
+        run
+    };
+    let stays = |_: u64, node: &str| (node == "n1").then_some(1);
+    let run = hit(&stays, "n1");
+    let note = crate::no_failover(&run).unwrap();
+    let told = "The leader, n1, was hit 2 times and never changed, although it was away for up to 2.5 s";
+    assert!(
+        note.starts_with(told) && note.contains("--nemesis-interval"),
+        "{note}"
+    );
+    let page = serde_json::to_string(&crate::view::contents(&run).page).unwrap();
+    for shown in [crate::text(&run, 400, false), crate::markdown(&run), page] {
+        assert!(shown.contains(told) && !shown.contains("weakly"), "{shown}");
+    }
+    assert_eq!(
+        crate::no_failover(&hit(&stays, "n2")),
+        None,
+        "only a follower was hit"
+    );
+    let moves = |ms: u64, node: &str| match (ms, node) {
+        (..5_600, "n1") => Some(1),
+        (4_000.., "n2") => Some(2),
+        _ => None,
+    };
+    assert_eq!(crate::no_failover(&hit(&moves, "n1")), None);
+}
+
 #[test]
 fn who_is_deposed_does_not_cover_for_who_comes_later() {
     // The old leader never hears of the new one, which is killed in its turn.

@@ -101,9 +101,7 @@ fn change(change: &Change) -> Happened {
     }
 }
 
-/// Where nodes tell no terms, each is 0.
 fn in_term(term: Option<u64>) -> String {
-    let term = term.filter(|term| *term > 0);
     term.map_or(String::new(), |term| format!(" (term {term})"))
 }
 

@@ -97,7 +97,7 @@ fn timed(lines: &[String], node: usize, zero_us: Option<i64>) -> Vec<Line> {
             Some(stamp) if zero_us.is_some() && stamp.from == 0 => line[stamp.to..].trim_start(),
             _ => line,
         };
-        Line(time, node, words::clip(&words::printable(said), LINE_CHARS_MAX))
+        Line(time, node, words::clip(&words::logged(said), LINE_CHARS_MAX))
     };
     lines.iter().map(line).collect()
 }

@@ -21,6 +21,7 @@ pub(crate) use anomaly::core;
 
 use crate::columns::{self, Columns};
 use crate::evidence;
+use crate::failover::no_failover;
 use crate::headline::Headline;
 use crate::load::Run;
 use crate::sequence::MarkKind;
@@ -42,6 +43,8 @@ pub(crate) struct Page<'a> {
     /// Why a pass is a weak one.
     weak: Option<String>,
     exit_code: u8,
+    /// That the leader was hit and never changed.
+    failover: Option<String>,
     /// Of a violation its story, and else the reason of the verdict.
     headline: String,
     /// How many keys are violated.
@@ -104,6 +107,7 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
         word: summary.headline(),
         weak: summary.weakness().map(|why| words::full_sentence(&why)),
         exit_code: summary.exit_code,
+        failover: no_failover(run),
         headline: headline.text,
         extent: headline.extent,
         why: why(run),

@@ -1,6 +1,6 @@
 //! How far each node's log was committed and applied over time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -14,7 +14,8 @@ const POINTS_MAX: u64 = 250;
 #[derive(Debug, PartialEq, Serialize)]
 pub(super) struct Progress {
     node: String,
-    /// Seconds, the highest committed position, the highest applied one, in turn; -1 where it did not tell.
+    /// Seconds, the highest committed position, the highest applied one, in turn; -1 where it did not tell, which
+    /// breaks the line.
     points: Vec<f64>,
 }
 
@@ -30,33 +31,46 @@ pub(super) fn progress(metrics: &[Metric], nodes: &[String], end_ns: u64) -> Vec
         return Vec::new();
     }
     let cell_ns = (end_ns / POINTS_MAX).max(1);
-    let mut by_node: BTreeMap<&str, BTreeMap<u64, &Metric>> = BTreeMap::new();
+    // Of each node and cell of time: the last positions, and whether the node was silent since those before.
+    let mut by_node: BTreeMap<&str, BTreeMap<u64, (&Metric, bool)>> = BTreeMap::new();
+    let mut silent: BTreeSet<&str> = BTreeSet::new();
     for metric in metrics {
         if metric.commit.is_some() || metric.applied.is_some() {
             let cells = by_node.entry(&metric.node).or_default();
-            cells.insert(metric.time / cell_ns, metric);
+            let cell = cells.entry(metric.time / cell_ns).or_insert((metric, false));
+            *cell = (metric, silent.remove(metric.node.as_str()) || cell.1);
+        } else if !metric.up {
+            silent.insert(&metric.node);
         }
     }
-    let number = |index: Option<u64>| index.map_or(-1.0, |index| index as f64);
     let mut all: Vec<Progress> = by_node
         .into_iter()
         .map(|(node, cells)| Progress {
             node: node.to_owned(),
-            points: cells
-                .into_values()
-                .flat_map(|metric| {
-                    [
-                        (seconds(metric.time) * 1e3).round() / 1e3,
-                        number(metric.commit),
-                        number(metric.applied),
-                    ]
-                })
-                .collect(),
+            points: points(cells.into_values()),
         })
         .collect();
     let place = |node: &str| nodes.iter().position(|known| known == node);
     all.sort_by_key(|progress| place(&progress.node).unwrap_or(usize::MAX));
     all
+}
+
+/// No line crosses a time in which the node was silent, or leads down: it was restarted, and knows less than before.
+fn points<'a>(told: impl Iterator<Item = (&'a Metric, bool)>) -> Vec<f64> {
+    let mut points = Vec::new();
+    let mut before: Option<&Metric> = None;
+    for (metric, was_silent) in told {
+        let time = (seconds(metric.time) * 1e3).round() / 1e3;
+        let breaks =
+            |before: &Metric| was_silent || metric.commit < before.commit || metric.applied < before.applied;
+        if before.is_some_and(breaks) {
+            points.extend([time, -1.0, -1.0]);
+        }
+        let number = |index: Option<u64>| index.map_or(-1.0, |index| index as f64);
+        points.extend([time, number(metric.commit), number(metric.applied)]);
+        before = Some(metric);
+    }
+    points
 }
 
 #[cfg(test)]
@@ -77,5 +91,22 @@ mod tests {
         assert_eq!(progress.len(), 1);
         assert_eq!(progress[0].points.len() as u64, POINTS_MAX * 3);
         assert_eq!(progress[0].points[..3], [3.0, -1.0, 3e9]);
+    }
+
+    #[test]
+    fn no_line_crosses_downtime_or_leads_down() {
+        let said = [Some(50), None, Some(60), Some(70), Some(0), Some(80)];
+        let says = |(second, position): (u64, Option<u64>)| Metric {
+            time: second * 1_000_000_000,
+            node: "n1".into(),
+            up: position.is_some(),
+            commit: position,
+            applied: position,
+            ..Metric::default()
+        };
+        let metrics: Vec<Metric> = (0..).zip(said).map(says).collect();
+        let points = &progress(&metrics, &[], 6_000_000_000)[0].points;
+        let committed: Vec<f64> = points.chunks(3).map(|point| point[1]).collect();
+        assert_eq!(committed, [50.0, -1.0, 60.0, 70.0, -1.0, 0.0, 80.0]);
     }
 }

@@ -51,6 +51,7 @@ pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
     }
     let bucket_ns = bucket_ns(end_ns);
     let told = told::told(run);
+    let metrics = told.with_pauses(&run.history.faults);
     Some(Timeline {
         to: seconds(end_ns),
         bucket: seconds(bucket_ns),
@@ -58,8 +59,8 @@ pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
         unended: run.unended(),
         latency: latency::latency(&run.history, end_ns, bucket_ns),
         faults: bands,
-        nodes: nodes::strips(&told.metrics, &run.summary.nodes, end_ns),
-        progress: progress::progress(&run.metrics, &run.summary.nodes, end_ns),
+        nodes: nodes::strips(&metrics, &run.summary.nodes, end_ns),
+        progress: progress::progress(&metrics, &run.summary.nodes, end_ns),
         measures: measures::measures(run, &told, end_ns),
     })
 }

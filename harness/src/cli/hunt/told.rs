@@ -168,7 +168,11 @@ impl Ended<'_> {
 /// For people.
 pub(super) fn text(ended: &Ended<'_>) -> String {
     let corpus = ended.corpus;
-    let mut text = format!("{}: {}\n", painted(ended.verdict()), ended.reason());
+    let mut text = format!(
+        "{}: {}\n",
+        painted(ended.verdict()),
+        crate::console::plain(&ended.reason())
+    );
     if let Some((finding, confirmed)) = &ended.found {
         text += &format!(
             "  again: the same plan failed the same way in {} of {}\n",

@@ -11,7 +11,7 @@ use partita_reports::run::{Summary, times};
 use partita_reports::{Part, Run};
 use tokio::runtime::Runtime;
 
-use super::super::{print, say, terminal, units};
+use super::super::{print, print_painted, say, terminal, units};
 use crate::plan::quoted;
 use crate::progress::{self, Progress};
 use crate::run::judge::DOUBT;
@@ -134,6 +134,9 @@ impl Ending<'_> {
                 run
             }
         };
+        if let Some(note) = partita_reports::no_failover(&run) {
+            run.summary.facts.insert("failover".to_owned(), note);
+        }
         if let Some(doubt) = run.summary.facts.get(DOUBT)
             && !self.json
         {
@@ -214,7 +217,7 @@ impl Ending<'_> {
     fn tell(&self, run: &Run, part: Part) {
         if !self.json {
             self.progress.make_room();
-            print(&partita_reports::text_part(
+            print_painted(&partita_reports::text_part(
                 run,
                 part,
                 terminal::width(),

@@ -1,0 +1,35 @@
+//! Whether faults that hit the leader ever made another node lead. If not, a pass says nothing of failovers, which is where
+//! replicated systems lose data.
+
+use partita_checker::Verdict;
+
+use crate::led::{End, Gap, led};
+use crate::load::Run;
+use crate::told::told;
+use crate::words;
+
+/// A note for beside the verdict, if faults took the leader away and no other node ever led. None of a run that found a
+/// violation or broke: that has more urgent things to tell.
+pub fn no_failover(run: &Run) -> Option<String> {
+    if matches!(run.verdict(), Verdict::Invalid | Verdict::HarnessFailure) || run.summary.nodes.len() < 2 {
+        return None;
+    }
+    let told = told(run);
+    let led = led(run, &told, told.metrics.last()?.time)?;
+    let is_by_fault = |gap: &&Gap| matches!(gap.why, End::Hit(_) | End::CutOff);
+    let hits: Vec<&Gap> = led.gaps.iter().filter(is_by_fault).collect();
+    let leader = &hits.first()?.last;
+    if led.first != *leader || led.changes.iter().any(|change| change.node != *leader) {
+        return None;
+    }
+    let longest_ns = hits.iter().map(|gap| gap.to - gap.from).max()?;
+    let (often, up_to) = match hits.len() {
+        1 => ("once".to_owned(), ""),
+        times => (format!("{times} times"), "up to "),
+    };
+    Some(format!(
+        "The leader, {leader}, was hit {often} and never changed, although it was away for {up_to}{}: no failover was \
+         tested. Make faults last longer than the system needs to replace it, with a longer --nemesis-interval.",
+        words::duration(longest_ns / 1_000_000)
+    ))
+}
