@@ -1,21 +1,108 @@
 //! Who led which term. Two leaders of one term are a finding, whatever clients saw: election safety (Raft, section 5.2).
+//!
+//! A line of a log names a role and a term together. A status need not: a leader that is being deposed may show its old role
+//! with the new term, for as long as its disk takes to store that, and a new leader its new role with the old term. So a
+//! status counts only if it is repeated, and either can't be such a mixture or lasts too long for one.
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
+use partita_targets::Status;
+
+/// So many statuses in a row, two seconds' worth, show more than a change that is under way.
+const LASTING: u32 = 10;
+
+/// Statuses in a row in which a node says that it leads one term.
+#[derive(Debug)]
+struct Claim {
+    term: u64,
+    times: u32,
+    /// Did the node say just before that it leads another term? Then the role may be left over.
+    has_led: bool,
+    /// What it had applied when it first said so.
+    applied: u64,
+    /// Has it applied more since? Then it does not hang in the middle of a change.
+    has_worked: bool,
+}
+
+/// What came after a claim.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Then {
+    AnotherRole,
+    /// The term may have lagged behind the role.
+    AnotherTerm,
+    /// The end of the run, when no fault holds the node up any more.
+    Nothing,
+}
+
+impl Claim {
+    fn counts(&self, then: Then) -> bool {
+        let lasts = self.times >= LASTING;
+        let is_its_role = !self.has_led || (lasts && (self.has_worked || then == Then::Nothing));
+        let is_its_term = then != Then::AnotherTerm || lasts;
+        self.times >= 2 && is_its_role && is_its_term
+    }
+}
+
 /// The leaders of terms, as far as nodes told.
 #[derive(Debug, Default)]
 pub(super) struct Leaders {
     by_term: BTreeMap<u64, String>,
     /// The first two of one term, in words.
-    pub(super) apart: Option<String>,
+    apart: Option<String>,
+    /// What each node claims at present.
+    claims: BTreeMap<String, Claim>,
 }
 
 impl Leaders {
-    /// A node has said that it leads a term.
-    pub(super) fn note(&mut self, node: &str, term: u64) {
+    /// A node has told its status.
+    pub(super) fn hear(&mut self, node: &str, status: &Status) {
+        // A status without a term has 0.
+        let leads = status.role == "leader" && status.term > 0;
+        if let Some(claim) = self
+            .claims
+            .get_mut(node)
+            .filter(|claim| leads && claim.term == status.term)
+        {
+            claim.times += 1;
+            claim.has_worked |= status.applied > claim.applied;
+            return;
+        }
+        let before = self.claims.remove(node);
+        let then = if leads {
+            Then::AnotherTerm
+        } else {
+            Then::AnotherRole
+        };
+        if let Some(claim) = before.as_ref().filter(|claim| claim.counts(then)) {
+            self.note(node, claim.term);
+        }
+        if leads {
+            let claim = Claim {
+                term: status.term,
+                times: 1,
+                has_led: before.is_some(),
+                applied: status.applied,
+                has_worked: false,
+            };
+            self.claims.insert(node.to_owned(), claim);
+        }
+    }
+
+    /// The first two leaders of one term, in words, when nobody is asked any more.
+    pub(super) fn apart(&mut self) -> Option<String> {
+        for (node, claim) in std::mem::take(&mut self.claims) {
+            if claim.counts(Then::Nothing) {
+                self.note(&node, claim.term);
+            }
+        }
+        self.apart.clone()
+    }
+
+    /// A node has led a term.
+    fn note(&mut self, node: &str, term: u64) {
         let first = self.by_term.entry(term).or_insert_with(|| node.to_owned());
         if first != node && self.apart.is_none() {
             self.apart = Some(format!(
@@ -51,6 +138,48 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_role_and_a_term_from_two_moments_make_no_second_leader() {
+        // n2 leads term 4. Each of n1's stretches: its role, its term, how often it is told, and whether it applies more.
+        let is_apart = |stretches: &[(&str, u64, u64, bool)]| {
+            let mut leaders = Leaders::default();
+            for (node, stretches) in [("n2", &[("leader", 4, 2, false)][..]), ("n1", stretches)] {
+                for &(role, term, times, works) in stretches {
+                    for time in 0..times {
+                        let status = Status {
+                            role: role.into(),
+                            term,
+                            applied: if works { time } else { 0 },
+                            ..Status::default()
+                        };
+                        leaders.hear(node, &status);
+                    }
+                }
+            }
+            leaders.apart().is_some()
+        };
+        let (led, follows) = (("leader", 3, 5, true), ("follower", 5, 1, true));
+        assert!(!is_apart(&[led, ("leader", 4, 1, false), follows]));
+        assert!(
+            !is_apart(&[led, ("leader", 4, 50, false), follows]),
+            "its disk hangs"
+        );
+        assert!(
+            !is_apart(&[("leader", 4, 3, true), ("leader", 5, 5, true)]),
+            "its term lags"
+        );
+        assert!(!is_apart(&[follows, ("leader", 4, 1, false), follows]));
+
+        assert!(is_apart(&[
+            ("candidate", 4, 1, false),
+            ("leader", 4, 2, false),
+            follows
+        ]));
+        assert!(is_apart(&[led, ("leader", 4, 10, true), follows]));
+        assert!(is_apart(&[led, ("leader", 4, 10, false)]));
+        assert!(is_apart(&[("leader", 4, 10, false), ("leader", 5, 1, false)]));
+    }
+
+    #[test]
     fn logs_tell_of_leaders_that_nobody_asked() {
         let folder = tempfile::tempdir().unwrap();
         let read = |logs: &[(&str, &str)]| {
@@ -60,7 +189,7 @@ mod tests {
                 std::fs::write(&log, text).unwrap();
                 leaders.read(node, &log).unwrap();
             }
-            leaders.apart
+            leaders.apart()
         };
         let ours =
             |role: &str, term: u64| format!("now {{\"role\":\"{role}\",\"term\":{term},\"leader\":null}}\n");

@@ -87,14 +87,16 @@ impl Watch {
 
     /// Two nodes that reported being the leader of one term, in words; `None` if there were none, or if that is allowed.
     pub(crate) fn leaders_apart(&self) -> Option<String> {
-        let leaders = self.leaders.lock().unwrap_or_else(PoisonError::into_inner);
-        leaders.apart.clone()
+        self.leaders
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .apart()
     }
 
     fn note_leader(&self, node: &str, status: Option<&Status>) {
-        if let Some(status) = status.filter(|status| self.has_one_leader_a_term && status.role == "leader") {
+        if let Some(status) = status.filter(|_| self.has_one_leader_a_term) {
             let mut leaders = self.leaders.lock().unwrap_or_else(PoisonError::into_inner);
-            leaders.note(node, status.term);
+            leaders.hear(node, status);
         }
     }
 
@@ -505,7 +507,9 @@ mod tests {
                     term,
                     ..Status::default()
                 };
-                watch.note_leader(node, Some(&status));
+                for _ in 0..2 {
+                    watch.note_leader(node, Some(&status));
+                }
             }
             watch.leaders_apart()
         };
