@@ -55,6 +55,9 @@ impl<C: Client> Accounts<C> {
                 ..read
             };
         }
+        if let Some(unreadable) = unreadable(&read) {
+            return unreadable;
+        }
         let held = values(&read.value);
         let balances = ACCOUNTS.iter().zip(held).map(|(account, held)| {
             let balance = balance(held).map_or_else(|| held.clone(), Value::Int);
@@ -83,6 +86,9 @@ impl<C: Client> Accounts<C> {
             if read.outcome != Outcome::Ok {
                 return refused(read.error.as_deref().unwrap_or("the balances were not read"));
             }
+            if let Some(unreadable) = unreadable(&read) {
+                return unreadable;
+            }
             let [held_from, held_to] = values(&read.value)[..] else {
                 return refused("the balances were not read");
             };
@@ -99,6 +105,9 @@ impl<C: Client> Accounts<C> {
                 part("w", to, Value::Int(balance_to.saturating_add(amount))),
             ]);
             let moved = self.transact(deadline, request, &parts).await;
+            if moved.value.as_unreadable().is_some() {
+                return moved;
+            }
             if moved.observed.is_none() {
                 return Completion {
                     value: request.value.clone(),
@@ -134,6 +143,20 @@ fn part(f: &str, account: &Value, value: Value) -> Value {
 fn values(transaction: &Value) -> Vec<&Value> {
     let parts = crate::parts::of(transaction);
     parts.filter_map(|part| part.get(2)).collect()
+}
+
+/// How an operation ends whose read of balances gave something else; none if it gave balances.
+fn unreadable(read: &Completion) -> Option<Completion> {
+    if read.value.as_unreadable().is_some() {
+        return Some(read.clone());
+    }
+    let held = values(&read.value)
+        .into_iter()
+        .find(|held| balance(held).is_none())?;
+    Some(Completion {
+        node: read.node.clone(),
+        ..Completion::unreadable(held.to_string())
+    })
 }
 
 /// What is in an account whose register holds this.

@@ -255,14 +255,20 @@ fn encode(value: &Value) -> String {
     BASE64.encode(serde_json::to_vec(value).unwrap_or_default())
 }
 
-fn decode(text: &str) -> Option<Value> {
-    serde_json::from_slice(&BASE64.decode(text).ok()?).ok()
+fn decode(text: &str) -> Result<Value, Foreign> {
+    let bytes = BASE64.decode(text).map_err(|_| text.as_bytes().to_vec())?;
+    serde_json::from_slice(&bytes).map_err(|_| bytes)
 }
+
+/// Bytes that no client could have written.
+type Foreign = Vec<u8>;
 
 /// The answers to range, put and txn, as far as they matter. Absent fields have protobuf's defaults.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Answer {
+    /// Every answer has one that is no error.
+    header: Option<serde::de::IgnoredAny>,
     kvs: Vec<KeyValue>,
     succeeded: bool,
     responses: Vec<Response>,
@@ -305,10 +311,10 @@ struct Range {
     kvs: Vec<KeyValue>,
 }
 
-/// What a key holds: null if it is not there; none if what is there is not ours to read.
-fn held(kvs: &[KeyValue]) -> Option<Value> {
+/// What a key holds: null if it is not there.
+fn held(kvs: &[KeyValue]) -> Result<Value, Foreign> {
     match kvs {
-        [] => Some(Value::Null),
+        [] => Ok(Value::Null),
         [kv, ..] => decode(&kv.value),
     }
 }
@@ -381,11 +387,12 @@ impl EtcdClient {
             Err(NoAnswer::Unknown(why)) => return Err(Completion::unknown(request, why)),
         };
         match serde_json::from_slice::<Answer>(&bytes) {
-            Ok(answer) if status == 200 => Ok(answer),
+            Ok(answer) if status == 200 && answer.header.is_some() => Ok(answer),
+            Ok(_) if status == 200 => Err(Completion::unclear(request, "HTTP 200 without a header")),
             Ok(answer) => Err(refuse(request, status, &answer)),
             Err(_) => Err(Completion::unknown(
                 request,
-                format!("HTTP {status} with an answer that can't be read"),
+                format!("HTTP {status} with {}", Completion::UNCLEAR),
             )),
         }
     }
@@ -393,7 +400,8 @@ impl EtcdClient {
 
 /// A value that was read counts only if the lease was certainly alive all the time.
 fn vouch(lease: Option<&Kept>, request: Request<'_>, completion: Completion) -> Completion {
-    let tells_what_was_seen = request.f == "read" || completion.observed.is_some();
+    let tells_what_was_seen =
+        (request.f == "read" || completion.observed.is_some()) && completion.value.as_unreadable().is_none();
     match lease {
         Some(kept) if tells_what_was_seen && !kept.vouches(Instant::now()) => Completion::refused(
             request,
@@ -404,13 +412,14 @@ fn vouch(lease: Option<&Kept>, request: Request<'_>, completion: Completion) -> 
 }
 
 fn complete(request: Request<'_>, answer: &Answer) -> Completion {
-    let unreadable = || Completion::unknown(request, "a value that Partita did not write");
     match request.f {
-        "read" => held(&answer.kvs).map_or_else(unreadable, Completion::ok),
+        "read" => held(&answer.kvs).map_or_else(Completion::unreadable, Completion::ok),
         "cas" if !answer.succeeded => match answer.responses.first() {
             Some(response) => held(&response.response_range.kvs)
-                .map_or_else(unreadable, |observed| Completion::not_applied(request, observed)),
-            None => Completion::unknown(request, "a refused transaction without its range"),
+                .map_or_else(Completion::unreadable, |observed| {
+                    Completion::not_applied(request, observed)
+                }),
+            None => Completion::unclear(request, "a refused transaction without its range"),
         },
         _ => Completion::ok(request.value.clone()),
     }
@@ -502,8 +511,20 @@ mod tests {
             "a\"b".into(),
             Value::pair(1.into(), "x".into()),
         ] {
-            assert_eq!(decode(&encode(&value)), Some(value));
+            assert_eq!(decode(&encode(&value)), Ok(value));
         }
-        assert_eq!(decode("bm90IGpzb24="), None);
+    }
+
+    #[test]
+    fn a_damaged_value_is_shown() {
+        let (key, value) = (Value::from("x"), Value::pair(1.into(), 2.into()));
+        let range = json!({ "kvs": [{ "value": BASE64.encode(b"7\xff") }] });
+        for (f, answer) in [
+            ("read", range.clone()),
+            ("cas", json!({ "responses": [{ "response_range": range }] })),
+        ] {
+            let completion = complete(request(f, &key, &value), &serde_json::from_value(answer).unwrap());
+            assert_eq!(completion, Completion::unreadable(b"7\xff"));
+        }
     }
 }

@@ -59,7 +59,24 @@ const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// Sends a request; gives the status code and the body.
 pub(crate) async fn answer(request: reqwest::RequestBuilder) -> Result<(u16, Vec<u8>), NoAnswer> {
+    send(request).await.map(|answer| (answer.status, answer.body))
+}
+
+/// What a server answered.
+pub(crate) struct Answer {
+    pub(crate) status: u16,
+    pub(crate) body: Vec<u8>,
+    /// Did it say where its body ends? If not, nobody knows whether that is all of it (RFC 9112, section 6.3).
+    pub(crate) is_framed: bool,
+}
+
+/// Sends a request.
+pub(crate) async fn send(request: reqwest::RequestBuilder) -> Result<Answer, NoAnswer> {
     let mut response = request.send().await.map_err(no_answer)?;
+    let is_framed = response.content_length().is_some()
+        || response
+            .headers()
+            .contains_key(reqwest::header::TRANSFER_ENCODING);
     let mut body = Vec::new();
     while let Some(chunk) = response
         .chunk()
@@ -71,7 +88,11 @@ pub(crate) async fn answer(request: reqwest::RequestBuilder) -> Result<(u16, Vec
         }
         body.extend_from_slice(&chunk);
     }
-    Ok((response.status().as_u16(), body))
+    Ok(Answer {
+        status: response.status().as_u16(),
+        body,
+        is_framed,
+    })
 }
 
 /// Gets or posts something that changes nothing; any trouble is told in words.

@@ -359,14 +359,19 @@ impl OwnClient {
             Err(NoAnswer::NotSent(why)) => return Try::Elsewhere { leader: None, why },
             Err(NoAnswer::Unknown(why)) => return Try::Perhaps(why),
         };
+        // To ask once more would hide a read that gave nonsense.
+        let not_understood = || match status == 200 && operation::only_reads(request) {
+            true => Try::Done(Completion::unreadable(&bytes)),
+            false => Try::Perhaps(format!("HTTP {status} with {}", Completion::UNCLEAR)),
+        };
         let Ok(answer) = serde_json::from_slice::<Answer>(&bytes) else {
-            return Try::Perhaps(format!("HTTP {status} with an answer that can't be read"));
+            return not_understood();
         };
         let error = answer.error.clone().unwrap_or_default();
         match status {
-            200 => match operation::done(self.options.object, request, answer) {
+            200 if error.is_empty() => match operation::done(self.options.object, request, answer) {
                 Some(completion) => Try::Done(completion),
-                None => Try::Perhaps("an answer without its result".into()),
+                None => not_understood(),
             },
             // These, by the contract of our servers (servers/replica/src/api/mod.rs), had no effect.
             421 => Try::Elsewhere {

@@ -41,7 +41,8 @@ pub(crate) fn with_reads(request: Request<'_>, answer: &Value) -> Option<Value> 
         return None;
     }
     let with_read = |(asked, answered): (&[Value], &[Value])| match (asked, answered) {
-        ([f, key, _], [same, _, value]) if f == same => {
+        ([f, key, argument], [same, _, read]) if f == same => {
+            let value = if *f == "r".into() { read } else { argument };
             Some(Value::List(vec![f.clone(), key.clone(), value.clone()]))
         }
         _ => None,

@@ -8,7 +8,7 @@ use anyhow::{Context, anyhow};
 use partita_checker::Verdict;
 use partita_history::Outcome;
 use partita_nemesis::lab;
-use partita_targets::{Options, Target};
+use partita_targets::{Completion, Options, Target};
 
 use super::{Failure, print, run};
 use crate::names;
@@ -19,6 +19,7 @@ use crate::run::directory;
 use crate::run::phases::Setting;
 use crate::run::times::Times;
 use crate::run::trying::{self, Seen, Tried};
+use crate::run::useless;
 
 /// Arguments of `check-target`.
 #[derive(clap::Args)]
@@ -116,7 +117,21 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             let error = tried.completion.error.as_deref().unwrap_or_default();
             tried.completion.outcome == Outcome::Info && error.starts_with(which)
         };
-        let advice = if seen.tried.iter().any(|tried| is_status(tried, "HTTP 400")) {
+        let is_not_found = |tried: &Tried| {
+            let error = tried.completion.error.as_deref().unwrap_or_default();
+            tried.completion.value.as_unreadable().is_some() || error.starts_with(Completion::NO_RESULT)
+        };
+        let advice = if seen.tried.iter().any(is_not_found) {
+            "; an answer holds no value that Partita wrote: say where it stands (`value`, `observed`), or what means that there is none, as in null = 404"
+        } else if seen
+            .tried
+            .iter()
+            .any(|tried| is_status(tried, Completion::UNCLEAR))
+        {
+            "; an answer says neither yes nor no: look at `ok`, and if the system leaves out what is false, add missing_is_false = true"
+        } else if seen.tried.iter().any(|tried| is_status(tried, "HTTP 202")) {
+            "; HTTP 202 leaves open whether it happened: if this system has done it by then, add done = 202"
+        } else if seen.tried.iter().any(|tried| is_status(tried, "HTTP 400")) {
             "; HTTP 400 often means that the request is wrong: compare what was sent with what the system expects"
         } else if seen.tried.iter().any(|tried| is_status(tried, "HTTP ")) {
             "; if an answer means that the node did nothing, list it, as in [client] fail = 421, and others are asked"
@@ -139,17 +154,14 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 
 /// What the clients' programs complained of.
 fn complaints(run: &Path) -> String {
-    let nodes = std::fs::read_dir(run.join("nodes"))
-        .into_iter()
-        .flatten()
-        .flatten();
-    let logs = nodes.filter_map(|node| std::fs::read_to_string(node.path().join("clients.log")).ok());
-    let logs: String = logs.collect();
-    let lines: Vec<_> = logs.lines().collect();
-    match &lines[lines.len().saturating_sub(15)..] {
-        [] => String::new(),
-        last => format!("; the clients' programs complained:\n{}", last.join("\n")),
-    }
+    let Some(text) = useless::complaints(run) else {
+        return String::new();
+    };
+    let lines: Vec<_> = text
+        .lines()
+        .map(|line| format!("| {}", partita_history::printable(line)))
+        .collect();
+    format!("; the clients' programs complained:\n{}", lines.join("\n"))
 }
 
 fn told(target: &dyn Target, version: &str, seen: &Seen, possible: &Plan) -> String {

@@ -83,6 +83,7 @@ pub(crate) fn judge(
         recovery(observed, has_leader)
     };
     summary.checks = vec![linearizability];
+    summary.checks.extend(useless::answers(history));
     summary.checks.extend(observed.invariants.clone());
     // Of a cluster that already ran we see no processes.
     let processes = plan.attach.is_empty().then(|| processes(observed));
@@ -309,7 +310,9 @@ fn reason(summary: &Summary) -> String {
         && let Some(check) = summary
             .checks
             .iter()
-            .find(|check| check.verdict == summary.verdict)
+            .filter(|check| check.verdict == summary.verdict)
+            // Answers that were not understood are why the others had too little to judge.
+            .min_by_key(|check| check.checker != useless::ANSWERS)
         && summary.verdict != Verdict::Valid
     {
         return check.reason.clone();

@@ -12,7 +12,7 @@
 //! - [`invariants`]: the steps of our own servers are repeated and checked.
 //! - [`recovery`]: the cluster recovers, and everything is read once more. [`replicas`]: the nodes are compared.
 //! - [`judging`]: the history is checked, and violations are explained. [`judge`]: the verdict of the run.
-//! - [`trying`]: a cluster without faults, to try each function once. [`useless`]: clients that never succeeded.
+//! - [`trying`]: a cluster without faults, to try each function once. [`useless`]: clients that don't get through.
 //! - [`messages`]: draws the messages between nodes, if the target recorded them.
 //! - [`directory`]: the run directory. [`holes`]: saves disk space in it. [`keep`]: which old runs are kept.
 //! - [`times`]: how long each phase took. [`identity`]: which program was tested.
@@ -39,5 +39,5 @@ mod replicas;
 mod starting;
 pub(crate) mod times;
 pub(crate) mod trying;
-mod useless;
+pub(crate) mod useless;
 pub(crate) mod watch;

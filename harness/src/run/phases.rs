@@ -29,7 +29,7 @@ use super::recorder::Recorder;
 use super::starting::{self, Start};
 use super::times::Times;
 use super::watch::Watch;
-use super::{exits, identity, load, recovery, replicas};
+use super::{exits, identity, load, recovery, replicas, useless};
 use crate::plan::Plan;
 use crate::progress::Progress;
 
@@ -408,6 +408,13 @@ async fn verdict(
         &history,
         &notes.observed,
         analysis,
+    );
+    useless::tell(
+        summary,
+        setting.plan,
+        &history,
+        &notes.observed,
+        setting.directory,
     );
     summary.facts.extend(notes.facts);
     agreed?;

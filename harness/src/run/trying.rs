@@ -93,6 +93,7 @@ const STEPS: &[(&str, Steps)] = &[
 /// One operation that was tried.
 pub(crate) struct Tried {
     pub(crate) object: &'static str,
+    /// The node of the client.
     pub(crate) node: String,
     pub(crate) f: &'static str,
     pub(crate) completion: Completion,
@@ -194,12 +195,14 @@ async fn attempt_one(
         })
         .await;
     let result = serde_json::to_string(&completion.value)?;
+    let error = completion.error.as_deref().unwrap_or_default();
     let is_expected = match expected {
+        _ if completion.value.as_unreadable().is_some() || error.starts_with(Completion::NO_RESULT) => false,
         Some(expected) => completion.outcome == Outcome::Ok && (expected == ANYTHING || expected == result),
         None => completion.outcome == Outcome::Fail,
     };
     let expected = expected.map_or_else(
-        || "a refusal (fail)".to_owned(),
+        || "a refusal (fail), with the value that it saw if it tells one".to_owned(),
         |expected| format!("ok {expected}").trim_end().to_owned(),
     );
     Ok(Tried {

@@ -1,16 +1,35 @@
-//! Clients that never succeeded, with faults or without.
+//! Clients that don't get through, or don't understand what they are told: what is known of why.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{Read as _, Seek as _, SeekFrom};
+use std::path::Path;
 
 use partita_checker::{Analysis, Verdict};
-use partita_history::{History, Outcome};
+use partita_history::{History, Operation, Outcome, Value, counted};
+use partita_reports::run::Summary;
+use partita_targets::Completion;
+use partita_workloads::OK_MIN;
 
 use super::judge::Observed;
+use crate::child::INTERRUPTED;
 use crate::plan::Plan;
 
-/// Did one of the clients never succeed, with faults or without? Then it says nothing of the system that it could not
-/// read in the end, either.
-pub(super) fn is_among(plan: &Plan, history: &History, observed: &Observed) -> bool {
+/// The check that every read had a result.
+pub(super) const ANSWERS: &str = "answers";
+
+const UNCLEAR: &str = "answers not understood";
+const MOST_FREQUENT: &str = "most frequent error";
+const COMPLAINTS: &str = "end of the clients' standard error";
+/// The facts that are for the terminal, too.
+pub(crate) const FACTS: [&str; 3] = [UNCLEAR, MOST_FREQUENT, COMPLAINTS];
+
+/// How much of what a client's program has complained of is shown.
+const COMPLAINT_LINES: usize = 15;
+const COMPLAINT_BYTES: u64 = 2_000;
+
+/// The seats of the clients that never succeeded under load.
+fn seats(plan: &Plan, history: &History, observed: &Observed) -> BTreeSet<u64> {
     let clients = u64::from(plan.concurrency);
     let mut succeeded: BTreeMap<u64, bool> = BTreeMap::new();
     for operation in history.operations() {
@@ -18,7 +37,14 @@ pub(super) fn is_among(plan: &Plan, history: &History, observed: &Observed) -> b
             *succeeded.entry(operation.process % clients).or_default() |= operation.outcome == Outcome::Ok;
         }
     }
-    succeeded.values().any(|succeeded| !succeeded)
+    succeeded.retain(|_, succeeded| !*succeeded);
+    succeeded.into_keys().collect()
+}
+
+/// Did one of the clients never succeed, with faults or without, or not find the result of a read? Then it says nothing of the
+/// system that it could not read in the end, either.
+pub(super) fn is_among(plan: &Plan, history: &History, observed: &Observed) -> bool {
+    !seats(plan, history, observed).is_empty() || without_result(history).next().is_some()
 }
 
 /// What recovery then comes to, where Partita knows the system from a definition alone.
@@ -26,19 +52,144 @@ pub(super) fn recovery() -> Analysis {
     Analysis {
         checker: "recovery".into(),
         verdict: Verdict::NotExercised,
-        reason: "not judged: some clients never succeeded, with faults or without. If only the leader serves, they have to \
-                 find it; `partita check-target` shows what is sent and answered"
+        reason: "not judged: some clients did not get through, with faults or without; `partita check-target` shows what is \
+                 sent and answered"
             .into(),
         ..Analysis::default()
     }
 }
 
+/// The reads in whose answers no result was found, each with its answer.
+fn without_result(history: &History) -> impl Iterator<Item = (&str, &str)> {
+    let gave_a_value = |operation: &Operation| {
+        let is_empty = matches!(operation.output, Value::List(items) if items.is_empty());
+        operation.outcome == Outcome::Ok
+            && !is_empty
+            && !matches!(operation.output, Value::Null | Value::Int(0))
+    };
+    let proven = history.operations().filter(gave_a_value);
+    let proven: BTreeSet<_> = proven.map(|operation| operation.f).collect();
+    history.operations().filter_map(move |operation| {
+        let error = operation.error?;
+        let answer = match error.strip_prefix(Completion::NO_RESULT_YET) {
+            Some(_) if proven.contains(operation.f) => return None,
+            Some(answer) => answer,
+            None => error.strip_prefix(Completion::NO_RESULT)?,
+        };
+        Some((operation.f, answer.trim_start_matches(": ")))
+    })
+}
+
+/// Such a read may have been the one that shows a violation, so there is no pass. None if there is no such read.
+pub(super) fn answers(history: &History) -> Option<Analysis> {
+    let (f, first) = without_result(history).next()?;
+    let count = without_result(history).filter(|(other, _)| *other == f).count();
+    Some(Analysis {
+        checker: ANSWERS.into(),
+        verdict: Verdict::NotExercised,
+        reason: format!(
+            "the definition is at fault, or its client: no result was found in {} to `{f}`. The first was `{first}`. Say where \
+             the result stands (`value`, `observed`), or that such an answer means that there is nothing (`null`) or is an \
+             error (`info`); `partita check-target` shows what is sent and answered",
+            counted(count as u64, "answer")
+        ),
+        ..Analysis::default()
+    })
+}
+
+/// Adds to a summary that has its verdict how many answers were not understood and, where clients did not get through, what
+/// they said.
+pub(super) fn tell(summary: &mut Summary, plan: &Plan, history: &History, observed: &Observed, run: &Path) {
+    let is_unclear = |operation: &Operation| {
+        operation
+            .error
+            .is_some_and(|error| error.contains(Completion::UNCLEAR))
+    };
+    let mut unclear = history.operations().filter(is_unclear);
+    if let Some(first) = unclear.next() {
+        let told = format!(
+            "{}; the first was a `{}`: {}",
+            counted(unclear.count() as u64 + 1, "operation"),
+            first.f,
+            first.error.unwrap_or_default()
+        );
+        summary.facts.insert(UNCLEAR.to_owned(), told);
+    }
+
+    // A load that was cut short had no time to succeed.
+    let is_cut_short = summary.verdict == Verdict::Invalid && observed.not_recovered.is_none();
+    if is_cut_short || observed.ended == INTERRUPTED {
+        return;
+    }
+    let seats = seats(plan, history, observed);
+    let is_stuck = |operation: &Operation| {
+        let is_rare = summary
+            .operations
+            .get(operation.f)
+            .is_some_and(|count| count.ok < OK_MIN);
+        is_rare || seats.contains(&(operation.process % u64::from(plan.concurrency)))
+    };
+    let stuck = history.operations().filter(is_stuck);
+    let error = most_frequent(stuck.filter_map(|operation| operation.error));
+    if error.is_some() || summary.operations.is_empty() {
+        summary
+            .facts
+            .extend(error.map(|error| (MOST_FREQUENT.to_owned(), error)));
+        summary
+            .facts
+            .extend(complaints(run).map(|text| (COMPLAINTS.to_owned(), text)));
+    }
+}
+
+/// The error that came most often, and how often. Errors that differ only in ids, ports and keys are the same.
+fn most_frequent<'a>(errors: impl Iterator<Item = &'a str>) -> Option<String> {
+    let mut kinds: BTreeMap<String, (u64, &str)> = BTreeMap::new();
+    let mut all = 0;
+    for error in errors {
+        let status = error
+            .get(.."HTTP 500".len())
+            .filter(|start| start.starts_with("HTTP "));
+        let kind = status.unwrap_or_default().to_owned()
+            + &error.replace(|letter: char| letter.is_ascii_digit(), "");
+        kinds.entry(kind).or_insert((0, error)).0 += 1;
+        all += 1;
+    }
+    let (count, error) = kinds.into_values().max_by_key(|(count, _)| *count)?;
+    Some(format!("{error} ({count} of {all})"))
+}
+
+/// The end of what the clients' programs wrote to standard error, at the node where they last did.
+pub(crate) fn complaints(run: &Path) -> Option<String> {
+    let nodes = std::fs::read_dir(run.join("nodes")).ok()?.flatten();
+    let logs = nodes.filter_map(|node| {
+        let log = File::open(node.path().join("clients.log")).ok()?;
+        let about = log.metadata().ok().filter(|about| about.len() > 0)?;
+        Some((about.modified().ok()?, about.len(), log))
+    });
+    let (_, bytes, mut log) = logs.max_by_key(|(modified, ..)| *modified)?;
+    log.seek(SeekFrom::Start(bytes.saturating_sub(COMPLAINT_BYTES)))
+        .ok()?;
+    let mut end = Vec::new();
+    log.read_to_end(&mut end).ok()?;
+    let end = String::from_utf8_lossy(&end);
+    let mut lines: Vec<_> = end.lines().collect();
+    lines.dedup();
+    Some(lines[lines.len().saturating_sub(COMPLAINT_LINES)..].join("\n"))
+}
+
 #[cfg(test)]
 mod tests {
-    use partita_history::{Event, EventType, OpEvent, Value};
+    use partita_history::{Event, EventType, OpEvent};
 
     use super::*;
     use crate::plan::tests::plan;
+
+    #[test]
+    fn errors_that_differ_in_their_numbers_are_counted_together() {
+        let errors = ["HTTP 500", "HTTP 503", "HTTP 504", "no key r1", "no key r22"];
+        assert_eq!(most_frequent(errors.into_iter()).unwrap(), "no key r1 (2 of 5)");
+        assert_eq!(most_frequent([].into_iter()), None);
+    }
 
     #[test]
     fn a_client_that_never_succeeded_is_known_by_what_it_did_under_load() {

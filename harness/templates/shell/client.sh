@@ -5,6 +5,9 @@
 # The client's own node first, then all: only the primary takes writes.
 nodes="$PARTITA_ADDRESS $(echo "$PARTITA_NODES" | sed 's/[^,=]*=//g; s/,/ /g')"
 
+# Whatever a server sends must not break the answer's JSON. A number may stand in quotes.
+text() { printf %s "$1" | LC_ALL=C tr -c 'a-zA-Z0-9 .,:_-' '?'; }
+
 while read -r operation; do
     # {"id":82,"object":"register","f":"write","key":"r1","value":5}
     id=${operation#*'"id":'} id=${id%%,*}
@@ -17,13 +20,13 @@ while read -r operation; do
         [ "$f" = read ] || set -- "$@" --request PUT --data "$value"
         output=$(curl "$@")
         case "$?, ${output##* }" in
-            "0, 200") answer='"type":"ok","value":'${output% *} ;;
+            "0, 200") answer='"type":"ok","value":"'$(text "${output% *}")'"' ;;
             "0, 404") answer='"type":"ok","value":null' ;;
             "0, 421") answer='"type":"fail","error":"only the primary does this"'; continue ;; # so ask the next
             "7, "*) answer='"type":"fail","error":"no connection"' ;;                          # so nothing was sent
-            *) answer='"type":"info","error":"'$output'"' ;;                                   # it may have happened
+            *) answer='"type":"info","error":"'$(text "$output")'"' ;;                         # it may have happened
         esac
         break
     done
-    echo "{\"id\":$id,$answer}"
+    echo "{\"id\":$id,\"node\":\"$node\",$answer}"
 done

@@ -1,5 +1,6 @@
 //! The command as a user meets it: the built binary, real processes, real faults.
 
+mod answers;
 mod attached;
 mod checking;
 mod defaults;

@@ -85,4 +85,4 @@ for line in sys.stdin:
             answer = perform(operation)
         except Exception as error:
             answer = {"type": "info", "error": repr(error)}
-    print(json.dumps({"id": operation["id"], **answer}), flush=True)
+    print(json.dumps({"id": operation["id"], "node": os.environ["PARTITA_NODE"], **answer}), flush=True)

@@ -40,7 +40,10 @@ def receive():
     if len(head) < 7:
         raise ConnectionError("the server closed the connection")
     kind, _, size = struct.unpack(">BHI", head)
-    return kind, stream.read(size + 1)[:-1]
+    content = stream.read(size + 1)
+    if len(content) <= size:
+        raise ConnectionError("the server closed the connection")
+    return kind, content[:-1]
 
 
 def expect(*methods):
@@ -95,7 +98,8 @@ def dequeue(queue):
     if expect(GOT, EMPTY) == EMPTY:
         return {"type": "ok", "value": None}
     receive()
-    return {"type": "ok", "value": json.loads(receive()[1])}
+    # As text, so that a damaged item is shown, and does not end as an error of ours.
+    return {"type": "ok", "value": receive()[1].decode(errors="backslashreplace")}
 
 
 stream = None
@@ -115,4 +119,4 @@ for line in sys.stdin:
         answer.setdefault("error", repr(error))
         stream = None
         declared.clear()
-    print(json.dumps({"id": operation["id"], **answer}), flush=True)
+    print(json.dumps({"id": operation["id"], "node": os.environ["PARTITA_NODE"], **answer}), flush=True)

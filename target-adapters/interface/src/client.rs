@@ -91,6 +91,10 @@ impl Completion {
     /// the answer that shows a violation, so a run with such an operation does not pass.
     pub const NO_RESULT: &str = "no result was found in the answer";
 
+    /// The same, of an answer that may well say that there is nothing. It keeps a run from passing only if the function never
+    /// gives a value.
+    pub const NO_RESULT_YET: &str = "no result was found in the answer, nor in any before it";
+
     /// The operation happened.
     pub fn ok(value: Value) -> Self {
         Completion {

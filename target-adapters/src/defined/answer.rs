@@ -1,6 +1,7 @@
 //! What answers say: where in them something stands, and what it means for an operation.
 
 use std::borrow::Cow;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -8,6 +9,7 @@ use partita_history::Value;
 use serde::Deserialize as _;
 use serde_json::Value as Json;
 
+use super::errors;
 use crate::parts::{self, with_reads};
 use crate::{Completion, Request};
 
@@ -37,14 +39,27 @@ impl Pointer {
         })
     }
 
-    /// What stands there; nothing if there is nothing, or if it can't be decoded.
+    /// What stands there; nothing if there is nothing. What can't be decoded stands in an object, which is no value of ours.
     pub(super) fn find<'a>(&self, answer: &'a Json) -> Option<Cow<'a, Json>> {
         let found = answer.pointer(&self.path)?;
         if !self.is_base64 {
             return Some(Cow::Borrowed(found));
         }
-        let bytes = BASE64.decode(found.as_str()?).ok()?;
-        Some(Cow::Owned(json(&bytes)))
+        let bytes = found.as_str().and_then(|text| BASE64.decode(text).ok());
+        match bytes {
+            Some(bytes) => Some(Cow::Owned(json(&bytes))),
+            None if found.is_null() => None,
+            None => Some(Cow::Owned(serde_json::json!({ "no base64": [found] }))),
+        }
+    }
+
+    /// Does it name a member of an item of a list, and is that item there?
+    pub(super) fn ends_in_an_item(&self, answer: &Json) -> bool {
+        let Some((item, _)) = self.path.rsplit_once('/') else {
+            return false;
+        };
+        let list = item.rsplit_once('/').and_then(|(list, _)| answer.pointer(list));
+        list.is_some_and(Json::is_array) && answer.pointer(item).is_some()
     }
 }
 
@@ -77,6 +92,25 @@ impl Condition {
             left: Pointer::parse(left.trim())?,
             right,
         })
+    }
+
+    /// Whether it holds; none if the answer says neither yes nor no.
+    pub(super) fn decide(&self, answer: &Json) -> Option<bool> {
+        if self.holds(answer) {
+            return Some(true);
+        }
+        let left = self.left.find(answer)?;
+        let says_no = match &self.right {
+            None => matches!(text(&left).as_str(), "false" | "0"),
+            Some(Right::Text(_)) => !left.is_null() && !errors::is_doubt(&left),
+            Some(Right::Pointer(right)) => right.find(answer).is_some(),
+        };
+        says_no.then_some(false)
+    }
+
+    /// Does the answer lack the member that it is about?
+    pub(super) fn is_missing(&self, answer: &Json) -> bool {
+        self.left.find(answer).is_none()
     }
 
     pub(super) fn holds(&self, answer: &Json) -> bool {
@@ -122,73 +156,146 @@ pub(super) fn number(value: &Json) -> Option<u64> {
     value.as_u64().or_else(|| text(value).trim().parse().ok())
 }
 
-/// What the answer to an operation that was carried out says. `result` is what it gave, if anything.
-///
-/// # Errors
-/// When it can't be what Partita wrote: a wrong template or client must not look like a broken system.
-pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>) -> Result<Completion, String> {
-    let argument = || request.value.clone();
+/// Does the function give something that the history needs?
+pub(super) fn has_result(f: &str) -> bool {
+    reads(f) || matches!(f, "acquire" | "generate")
+}
+
+/// Does it give back what clients wrote?
+pub(super) fn reads(f: &str) -> bool {
+    matches!(f, "read" | "contains" | "peek" | "dequeue" | "propose" | "txn")
+}
+
+/// Can it be what `add` or `remove` tell: whether the item was new, the count after it, or nothing?
+pub(super) fn is_count(result: &Json) -> bool {
+    matches!(value(result), Value::Int(_) | Value::Bool(_) | Value::Null)
+}
+
+/// The beginning of an answer, in a line.
+pub(super) fn shown(answer: &[u8]) -> String {
+    let text = String::from_utf8_lossy(&answer[..answer.len().min(SHOWN_BYTES)]);
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// How much of an answer is shown.
+const SHOWN_BYTES: usize = 200;
+
+/// The operation has read something, and the definition does not say how to find it in this answer.
+pub(super) fn no_result(request: Request<'_>, answer: &str) -> Completion {
+    Completion::unknown(request, format!("{}: {answer}", Completion::NO_RESULT))
+}
+
+/// What the answer to an operation that was carried out says. `result` is what it gave, if anything, and `raw` all of it.
+pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, raw: &[u8]) -> Completion {
+    let argument = request.value.clone();
     let result = result.map(value);
-    let value = match (object, request.f) {
-        (_, "write" | "append" | "enqueue" | "cas" | "release" | "transfer") => argument(),
+    if !has_result(request.f) {
         // What it says beyond the argument: whether that was new, or the count after it.
-        ("set" | "counter", "add" | "remove") => match result {
-            Some(Value::Int(result)) => Value::pair(argument(), result.into()),
-            Some(Value::Bool(result)) => Value::pair(argument(), i64::from(result).into()),
-            _ => argument(),
+        return Completion::ok(match (request.f, result) {
+            ("add" | "remove", Some(Value::Int(result))) => Value::pair(argument, result.into()),
+            ("add" | "remove", Some(Value::Bool(result))) => Value::pair(argument, i64::from(result).into()),
+            _ => argument,
+        });
+    }
+    let result = match (request.f, result) {
+        ("acquire", Some(token @ Value::Int(_))) => token,
+        ("generate", Some(id @ (Value::Int(_) | Value::Number(_)))) => id,
+        ("generate", Some(Value::Str(id))) if !id.is_empty() => Value::Str(id),
+        ("acquire" | "generate", _) => return Completion::unclear(request, shown(raw)),
+        (_, None) => return no_result(request, &shown(raw)),
+        ("txn", Some(result)) => match with_reads(request, &result) {
+            Some(parts) => parts,
+            None => return no_result(request, &shown(raw)),
         },
-        (_, f) => {
-            let result = result.ok_or("the answer has no value")?;
-            let told = || {
-                format!("`{result}` is nothing that Partita wrote: look at what `{f}` takes for the value")
-            };
-            match (object, f, &result) {
-                ("multi-register" | "multi-list", ..) => with_reads(request, &result).ok_or_else(told)?,
-                ("list" | "set", "read", Value::Null) => Value::List(Vec::new()),
-                ("list" | "set", "read", Value::List(items)) if items.iter().all(is_int) => result,
-                ("list" | "set", "read", _) => return Err(told()),
-                ("counter", _, Value::Null) => Value::Int(0),
-                ("accounts", ..) if are_balances(&result) => result,
-                ("ids", _, Value::Str(_)) => result,
-                ("set", "contains", Value::Bool(_)) | (_, _, Value::Int(_)) => result,
-                ("register" | "write-once-register" | "queue", _, Value::Null) => result,
-                _ => return Err(told()),
-            }
-        }
+        ("contains", Some(Value::Null)) => Value::Bool(false),
+        (_, Some(Value::Null)) if matches!(object, "list" | "set") => Value::List(Vec::new()),
+        (_, Some(Value::Null)) if object == "counter" => Value::Int(0),
+        (_, Some(Value::Null)) if object == "accounts" => return no_result(request, &shown(raw)),
+        (_, Some(result)) => result,
     };
-    Ok(Completion::ok(value))
-}
-
-/// Whether this can be what several accounts hold: a map, or a list of pairs.
-fn are_balances(result: &Value) -> bool {
-    match result {
-        Value::Map(map) => map.entries().iter().all(|(_, balance)| is_int(balance)),
-        Value::List(_) => parts::of(result).all(|pair| matches!(pair, [_, Value::Int(_)])),
-        _ => false,
+    match foreign(object, request.f, &result) {
+        None => Completion::ok(result),
+        Some(_) if raw.len() <= SHOWN_BYTES => Completion::unreadable(raw),
+        // The beginning of a long answer would not show it.
+        Some(part) => unreadable(part),
     }
 }
 
-/// A compare-and-set was not done, because of what it saw. That counts as a read, if it can be one.
-pub(super) fn refused(request: Request<'_>, observed: Option<&Json>) -> Completion {
-    let from = request.value.as_pair().map(|(from, _)| from);
-    match observed.map(value) {
-        Some(observed @ (Value::Null | Value::Int(_))) if from.is_some_and(|from| *from != observed) => {
-            Completion::not_applied(request, observed)
+fn unreadable(part: &Value) -> Completion {
+    match part {
+        Value::Str(text) => Completion::unreadable(text),
+        other => Completion::unreadable(serde_json::to_vec(other).unwrap_or_default()),
+    }
+}
+
+/// The first part of a result that no client could have written.
+fn foreign<'a>(object: &str, f: &str, result: &'a Value) -> Option<&'a Value> {
+    let no_int = |value: &&Value| !matches!(value, Value::Int(_));
+    match (object, f, result) {
+        (_, "generate", _) | (_, "contains", Value::Bool(_) | Value::Int(_)) | (_, _, Value::Null) => None,
+        (_, "txn", _) => parts::of(result).find_map(|part| match part {
+            [Value::Str(f), _, read] if f == "r" => {
+                foreign(object.trim_start_matches("multi-"), "read", read)
+            }
+            _ => None,
+        }),
+        ("list" | "set", "read", Value::List(items)) => items.iter().find(no_int),
+        ("accounts", _, Value::Map(map)) => map.entries().iter().map(|(_, balance)| balance).find(no_int),
+        ("accounts", _, Value::List(pairs)) => pairs
+            .iter()
+            .find(|pair| !matches!(pair.as_pair(), Some((_, Value::Int(_))))),
+        ("list" | "set" | "accounts", ..) => Some(result),
+        _ => Some(result).filter(no_int),
+    }
+}
+
+/// A compare-and-set was not done, because of what it saw. That counts as a read, if it can be one. Until a refusal
+/// `has_observed` a value, one that can't be read may be the definition's mistake.
+pub(super) fn refused(
+    request: Request<'_>,
+    observed: Option<&Json>,
+    has_observed: &AtomicBool,
+) -> Completion {
+    let not_done = || Completion::refused(request, "the answer says that it was not done");
+    let (Some((from, _)), Some(seen)) = (request.value.as_pair().filter(|_| request.f == "cas"), observed)
+    else {
+        return not_done();
+    };
+    let observed = value(seen);
+    if matches!(observed, Value::Int(_)) {
+        has_observed.store(true, Relaxed);
+    }
+    match observed {
+        Value::Null | Value::Int(_) if observed == *from => not_done(),
+        Value::Null | Value::Int(_) => Completion::not_applied(request, observed),
+        _ if errors::is_error(seen) => not_done(),
+        _ if has_observed.load(Relaxed) && !errors::is_absence(seen) && observed != "".into() => {
+            unreadable(&observed)
         }
-        _ => Completion::refused(request, "the answer says that it was not done"),
+        _ => {
+            let seen = shown(seen.to_string().as_bytes());
+            Completion::refused(
+                request,
+                format!("{}: `observed` is {seen}", Completion::NO_RESULT),
+            )
+        }
     }
-}
-
-fn is_int(value: &Value) -> bool {
-    matches!(value, Value::Int(_))
 }
 
 /// A value as Partita wrote it. Many systems keep text only, and give a number back in quotes.
 pub(super) fn value(json: &Json) -> Value {
     match json {
-        Json::String(text) => text.parse().map_or_else(|_| Value::Str(text.clone()), Value::Int),
+        Json::String(text) => text
+            .trim()
+            .parse()
+            .map_or_else(|_| Value::Str(text.clone()), Value::Int),
         Json::Array(items) => Value::List(items.iter().map(value).collect()),
-        other => Value::deserialize(other).unwrap_or_default(),
+        Json::Object(members) => Value::map(
+            members
+                .iter()
+                .map(|(name, member)| (name.as_str().into(), value(member))),
+        ),
+        other => Value::deserialize(other).unwrap_or_else(|_| Value::Str(other.to_string())),
     }
 }
 
@@ -213,50 +320,5 @@ mod tests {
         assert!(holds("/Role = leader", &lines) && !holds("/Role = follower", &lines));
         assert_eq!(find("/Term", &lines).as_deref(), Some("3"));
         assert!(Pointer::parse("value").unwrap_err().contains("begins with `/`"));
-    }
-
-    #[test]
-    fn what_partita_did_not_write_is_no_result() {
-        let (key, nothing) = (Value::from("k"), Value::Null);
-        let ask = |object, f, result: Option<Json>| {
-            let request = Request {
-                f,
-                key: Some(&key),
-                value: &nothing,
-            };
-            let done = done(object, request, result.as_ref()).map(|done| done.value);
-            done.map(|value| serde_json::to_string(&value).unwrap())
-        };
-        for (object, f, result, expected) in [
-            ("register", "read", json!("7"), "7"),
-            ("register", "read", json!(null), "null"),
-            ("set", "read", json!(["1", 2]), "[1,2]"),
-            ("list", "read", json!(null), "[]"),
-            ("queue", "dequeue", json!(null), "null"),
-            ("accounts", "read", json!({ "a": 7 }), r#"{"a":7}"#),
-            ("accounts", "read", json!([["a", 7]]), r#"[["a",7]]"#),
-            ("ids", "generate", json!("5f0a"), r#""5f0a""#),
-            ("counter", "read", json!(null), "0"),
-        ] {
-            assert_eq!(
-                ask(object, f, Some(result)).as_deref(),
-                Ok(expected),
-                "{object} {f}"
-            );
-        }
-        for (object, f, result) in [
-            ("register", "read", json!({ "value": 7 })),
-            ("register", "read", json!("")),
-            ("register", "read", json!("not found")),
-            ("set", "read", json!(7)),
-            ("lock", "acquire", json!(null)),
-        ] {
-            let told = ask(object, f, Some(result)).unwrap_err();
-            assert!(
-                told.contains("nothing that Partita wrote"),
-                "{object} {f}: {told}"
-            );
-        }
-        assert!(ask("register", "read", None).is_err());
     }
 }

@@ -4,17 +4,17 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use partita_history::Value;
-use reqwest::header::HeaderMap;
+use reqwest::header::{CONTENT_LENGTH, HeaderMap};
 use reqwest::{Method, RequestBuilder};
-use serde_json::Value as Json;
 use tokio::time::{Instant, sleep};
 
-use super::answer::{self, Condition, Pointer};
+use super::answer::{Condition, Pointer};
 use super::exchanges::Exchanges;
 use super::template::{Form, Template};
 use crate::http::{self, NoAnswer};
@@ -44,12 +44,22 @@ pub(super) struct Call {
     pub(super) null: Vec<Told>,
     /// What must hold for the operation to have happened.
     pub(super) ok: Option<Condition>,
+    /// Whether it has not happened if the member of `ok` is missing, as in protobuf's JSON.
+    pub(super) missing_is_false: bool,
+    /// The answers that say that it has happened, though they look otherwise.
+    pub(super) done: Vec<Told>,
+    /// The answers that leave it open, whatever else they say.
+    pub(super) info: Vec<Told>,
     /// The answers that say that it certainly has not.
     pub(super) fail: Vec<Told>,
     /// Those by which a node refuses anything: another may do it.
     pub(super) elsewhere: Vec<Told>,
     /// What a refused compare-and-set saw.
     pub(super) observed: Option<Pointer>,
+    /// Has a value ever stood where it looks for one?
+    pub(super) has_found: Arc<AtomicBool>,
+    /// Has a change of any object of this type been acknowledged?
+    pub(super) is_written: Arc<AtomicBool>,
 }
 
 /// A status, or a text in the answer.
@@ -116,8 +126,11 @@ pub(super) fn request(
     let request = http
         .request(method.clone(), format!("http://{at}{path}"))
         .headers(headers.clone());
-    match body {
+    let expects_a_body = matches!(*method, Method::POST | Method::PUT | Method::PATCH);
+    match body.filter(|body| !body.is_empty()) {
         Some(body) => request.body(body),
+        // Many servers refuse such a request otherwise (RFC 9110, section 8.6).
+        None if expects_a_body && !headers.contains_key(CONTENT_LENGTH) => request.header(CONTENT_LENGTH, 0),
         None => request,
     }
 }
@@ -159,85 +172,16 @@ pub(super) fn written(value: &Value, form: Form, place: Place) -> Cow<'static, s
     path.into()
 }
 
-impl Call {
-    /// What an answer says of the operation.
-    fn judge(&self, object: &str, request: Request<'_>, status: u16, body: &[u8]) -> Try {
-        let says = |list: &[Told]| list.iter().any(|told| told.is_in(status, body));
-        if says(&self.fail) {
-            return Try::Done(Completion::refused(request, told(status, body)));
-        }
-        if says(&self.elsewhere) {
-            return Try::Elsewhere(Completion::refused(request, told(status, body)));
-        }
-        let is_null = self.null.contains(&Told::Status(status));
-        if is_null || (200..300).contains(&status) {
-            return Try::Done(self.understand(object, request, status, body));
-        }
-        let unknown = Completion::unknown(request, told(status, body));
-        // Whatever went wrong, a read has changed nothing.
-        if only_reads(request.f) {
-            Try::Elsewhere(unknown)
-        } else {
-            Try::Done(unknown)
-        }
-    }
-
-    /// What the answer to an operation that was carried out says of it.
-    fn understand(&self, object: &str, request: Request<'_>, status: u16, body: &[u8]) -> Completion {
-        let is_null = self.null.contains(&Told::Status(status));
-        let answer = answer::json(body);
-        if let Some(ok) = &self.ok
-            && !ok.holds(&answer)
-        {
-            if !answer.is_object() {
-                return Completion::unknown(request, format!("no JSON object: {}", told(status, body)));
-            }
-            let observed = self
-                .observed
-                .as_ref()
-                .map(|pointer| self.result(Some(pointer), &answer));
-            return answer::refused(request, observed.flatten().as_deref());
-        }
-        let result = if is_null {
-            Some(Cow::Owned(Json::Null))
-        } else if self.value.is_none() && matches!(request.f, "add" | "remove") {
-            None
-        } else {
-            self.result(self.value.as_ref(), &answer)
-        };
-        match answer::done(object, request, result.as_deref()) {
-            Ok(completion) => completion,
-            Err(why) => Completion::unknown(request, why),
-        }
-    }
-
-    /// What stands there. What is not there counts as an empty text.
-    fn result<'a>(&self, pointer: Option<&Pointer>, answer: &'a Json) -> Option<Cow<'a, Json>> {
-        let found = match pointer {
-            Some(pointer) => pointer.find(answer),
-            None => Some(Cow::Borrowed(answer)),
-        };
-        let text = found.as_deref().and_then(Json::as_str);
-        let is_text = text.is_some() || found.is_none();
-        let is_null = |told: &Told| matches!(told, Told::Text(null) if null == text.unwrap_or_default());
-        if is_text && self.null.iter().any(is_null) {
-            return Some(Cow::Owned(Json::Null));
-        }
-        found
-    }
-}
-
 /// Does the function change nothing?
-fn only_reads(f: &str) -> bool {
+pub(super) fn only_reads(f: &str) -> bool {
     matches!(f, "read" | "contains" | "peek")
 }
 
 /// An answer in a line.
 pub(super) fn told(status: u16, body: &[u8]) -> String {
-    const MOST: usize = 200;
-    let text = String::from_utf8_lossy(&body[..body.len().min(MOST)]);
-    let words: Vec<_> = text.split_whitespace().collect();
-    format!("HTTP {status} {}", words.join(" ")).trim_end().to_owned()
+    format!("HTTP {status} {}", super::answer::shown(body))
+        .trim_end()
+        .to_owned()
 }
 
 pub(super) fn contains(body: &[u8], text: &[u8]) -> bool {
@@ -246,7 +190,7 @@ pub(super) fn contains(body: &[u8], text: &[u8]) -> bool {
 
 /// What came of asking one node.
 #[derive(Debug)]
-enum Try {
+pub(super) enum Try {
     Done(Completion),
     /// It was not even reached.
     Gone(Completion),
@@ -311,19 +255,19 @@ impl HttpClient {
         let (http, to) = ((&self.http, self.headers), self.cluster[at].client);
         let left = deadline.saturating_duration_since(Instant::now());
         let ask = self::request(http, &call.ask.method, to, &path, body);
-        let answer = http::answer(ask.timeout(left)).await;
+        let answer = http::send(ask.timeout(left)).await;
         self.exchanges.note(|| {
             let (path, body) = call.ask.filled(value);
             let sent = format!("{} {path} {}", call.ask.method, body.unwrap_or_default());
             let sent: Vec<_> = sent.split_whitespace().collect();
             let answer = match &answer {
-                Ok((status, body)) => told(*status, body),
+                Ok(answer) => told(answer.status, &answer.body),
                 Err(NoAnswer::NotSent(why) | NoAnswer::Unknown(why)) => why.clone(),
             };
             (sent.join(" "), format!("{answer} ({})", self.cluster[at].name))
         });
         match answer {
-            Ok((status, body)) => call.judge(self.object, request, status, &body),
+            Ok(answer) => call.judge(self.object, request, &answer),
             Err(NoAnswer::NotSent(why)) => Try::Gone(Completion::refused(request, why)),
             Err(NoAnswer::Unknown(why)) => Try::Done(Completion::unknown(request, why)),
         }
@@ -338,90 +282,32 @@ impl Client for HttpClient {
 
 #[cfg(test)]
 mod tests {
-    use partita_history::Outcome;
+    use tokio::io::AsyncReadExt as _;
 
     use super::*;
 
-    fn call() -> Call {
-        Call {
-            ask: Ask {
-                method: Method::GET,
-                path: Template::parse("/{key}", WORDS).unwrap(),
-                body: None,
-            },
-            value: None,
-            null: vec![Told::Status(404)],
-            ok: None,
-            fail: vec![Told::Status(409)],
-            elsewhere: vec![Told::Text("not the leader".into())],
-            observed: None,
-        }
-    }
-
-    fn judge(call: &Call, f: &str, status: u16, body: &str) -> (Outcome, Value) {
-        let (key, value) = (Value::from("x"), Value::pair(1.into(), 2.into()));
-        let request = Request {
-            f,
-            key: Some(&key),
-            value: &value,
-        };
-        let (Try::Done(done) | Try::Gone(done) | Try::Elsewhere(done)) =
-            call.judge("register", request, status, body.as_bytes());
-        (done.outcome, done.observed.unwrap_or(done.value))
-    }
-
-    #[test]
-    fn only_what_is_listed_has_certainly_not_happened() {
-        let judge = |status, body| judge(&call(), "write", status, body).0;
-        assert_eq!(judge(200, ""), Outcome::Ok);
-        assert_eq!(judge(409, ""), Outcome::Fail);
-        assert_eq!(judge(503, "{\"error\":\"not the leader\"}"), Outcome::Fail);
-        assert_eq!(judge(200, "{\"error\":\"not the leader\"}"), Outcome::Fail);
-        for status in [302, 400, 500, 503, 504] {
-            assert_eq!(judge(status, "oops"), Outcome::Info, "{status}");
-        }
-    }
-
-    #[test]
-    fn another_node_is_asked_only_where_nothing_can_have_happened() {
-        let (key, value) = (Value::from("x"), Value::from(1));
-        let goes_on = |f, status, body: &str| {
-            let request = Request {
-                f,
-                key: Some(&key),
-                value: &value,
+    #[tokio::test]
+    async fn a_post_without_a_body_says_that_it_has_none() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let http = http::client(Duration::from_secs(30), None).unwrap();
+        for (method, body, lengths) in [
+            (Method::POST, None, 1),
+            (Method::PUT, Some(String::new()), 1),
+            (Method::GET, None, 0),
+        ] {
+            let at = listener.local_addr().unwrap();
+            let sent = http::answer(request((&http, &HeaderMap::new()), &method, at, "/", body));
+            let head = async {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut head = String::new();
+                while !head.ends_with("\r\n\r\n") {
+                    head.push(stream.read_u8().await.unwrap().into());
+                }
+                head.to_lowercase()
             };
-            let tried = call().judge("register", request, status, body.as_bytes());
-            matches!(tried, Try::Elsewhere(_))
-        };
-        assert!(goes_on("write", 421, "not the leader") && goes_on("read", 421, "not the leader"));
-        assert!(goes_on("read", 500, "") && !goes_on("write", 500, ""));
-        assert!(!goes_on("cas", 409, "") && !goes_on("write", 200, "") && !goes_on("read", 404, ""));
-    }
-
-    #[test]
-    fn a_read_gives_what_was_written_or_nothing_and_all_else_is_unknown() {
-        let judge = |status, body| judge(&call(), "read", status, body);
-        assert_eq!(judge(200, "7\n"), (Outcome::Ok, 7.into()));
-        assert_eq!(judge(404, "no such key"), (Outcome::Ok, Value::Null));
-        for body in ["", "<html>", "{\"value\":7}"] {
-            assert_eq!(judge(200, body).0, Outcome::Info, "{body}");
+            let (_, head) = tokio::join!(sent, head);
+            assert_eq!(head.matches("content-length: 0\r\n").count(), lengths, "{head}");
         }
-    }
-
-    #[test]
-    fn a_condition_tells_a_refused_compare_and_set() {
-        let cas = Call {
-            ok: Some(Condition::parse("/swapped").unwrap()),
-            observed: Some(Pointer::parse("/seen").unwrap()),
-            null: vec![Told::Text(String::new())],
-            ..call()
-        };
-        let judge = |body| judge(&cas, "cas", 200, body);
-        let pair = Value::pair(1.into(), 2.into());
-        assert_eq!(judge("{\"swapped\":true}"), (Outcome::Ok, pair));
-        assert_eq!(judge("{\"swapped\":false,\"seen\":5}"), (Outcome::Fail, 5.into()));
-        assert_eq!(judge("{}"), (Outcome::Fail, Value::Null));
     }
 
     #[test]

@@ -3,13 +3,16 @@
 //! - [`tables`]: the file as it is written. [`reading`]: what it means ([`meaning`]), or what is wrong with it.
 //! - [`template`]: texts with placeholders. [`places`]: those for nodes.
 //! - [`answer`]: what answers say. [`calls`]: clients that speak HTTP. [`program`]: clients that are programs.
+//! - [`judging`]: what the answer to a call means for its operation. [`errors`]: how systems word their troubles.
 //! - [`observer`]: how nodes are. [`administrator`]: what an operator can change. [`commands`]: what Partita runs itself. [`exchanges`]: what was sent and answered.
 
 mod administrator;
 mod answer;
 mod calls;
 mod commands;
+mod errors;
 mod exchanges;
+mod judging;
 mod meaning;
 mod observer;
 mod places;

@@ -25,6 +25,7 @@ use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::answer;
+use super::calls::contains;
 use super::commands::{self, Order};
 use super::exchanges::Exchanges;
 use super::places;
@@ -55,6 +56,8 @@ pub(super) struct Habits {
     waits_for_the_rest: AtomicBool,
     /// One has not. It may take whatever one `read` gives it for a whole line.
     stumbled: AtomicBool,
+    /// One has told the value that a refused compare-and-set saw.
+    has_observed: AtomicBool,
 }
 
 impl Habits {
@@ -222,12 +225,19 @@ impl ProgramClient {
 
     /// What an answer says of the operation with this number.
     fn judge(&self, id: u64, request: Request<'_>, line: &[u8]) -> Result<Completion, Broken> {
-        let shown = || {
-            let text = String::from_utf8_lossy(&line[..line.len().min(200)]);
-            text.trim().to_owned()
-        };
-        let answered: Answered = serde_json::from_slice(line)
-            .map_err(|error| Broken::Unknown(format!("the client answered `{}`: {error}", shown())))?;
+        let shown = || answer::shown(line);
+        let answered: Answered = serde_json::from_slice(line).map_err(|error| {
+            // A program that puts what it has read into the line as it is breaks the line with a damaged value.
+            let has_read = answer::reads(request.f)
+                && contains(line, id.to_string().as_bytes())
+                && contains(line, b"\"ok\"");
+            let kind = if has_read {
+                Completion::NO_RESULT
+            } else {
+                Completion::UNCLEAR
+            };
+            Broken::Unknown(format!("{kind}: the client answered `{}`: {error}", shown()))
+        })?;
         if answered.id != id {
             let told = format!("the client answered `{}`, and was asked {id}", shown());
             return Err(Broken::Unknown(told));
@@ -238,9 +248,12 @@ impl ProgramClient {
         let node = node.and_then(|node| places::named(&self.cluster, node));
         let node = node.map(|node| self.cluster[node].name.clone());
         let completion = match (answered.outcome, answered.observed) {
-            (Outcome::Ok, _) => answer::done(self.object, request, answered.value.as_ref())
-                .unwrap_or_else(|why| Completion::unknown(request, why)),
-            (Outcome::Fail, Some(observed)) => answer::refused(request, Some(&observed)),
+            (Outcome::Ok, _) => {
+                answer::done(self.object, request, answered.value.as_ref(), line.trim_ascii())
+            }
+            (Outcome::Fail, Some(observed)) => {
+                answer::refused(request, Some(&observed), &self.start.habits.has_observed)
+            }
             (Outcome::Fail, None) => Completion::refused(request, error),
             (Outcome::Info, _) => Completion::unknown(request, error),
         };
@@ -491,6 +504,17 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_read_that_is_not_understood_never_just_drops_out() {
+        let answering = |rest: &str| client(&format!(r#"ask; echo '{{"id":'$id',"type":"ok"{rest}}}'"#));
+        let damaged = read(&mut answering(r#","value":"5?""#)).await;
+        assert!(damaged.value.as_unreadable().unwrap().contains(r#""value":"5?""#));
+        for rest in ["", r#","val":5"#, r#","value":5?"#] {
+            let error = read(&mut answering(rest)).await.error.unwrap();
+            assert!(error.starts_with(Completion::NO_RESULT), "{rest}: {error}");
+        }
+    }
+
+    #[tokio::test]
     async fn refusals_and_doubts_are_taken_as_they_are_said() {
         let answer = |kind: &str| {
             format!(r#"while ask; do echo "{{\"id\":$id,\"type\":\"{kind}\",\"error\":\"why\"}}"; done"#)
@@ -524,10 +548,6 @@ mod tests {
                 r#"ask; echo '{"type":"ok","value":5}'; sleep 60"#,
             ),
             ("says what is no JSON", "ask; echo ready; sleep 60"),
-            (
-                "gives what nobody wrote",
-                r#"ask; echo "{\"id\":$id,\"type\":\"ok\",\"value\":{}}"; sleep 60"#,
-            ),
             ("closes its output", "ask; exec >&-; sleep 60"),
         ] {
             let began = Instant::now();

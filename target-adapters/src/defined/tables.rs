@@ -128,6 +128,7 @@ pub(super) struct Client {
     pub(super) functions: Option<BTreeMap<Spanned<String>, Vec<Spanned<String>>>>,
     pub(super) local_reads: bool,
     pub(super) headers: BTreeMap<Spanned<String>, Spanned<String>>,
+    pub(super) info: Answers,
     pub(super) fail: Answers,
 }
 
@@ -207,6 +208,12 @@ pub(super) struct Call {
     #[serde(default)]
     pub(super) null: Answers,
     pub(super) ok: Option<Spanned<String>>,
+    #[serde(default)]
+    pub(super) missing_is_false: bool,
+    #[serde(default)]
+    pub(super) done: Answers,
+    #[serde(default)]
+    pub(super) info: Answers,
     #[serde(default)]
     pub(super) fail: Answers,
     pub(super) observed: Option<Spanned<String>>,

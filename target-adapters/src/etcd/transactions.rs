@@ -12,7 +12,7 @@ use partita_history::Value;
 use serde_json::{Value as Json, json};
 use tokio::time::{Instant, timeout_at};
 
-use super::{Answer, EtcdClient, KeyValue, decode, encode};
+use super::{Answer, EtcdClient, Foreign, KeyValue, decode, encode};
 use crate::{Completion, Reads, Request, parts};
 
 /// How often a transaction is tried if others come between.
@@ -39,6 +39,8 @@ enum Outcome {
     },
     /// A condition does not hold: this is there instead.
     Not(Value),
+    /// This is there in the place of a list to append to.
+    NoList(Value),
 }
 
 /// Goes through the parts, with keys as they are held. `["if", key, value]` asks for a value from before the transaction.
@@ -76,7 +78,7 @@ fn follow(transaction: &Value, held: &BTreeMap<Value, Held>) -> Result<Outcome, 
                 writes.insert(key.clone(), Value::List(items));
                 argument.clone()
             }
-            ("append", _) => return Err(format!("{key} holds no list to append to")),
+            ("append", other) => return Ok(Outcome::NoList(other)),
             _ => return Err(format!("etcd has no `{f}` in a transaction")),
         };
         done.push(Value::List(vec![f.as_str().into(), key.clone(), result]));
@@ -123,11 +125,8 @@ fn writing(writes: &BTreeMap<Value, Value>, seen: &[Value], held: &BTreeMap<Valu
     })
 }
 
-/// What an answer says the keys hold; none if it can't be read.
-fn held(keys: &[Value], answer: &Answer) -> Option<BTreeMap<Value, Held>> {
-    if answer.responses.len() != keys.len() {
-        return None;
-    }
+/// What an answer with a range for each of the keys says that they hold.
+fn held(keys: &[Value], answer: &Answer) -> Result<BTreeMap<Value, Held>, Foreign> {
     let held = |(key, response): (&Value, &super::Response)| {
         let held = match response.response_range.kvs.first() {
             None => Held {
@@ -139,7 +138,7 @@ fn held(keys: &[Value], answer: &Answer) -> Option<BTreeMap<Value, Held>> {
                 revision: mod_revision.clone(),
             },
         };
-        Some((key.clone(), held))
+        Ok((key.clone(), held))
     };
     keys.iter().zip(&answer.responses).map(held).collect()
 }
@@ -157,9 +156,15 @@ pub(super) async fn perform(client: &EtcdClient, request: Request<'_>) -> Comple
             // Whatever became of it, nothing was written.
             let refused = |why: Option<String>| Completion::refused(request, why.unwrap_or_default());
             before = match read {
+                Ok(Ok(answer)) if answer.responses.len() != keys.len() => {
+                    return refused(Some(format!(
+                        "{}: not one range for each key",
+                        Completion::UNCLEAR
+                    )));
+                }
                 Ok(Ok(answer)) => match held(&keys, &answer) {
-                    Some(held) => held,
-                    None => return refused(Some("a value that Partita did not write".into())),
+                    Ok(held) => held,
+                    Err(foreign) => return Completion::unreadable(foreign),
                 },
                 Ok(Err(completion)) => return refused(completion.error),
                 Err(_) => return refused(Some("timed out before anything was written".into())),
@@ -168,6 +173,7 @@ pub(super) async fn perform(client: &EtcdClient, request: Request<'_>) -> Comple
         let (done, writes, seen) = match follow(&transaction, &before) {
             Ok(Outcome::Done { parts, writes, seen }) => (parts, writes, seen),
             Ok(Outcome::Not(observed)) => return Completion::not_applied(request, observed),
+            Ok(Outcome::NoList(held)) => return Completion::unreadable(held.to_string()),
             Err(why) => return Completion::refused(request, why),
         };
         let done = || match parts::with_reads(request, &done) {
@@ -216,6 +222,7 @@ mod tests {
                 Value::List(seen).to_string(),
             ),
             Outcome::Not(observed) => (observed.to_string(), String::new(), String::new()),
+            Outcome::NoList(held) => return Err(format!("{held} is no list")),
         })
     }
 
@@ -260,7 +267,6 @@ mod tests {
         ]});
         let answer: Answer = serde_json::from_value(answer).unwrap();
         let before = held(&keys[..2], &answer).unwrap();
-        assert_eq!(held(&keys, &answer), None);
         let writes = BTreeMap::from([("l".into(), value("[2]"))]);
         let request = writing(&writes, &keys[..2], &before);
         assert_eq!(request["compare"][0]["mod_revision"], "17");

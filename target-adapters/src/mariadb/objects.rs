@@ -42,7 +42,7 @@ pub(super) async fn perform(
         ("register", "read") => {
             let row = row(request.key, &Value::Null);
             let held = look_up(transaction, "registers", &row, "").await?;
-            Ok(completed(request, decode(held)))
+            Ok(completed(decode(held)))
         }
         ("register", "write") => {
             let row = row(request.key, &Value::Null);
@@ -58,7 +58,7 @@ pub(super) async fn perform(
             let row = row(request.key, &Value::Null);
             let held = look_up(transaction, "lists", &row, "").await?;
             // One that nothing was appended to is empty.
-            Ok(completed(request, decode_items(held.or(Some(String::new())))))
+            Ok(completed(decode_items(held.or(Some(String::new())))))
         }
         ("register", "cas") => compare_and_set(transaction, request).await,
         ("multi-register" | "multi-list", "txn") => transact(transaction, object, request).await,
@@ -66,7 +66,7 @@ pub(super) async fn perform(
         (accounts::OBJECT, "transfer") => transfer(transaction, request).await,
         ("ids", "generate") => match transaction.change_alone("INSERT INTO ids () VALUES ()").await? {
             Answer::Done { id } => Ok(Completion::ok(Value::Int(id.cast_signed()))),
-            Answer::Rows(_) => Ok(Completion::unknown(request, "rows in place of an id")),
+            Answer::Rows(_) => Ok(Completion::unclear(request, "rows in place of an id")),
         },
         (_, f) => Ok(Completion::refused(request, format!("MariaDB has no `{f}` here"))),
     }
@@ -106,23 +106,35 @@ async fn look_up(
 ) -> Result<Option<String>, Trouble> {
     let statement = format!("SELECT held FROM {table} WHERE name = {row}{lock}");
     let rows = transaction.rows(&statement).await?;
-    Ok(rows.into_iter().next().and_then(|row| row.into_iter().next()?))
+    Ok((!rows.is_empty()).then(|| text(&rows)))
 }
 
-/// What a register holds: null if it was never written; none if what is there is not ours.
-fn decode(held: Option<String>) -> Option<Value> {
-    held.map_or(Some(Value::Null), |text| Value::from_json(&text).ok())
+/// Rows as a text. Only that of a single column that is not NULL can be read as a value.
+fn text(rows: &[Row]) -> String {
+    let columns = rows
+        .iter()
+        .flatten()
+        .map(|column| column.as_deref().unwrap_or("NULL"));
+    columns.collect::<Vec<_>>().join(" | ")
+}
+
+/// What a register holds: null if it was never written.
+///
+/// # Errors
+/// With the text, if no client could have written it.
+fn decode(held: Option<String>) -> Result<Value, String> {
+    held.map_or(Ok(Value::Null), |text| Value::from_json(&text).map_err(|_| text))
 }
 
 /// What a list holds, likewise.
-fn decode_items(held: Option<String>) -> Option<Value> {
-    decode(held.map(|items| format!("[{items}]")))
+fn decode_items(held: Option<String>) -> Result<Value, String> {
+    held.map_or(Ok(Value::Null), |items| {
+        Value::from_json(&format!("[{items}]")).map_err(|_| items)
+    })
 }
 
-const NOT_OURS: &str = "a value that Partita did not write";
-
-fn completed(request: Request<'_>, value: Option<Value>) -> Completion {
-    value.map_or_else(|| Completion::refused(request, NOT_OURS), Completion::ok)
+fn completed(value: Result<Value, String>) -> Completion {
+    value.map_or_else(Completion::unreadable, Completion::ok)
 }
 
 async fn compare_and_set(transaction: &mut Transaction, request: Request<'_>) -> Result<Completion, Trouble> {
@@ -133,7 +145,7 @@ async fn compare_and_set(transaction: &mut Transaction, request: Request<'_>) ->
     transaction.begin().await?;
     let held = look_up(transaction, "registers", &row, " FOR UPDATE").await?;
     match decode(held) {
-        Some(held) if held == *from => {
+        Ok(held) if held == *from => {
             transaction.change(&write(&row, to)).await?;
             transaction.commit(true).await?;
             Ok(Completion::ok(request.value.clone()))
@@ -141,8 +153,8 @@ async fn compare_and_set(transaction: &mut Transaction, request: Request<'_>) ->
         held => {
             transaction.roll_back().await?;
             Ok(match held {
-                Some(held) => Completion::not_applied(request, held),
-                None => Completion::refused(request, NOT_OURS),
+                Ok(held) => Completion::not_applied(request, held),
+                Err(text) => Completion::unreadable(text),
             })
         }
     }
@@ -167,20 +179,23 @@ async fn transact(
             ("multi-register", "r") => decode(look_up(transaction, "registers", &row, "").await?),
             ("multi-list", "append") => {
                 transaction.change(&append(&row, value)).await?;
-                Some(value.clone())
+                Ok(value.clone())
             }
             ("multi-register", "w") => {
                 transaction.change(&write(&row, value)).await?;
-                Some(value.clone())
+                Ok(value.clone())
             }
             _ => {
                 transaction.roll_back().await?;
                 return Ok(Completion::refused(request, format!("a {object} has no `{f}`")));
             }
         };
-        let Some(value) = value else {
-            transaction.roll_back().await?;
-            return Ok(Completion::refused(request, NOT_OURS));
+        let value = match value {
+            Ok(value) => value,
+            Err(text) => {
+                transaction.roll_back().await?;
+                return Ok(Completion::unreadable(text));
+            }
         };
         done.push(Value::List(vec![f.into(), key.clone(), value]));
     }
@@ -195,11 +210,15 @@ fn account(name: &Value) -> String {
 
 async fn balances(transaction: &mut Transaction) -> Result<Completion, Trouble> {
     let rows = transaction.rows("SELECT name, balance FROM accounts").await?;
-    let pair = |row: Row| match &row[..] {
+    let pair = |row: &Row| match &row[..] {
         [Some(name), Some(balance)] => Some((name.as_str().into(), Value::Int(balance.parse().ok()?))),
         _ => None,
     };
-    Ok(Completion::ok(Value::map(rows.into_iter().filter_map(pair))))
+    let pairs: Option<Vec<_>> = rows.iter().map(pair).collect();
+    // Of two rows of one account a map would keep one.
+    let balances = pairs.map(Value::map);
+    let balances = balances.filter(|all| matches!(all, Value::Map(map) if map.entries().len() == rows.len()));
+    Ok(completed(balances.ok_or_else(|| text(&rows))))
 }
 
 /// Reads both balances, and writes what they then have to be: so it rests on the isolation alone that no money is lost.
@@ -212,6 +231,10 @@ async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result
     let (Some(has), Some(gets)) = (has, gets) else {
         transaction.roll_back().await?;
         return Ok(Completion::refused(request, "there is no such account"));
+    };
+    let (Ok(has), Ok(gets)) = (has.parse::<i64>(), gets.parse::<i64>()) else {
+        transaction.roll_back().await?;
+        return Ok(Completion::unreadable(format!("{from}: {has}, {to}: {gets}")));
     };
     if has < amount {
         transaction.roll_back().await?;
@@ -226,11 +249,10 @@ async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result
     Ok(Completion::ok(request.value.clone()))
 }
 
-async fn balance(transaction: &mut Transaction, name: &Value) -> Result<Option<i64>, Trouble> {
+async fn balance(transaction: &mut Transaction, name: &Value) -> Result<Option<String>, Trouble> {
     let statement = format!("SELECT balance FROM accounts WHERE name = {}", account(name));
     let rows = transaction.rows(&statement).await?;
-    let balance = rows.into_iter().next().and_then(|row| row.into_iter().next()?);
-    Ok(balance.and_then(|balance| balance.parse().ok()))
+    Ok((!rows.is_empty()).then(|| text(&rows)))
 }
 
 #[cfg(test)]
@@ -250,12 +272,14 @@ mod tests {
 
     #[test]
     fn what_is_held_is_read_as_it_was_written() {
-        assert_eq!(decode(None), Some(Value::Null));
-        assert_eq!(decode(Some("7".into())), Some(Value::Int(7)));
-        assert_eq!(decode(Some("{".into())), None);
-        assert_eq!(decode_items(None), Some(Value::Null));
-        assert_eq!(decode_items(Some("1,2".into())), Some([1, 2].into()));
-        assert_eq!(decode_items(Some(String::new())), Some(Value::List(Vec::new())));
+        assert_eq!(decode(None), Ok(Value::Null));
+        assert_eq!(decode(Some("7".into())), Ok(Value::Int(7)));
+        assert_eq!(decode(Some("{".into())), Err("{".into()));
+        let twice = text(&[vec![Some("1".into())], vec![Some("2".into())]]);
+        assert_eq!(decode_items(Some(twice)), Err("1 | 2".into()));
+        assert_eq!(decode_items(None), Ok(Value::Null));
+        assert_eq!(decode_items(Some("1,2".into())), Ok([1, 2].into()));
+        assert_eq!(decode_items(Some(String::new())), Ok(Value::List(Vec::new())));
         assert!(append("'x'", &"it's".into()).contains(r#"CONCAT(held, ',', '"it\'s"')"#));
     }
 }

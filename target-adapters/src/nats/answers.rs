@@ -92,7 +92,7 @@ fn nobody_there() -> String {
 }
 
 fn unreadable() -> String {
-    "an answer that can't be read".into()
+    crate::Completion::UNCLEAR.into()
 }
 
 /// The message that was asked for, if there is one.

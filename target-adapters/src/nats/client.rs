@@ -55,14 +55,20 @@ impl NatsClient {
     async fn operate(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, Trouble> {
         let subject = subject(request.key.unwrap_or(&Value::Null));
         match (request.f, request.value.as_pair()) {
-            ("read", _) => Ok(Completion::ok(self.last(&subject, deadline).await?.0)),
+            ("read", _) => {
+                let (held, _) = self.last(&subject, deadline).await?;
+                Ok(held.map_or_else(Completion::unreadable, Completion::ok))
+            }
             ("write", _) => {
                 let text = encode(request.value);
                 self.publish(&subject, None, &text, deadline).await?;
                 Ok(Completion::ok(request.value.clone()))
             }
             ("cas", Some((from, to))) => {
-                let (seen, sequence) = self.last(&subject, deadline).await?;
+                let (seen, sequence) = match self.last(&subject, deadline).await? {
+                    (Ok(seen), sequence) => (seen, sequence),
+                    (Err(bytes), _) => return Ok(Completion::unreadable(bytes)),
+                };
                 if seen != *from {
                     return Ok(Completion::not_applied(request, seen));
                 }
@@ -79,16 +85,20 @@ impl NatsClient {
         }
     }
 
-    /// What the last message of a subject says, and the place of it in the stream; null and 0 if there is none.
-    async fn last(&mut self, subject: &str, deadline: Instant) -> Result<(Value, u64), Trouble> {
+    /// What the last message of a subject says, or its bytes if no client could have written them, and its place in the
+    /// stream; null and 0 if there is none.
+    async fn last(
+        &mut self,
+        subject: &str,
+        deadline: Instant,
+    ) -> Result<(Result<Value, Vec<u8>>, u64), Trouble> {
         let question = json!({ "last_by_subj": subject });
         let last = self.look(&question, deadline).await.map_err(Trouble::NoEffect)?;
         let Some(message) = last else {
-            return Ok((Value::Null, 0));
+            return Ok((Ok(Value::Null), 0));
         };
         let value = serde_json::from_slice(&message.text);
-        let value = value.map_err(|_| Trouble::NoEffect("a value that Partita did not write".into()))?;
-        Ok((value, message.seq))
+        Ok((value.map_err(|_| message.text), message.seq))
     }
 
     /// Asks for a message, which changes nothing.

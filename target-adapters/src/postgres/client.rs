@@ -84,6 +84,7 @@ impl PostgresClient {
         let mut completion = match ended {
             Ok(Done::Value(value)) => Completion::ok(value),
             Ok(Done::NotApplied(observed)) => Completion::not_applied(request, observed),
+            Ok(Done::Unreadable(text)) => Completion::unreadable(text),
             Ok(Done::Refused(why)) => Completion::refused(request, why),
             Err(trouble) => {
                 let is_certain = stage == Stage::Open || only_reads;

@@ -111,7 +111,11 @@ impl Connection {
         let messages = self.client.simple_query(statement).await?;
         let rows = messages.iter().filter_map(|message| match message {
             SimpleQueryMessage::Row(row) => {
-                let values = (0..row.len()).map(|column| row.get(column).map(str::to_owned));
+                // The server does not check what it reads from its disk, and the driver keeps such bytes to itself.
+                let values = (0..row.len()).map(|column| match row.try_get(column) {
+                    Ok(text) => text.map(str::to_owned),
+                    Err(_) => Some("(bytes that are no UTF-8)".to_owned()),
+                });
                 Some(values.collect())
             }
             _ => None,

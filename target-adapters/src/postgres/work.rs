@@ -27,6 +27,29 @@ pub(super) enum Done {
     NotApplied(Value),
     /// It can't be done, for this reason. The transaction is to be undone.
     Refused(String),
+    /// It has read this, which no client could have written. The transaction is to be undone.
+    Unreadable(String),
+}
+
+/// Why the statements of an operation were not carried out to their end.
+enum Stop {
+    Trouble(Trouble),
+    Unreadable(String),
+}
+
+impl From<Trouble> for Stop {
+    fn from(trouble: Trouble) -> Stop {
+        Stop::Trouble(trouble)
+    }
+}
+
+/// Rows that no client could have written.
+fn foreign(rows: &[Row]) -> Stop {
+    let row = |row: &Row| {
+        let columns = row.iter().map(|column| column.as_deref().unwrap_or("NULL"));
+        columns.collect::<Vec<_>>().join(" | ")
+    };
+    Stop::Unreadable(rows.iter().map(row).collect::<Vec<_>>().join("\n"))
 }
 
 /// Carries out the statements of an operation.
@@ -35,6 +58,14 @@ pub(super) async fn work(
     object: &str,
     request: Request<'_>,
 ) -> Result<Done, Trouble> {
+    match statements(connection, object, request).await {
+        Ok(done) => Ok(done),
+        Err(Stop::Unreadable(text)) => Ok(Done::Unreadable(text)),
+        Err(Stop::Trouble(trouble)) => Err(trouble),
+    }
+}
+
+async fn statements(connection: &Connection, object: &str, request: Request<'_>) -> Result<Done, Stop> {
     let key = request.key.map(ToString::to_string).unwrap_or_default();
     let kind = match object {
         "list" | "multi-list" => Kind::List,
@@ -67,19 +98,22 @@ pub(super) async fn work(
 }
 
 /// What an object holds; null if it does not exist.
-async fn read(connection: &Connection, kind: Kind, statement: &str) -> Result<Value, Trouble> {
-    match connection.rows(statement).await?.as_slice() {
-        [] => Ok(Value::Null),
-        [row] => {
-            let text = row.first().cloned().flatten().unwrap_or_default();
-            let foreign = || Trouble::new("a value that Partita did not write");
-            kind.value(&text).ok_or_else(foreign)
-        }
-        _ => Err(Trouble::new("several rows with one key")),
-    }
+async fn read(connection: &Connection, kind: Kind, statement: &str) -> Result<Value, Stop> {
+    held(kind, &connection.rows(statement).await?)
 }
 
-async fn compare_and_set(connection: &Connection, key: &str, value: &Value) -> Result<Done, Trouble> {
+fn held(kind: Kind, rows: &[Row]) -> Result<Value, Stop> {
+    let value = match rows {
+        [] => Some(Value::Null),
+        [row] => row
+            .first()
+            .and_then(|text| kind.value(text.as_ref().filter(|text| !text.is_empty())?)),
+        _ => None,
+    };
+    value.ok_or_else(|| foreign(rows))
+}
+
+async fn compare_and_set(connection: &Connection, key: &str, value: &Value) -> Result<Done, Stop> {
     let Some((from, to)) = value.as_pair() else {
         return Ok(Done::Refused("a compare-and-set takes [from, to]".into()));
     };
@@ -100,7 +134,7 @@ async fn compare_and_set(connection: &Connection, key: &str, value: &Value) -> R
 }
 
 /// The key of a transaction is a group, to which the keys of its parts belong.
-async fn transaction(connection: &Connection, kind: Kind, request: Request<'_>) -> Result<Done, Trouble> {
+async fn transaction(connection: &Connection, kind: Kind, request: Request<'_>) -> Result<Done, Stop> {
     let group = request.key.map(|group| format!("{group}/")).unwrap_or_default();
     let mut done = Vec::new();
     for part in parts::of(request.value) {
@@ -124,29 +158,38 @@ async fn transaction(connection: &Connection, kind: Kind, request: Request<'_>) 
 }
 
 /// All accounts of a bank, with their balances.
-async fn balances(connection: &Connection, bank: &str) -> Result<Done, Trouble> {
+async fn balances(connection: &Connection, bank: &str) -> Result<Done, Stop> {
     let rows = connection.rows(&tables::balances(bank)).await?;
-    let balance = |account: &str| {
-        let of_account = rows
-            .iter()
-            .find(|row| row.first() == Some(&Some(account.to_owned())));
-        of_account.map_or(Ok(INITIAL), number)
-    };
-    let balances: Result<Vec<_>, Trouble> = ACCOUNTS
+    if let Some(row) = rows
         .iter()
-        .map(|account| Ok(((*account).into(), Value::Int(balance(account)?))))
+        .find(|row| !ACCOUNTS.iter().any(|account| is_of(row, account)))
+    {
+        return Err(foreign(std::slice::from_ref(row)));
+    }
+    let balances: Result<Vec<_>, Stop> = ACCOUNTS
+        .iter()
+        .map(|account| Ok(((*account).into(), Value::Int(balance(&rows, account)?))))
         .collect();
     Ok(Done::Value(Value::map(balances?)))
 }
 
-/// The balance in a row.
-fn number(row: &Row) -> Result<i64, Trouble> {
-    let number = row.get(1).and_then(|balance| balance.as_ref()?.parse().ok());
-    number.ok_or_else(|| Trouble::new("a balance that is no number"))
+fn is_of(row: &Row, account: &str) -> bool {
+    row.first().and_then(Option::as_deref) == Some(account)
+}
+
+/// The balance of an account, which has a row once it has been used.
+fn balance(rows: &[Row], account: &str) -> Result<i64, Stop> {
+    let rows: Vec<Row> = rows.iter().filter(|row| is_of(row, account)).cloned().collect();
+    let balance = match &rows[..] {
+        [] => Some(INITIAL),
+        [row] => row.get(1).and_then(|balance| balance.as_ref()?.parse().ok()),
+        _ => None,
+    };
+    balance.ok_or_else(|| foreign(&rows))
 }
 
 /// Reads both balances, and writes what they then are, as many programs do: only isolation makes that right.
-async fn transfer(connection: &Connection, bank: &str, value: &Value) -> Result<Done, Trouble> {
+async fn transfer(connection: &Connection, bank: &str, value: &Value) -> Result<Done, Stop> {
     let Some((from, to, amount)) = accounts::transfer(value) else {
         return Ok(Done::Refused("a transfer is [from, to, amount]".into()));
     };
@@ -154,7 +197,7 @@ async fn transfer(connection: &Connection, bank: &str, value: &Value) -> Result<
     let mut held = [0; 2];
     for (account, held) in [&from, &to].into_iter().zip(&mut held) {
         let rows = connection.rows(&tables::balance(bank, account)).await?;
-        *held = rows.first().map_or(Ok(INITIAL), number)?;
+        *held = balance(&rows, account)?;
     }
     let [held_from, held_to] = held;
     if held_from < amount {
@@ -166,4 +209,38 @@ async fn transfer(connection: &Connection, bank: &str, value: &Value) -> Result<
         connection.run(&set).await?;
     }
     Ok(Done::Value(value.clone()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rows(rows: &[&[&str]]) -> Vec<Row> {
+        let row = |row: &&[&str]| row.iter().map(|&column| Some(column.to_owned())).collect();
+        rows.iter().map(row).collect()
+    }
+
+    fn shown<T>(read: Result<T, Stop>) -> Option<String> {
+        match read {
+            Err(Stop::Unreadable(text)) => Some(text),
+            _ => None,
+        }
+    }
+
+    #[test]
+    fn rows_that_no_client_wrote_are_shown() {
+        assert_eq!(held(Kind::List, &rows(&[&["1,2"]])).ok(), Some([1, 2].into()));
+        assert_eq!(shown(held(Kind::List, &rows(&[&["1,?"]]))).unwrap(), "1,?");
+        assert_eq!(
+            shown(held(Kind::Register, &rows(&[&["1"], &["2"]]))).unwrap(),
+            "1\n2"
+        );
+        assert_eq!(shown(held(Kind::List, &[vec![None]])).unwrap(), "NULL");
+        let twice = rows(&[&["a1", "3"], &["a2", "5"], &["a1", "4"]]);
+        assert_eq!(shown(balance(&twice, "a1")).unwrap(), "a1 | 3\na1 | 4");
+        assert_eq!(
+            [balance(&twice, "a2").ok(), balance(&twice, "a3").ok()],
+            [Some(5), Some(INITIAL)]
+        );
+    }
 }

@@ -176,7 +176,6 @@ fn address(reply: &Reply) -> Option<SocketAddr> {
 }
 
 fn judge(request: Request<'_>, reply: Reply) -> Completion {
-    let unreadable = || Completion::unknown(request, "a value that Partita did not write");
     match (request.f, reply) {
         (f, Reply::Error(error)) => match answers::find(&error) {
             Some(refusal) => Completion::refused(request, format!("{error} ({})", refusal.why)),
@@ -184,13 +183,16 @@ fn judge(request: Request<'_>, reply: Reply) -> Completion {
             None => Completion::unknown(request, error),
         },
         ("read", Reply::Nil) => Completion::ok(Value::Null),
-        ("read", Reply::Text(text)) => decode(&text).map_or_else(unreadable, Completion::ok),
+        ("read", Reply::Text(text)) => {
+            decode(&text).map_or_else(|| Completion::unreadable(&text), Completion::ok)
+        }
         ("write", Reply::Text(text)) if text == b"OK" => Completion::ok(request.value.clone()),
         ("cas", Reply::Nil) => Completion::ok(request.value.clone()),
-        ("cas", Reply::Text(text)) => {
-            decode(&text).map_or_else(unreadable, |seen| Completion::not_applied(request, seen))
-        }
-        (_, reply) => Completion::unknown(request, format!("an answer that is none: {reply}")),
+        ("cas", Reply::Text(text)) => decode(&text).map_or_else(
+            || Completion::unreadable(&text),
+            |seen| Completion::not_applied(request, seen),
+        ),
+        (_, reply) => Completion::unclear(request, reply),
     }
 }
 
@@ -238,7 +240,8 @@ mod tests {
         let read = |reply| judged("read", &Value::Null, reply);
         assert_eq!(read(Reply::Nil), Completion::ok(Value::Null));
         assert_eq!(read(text("7")), Completion::ok(7.into()));
-        assert_eq!(read(text("{")).outcome, Outcome::Info);
+        assert_eq!(read(text("{")), Completion::unreadable("{"));
+        assert_eq!(judged("cas", &pair, text("9?")), Completion::unreadable("9?"));
         assert_eq!(judged("write", &7.into(), text("OK")).outcome, Outcome::Ok);
         assert_eq!(judged("write", &7.into(), text("QUEUED")).outcome, Outcome::Info);
         assert_eq!(judged("cas", &pair, Reply::Nil), Completion::ok(pair.clone()));

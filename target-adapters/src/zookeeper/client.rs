@@ -34,7 +34,8 @@ struct Trouble {
 
 /// What a znode held, and in which version.
 struct Held {
-    value: Value,
+    /// The bytes, if no client could have written them.
+    value: Result<Value, Vec<u8>>,
     version: i32,
 }
 
@@ -53,7 +54,8 @@ impl ZooKeeperClient {
         match (request.f, request.value.as_pair()) {
             ("read", _) => {
                 let held = self.read(&path, self.reads, deadline).await?;
-                Ok(Completion::ok(held.map_or(Value::Null, |held| held.value)))
+                let value = held.map_or(Ok(Value::Null), |held| held.value);
+                Ok(value.map_or_else(Completion::unreadable, Completion::ok))
             }
             ("write", _) => loop {
                 if self.replace(&path, request.value, ANY_VERSION, deadline).await?
@@ -65,7 +67,11 @@ impl ZooKeeperClient {
             // Its reads decide what it does, and what it says that it saw: so they are never local.
             ("cas", Some((from, to))) => loop {
                 let held = self.read(&path, Reads::Linearizable, deadline).await?;
-                let seen = held.as_ref().map_or(&Value::Null, |held| &held.value);
+                let seen = match held.as_ref().map(|held| &held.value) {
+                    None => &Value::Null,
+                    Some(Ok(seen)) => seen,
+                    Some(Err(bytes)) => return Ok(Completion::unreadable(bytes)),
+                };
                 if seen != from {
                     return Ok(Completion::not_applied(request, seen.clone()));
                 }
@@ -100,7 +106,7 @@ impl ZooKeeperClient {
         let answer = self.ask(Kind::GetData, record, deadline).await?;
         match answer.error {
             0 => decode(&answer.record).map(Some).ok_or_else(|| Trouble {
-                why: "a value that Partita did not write".into(),
+                why: format!("{}: the record ends too soon", Completion::UNCLEAR),
                 is_open: false,
             }),
             NO_NODE => Ok(None),
@@ -201,7 +207,8 @@ fn encode(value: &Value) -> Vec<u8> {
 /// The answer to a read: the data, then the znode's `Stat`.
 fn decode(record: &[u8]) -> Option<Held> {
     let mut reader = Reader(record);
-    let value = serde_json::from_slice(reader.bytes()?).ok()?;
+    let bytes = reader.bytes()?;
+    let value = serde_json::from_slice(bytes).map_err(|_| bytes.to_vec());
     for _ in ["czxid", "mzxid", "ctime", "mtime"] {
         reader.long()?;
     }
@@ -239,7 +246,15 @@ mod tests {
             .long(4)
             .int(7);
         let held = decode(&record.finish()).unwrap();
-        assert_eq!((held.value, held.version), (value, 7));
+        assert_eq!((held.value, held.version), (Ok(value), 7));
+        let damaged = Writer::default()
+            .bytes(b"7?")
+            .long(1)
+            .long(2)
+            .long(3)
+            .long(4)
+            .int(7);
+        assert_eq!(decode(&damaged.finish()).unwrap().value, Err(b"7?".to_vec()));
         assert!(decode(b"").is_none());
     }
 

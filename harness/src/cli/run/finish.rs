@@ -17,7 +17,7 @@ use crate::progress::{self, Progress};
 use crate::run::judge::DOUBT;
 use crate::run::phases::Story;
 use crate::run::times::Times;
-use crate::run::{directory, holes, messages};
+use crate::run::{directory, holes, messages, useless};
 
 /// The progress message while only the report is missing.
 const STILL_TO_COME: &str = "still to come: the report";
@@ -142,6 +142,16 @@ impl Ending<'_> {
         {
             self.progress.make_room();
             print(&format!("  {DOUBT}: {doubt}\n\n"));
+        }
+        for name in useless::FACTS {
+            if let Some(fact) = run.summary.facts.get(name).filter(|_| !self.json) {
+                // A CI's log takes a line that begins with `::` for a command, also behind blanks.
+                let lines = fact
+                    .lines()
+                    .map(|line| format!("  | {}\n", partita_history::printable(line)));
+                self.progress.make_room();
+                print(&format!("  {name}:\n{}\n", lines.collect::<String>()));
+            }
         }
         self.tell(&run, Part::Story);
         self.progress.on_terminal(STILL_TO_COME);

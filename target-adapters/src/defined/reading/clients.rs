@@ -1,6 +1,7 @@
 //! How clients talk to the system: the calls of each type of object, or a program.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use partita_history::Value;
 use reqwest::Method;
@@ -9,7 +10,7 @@ use toml::Spanned;
 use super::Source;
 use crate::defined::calls::{self, Ask, Call, Calls};
 use crate::defined::meaning::Clients;
-use crate::defined::tables::{self, Answers};
+use crate::defined::tables;
 use crate::defined::template::Template;
 use crate::own::STORE;
 
@@ -37,12 +38,17 @@ impl Source<'_> {
         for (object, table) in objects {
             let Some(table) = table else { continue };
             let mut of_object = Calls::new();
+            let is_written = Arc::default();
             for (name, call) in table {
                 let f = match name.get_ref().as_str() {
                     calls::CREATE if object == "register" => calls::CREATE,
                     _ => self.function(object, name)?,
                 };
-                of_object.insert(f, self.call(f, call, &tables.client.fail)?);
+                let call = Call {
+                    is_written: Arc::clone(&is_written),
+                    ..self.call(f, call, &tables.client)?
+                };
+                of_object.insert(f, call);
             }
             let offered = of_object.keys().copied().filter(|f| *f != calls::CREATE);
             functions.push((object, &*offered.collect::<Vec<_>>().leak()));
@@ -110,7 +116,7 @@ impl Source<'_> {
             })
     }
 
-    fn call(&self, f: &str, table: &Spanned<tables::Call>, elsewhere: &Answers) -> Result<Call, String> {
+    fn call(&self, f: &str, table: &Spanned<tables::Call>, all: &tables::Client) -> Result<Call, String> {
         let call = table.get_ref();
         let methods = [
             (Method::GET, &call.get),
@@ -150,13 +156,23 @@ impl Source<'_> {
             );
             return Err(self.wrong(table.span(), &told));
         }
+        if call.missing_is_false && call.ok.is_none() {
+            let told =
+                "missing_is_false is about the member that `ok` names: add it, as in ok = \"/succeeded\"";
+            return Err(self.wrong(table.span(), told));
+        }
         Ok(Call {
             ask: Ask { method, path, body },
             value: self.pointer(call.value.as_ref())?,
             null: call.null.0.clone(),
             ok: self.condition(call.ok.as_ref())?,
             fail: call.fail.0.clone(),
-            elsewhere: elsewhere.0.clone(),
+            elsewhere: all.fail.0.clone(),
+            info: [&call.info.0[..], &all.info.0].concat(),
+            done: call.done.0.clone(),
+            missing_is_false: call.missing_is_false,
+            has_found: Arc::default(),
+            is_written: Arc::default(),
             observed: self.pointer(call.observed.as_ref())?,
         })
     }

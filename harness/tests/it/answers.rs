@@ -1,0 +1,169 @@
+//! What a run makes of answers that are damaged, open or not understood, and of clients that don't get through.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::support::{partita, root, skip_without, told, turn};
+
+const CALLS: &str = r#"
+[register]
+read = { get = "/{key}", null = 404 }
+write = { put = "/{key}", body = "{value}" }
+"#;
+
+/// A definition of the store with this oddity; none if the test must be skipped.
+fn definition(folder: &Path, oddity: &str, clients: &str) -> Option<PathBuf> {
+    if skip_without(
+        "python3",
+        Command::new("python3").arg("--version").output().is_ok(),
+    ) {
+        return None;
+    }
+    fs::copy(
+        root().join("harness/tests/nodes/odd_store.py"),
+        folder.join("store.py"),
+    )
+    .unwrap();
+    let node = format!("[node]\ncommand = \"python3 store.py {oddity} {{address}}\"\n");
+    let path = folder.join("odd.toml");
+    fs::write(
+        &path,
+        format!("{node}[cluster]\nrecovery_limit = \"10s\"\n{clients}"),
+    )
+    .unwrap();
+    Some(path)
+}
+
+/// Runs it without faults. Holds it to an exit code and to texts on the terminal, and gives the history.
+#[track_caller]
+fn ends(oddity: &str, clients: &str, code: i32, texts: &[&str]) -> Option<String> {
+    let _turn = turn();
+    let home = tempfile::tempdir().unwrap();
+    let definition = definition(home.path(), oddity, clients)?;
+    let runs = home.path().join("runs");
+    let output = partita(&["run", "--nodes", "1", "--nemesis", "none", "--time-limit", "4s"])
+        .args(["--rate", "100", "--concurrency", "3", "--runs-dir"])
+        .args([&runs, &definition])
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(code), "{}", told(&output));
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let printed = printed
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
+        .to_lowercase();
+    for text in texts {
+        assert!(
+            printed.contains(&text.to_lowercase()),
+            "no `{text}`: {}",
+            told(&output)
+        );
+    }
+    let history = Command::new("sh")
+        .args(["-c", "gzip -dcf latest/history.jsonl*"])
+        .current_dir(runs)
+        .output();
+    Some(String::from_utf8(history.unwrap().stdout).unwrap())
+}
+
+#[test]
+fn damaged_bytes_are_a_violation_and_are_shown() {
+    ends("damaged", CALLS, 1, &[r"\xfe", "unreadable"]);
+}
+
+#[test]
+fn a_write_that_was_only_accepted_may_happen_later() {
+    if let Some(history) = ends("accepted", CALLS, 0, &[]) {
+        assert!(history.contains("HTTP 202"));
+    }
+}
+
+#[test]
+fn an_error_in_the_place_of_an_acknowledgement_is_no_refusal_and_is_counted() {
+    let calls = CALLS.replace("\"{value}\"", "\"{value}\", ok = \"/stored\"");
+    ends(
+        "error-in-200",
+        &calls,
+        0,
+        &["answers not understood", "no word from the copies"],
+    );
+}
+
+#[test]
+fn a_definition_that_looks_in_the_wrong_place_is_blamed_and_the_system_is_not() {
+    let wrong = CALLS.replace("null = 404", "null = 404, value = \"/value\"");
+    ends(
+        "wrapped",
+        &wrong,
+        3,
+        &["the definition is at fault", r#"{"held": "#],
+    );
+    let blind = wrong.replace("null = 404", r#"null = [404, ""]"#);
+    ends(
+        "wrapped",
+        &blind,
+        3,
+        &["the definition is at fault", r#"{"held": "#],
+    );
+    ends("wrapped", CALLS, 3, &["definition", r#"{"held": "#]);
+
+    let _turn = turn();
+    let home = tempfile::tempdir().unwrap();
+    for calls in [&wrong, CALLS] {
+        let Some(definition) = definition(home.path(), "wrapped", calls) else {
+            return;
+        };
+        let output = partita(&["check-target", "--nodes", "1"])
+            .arg(definition)
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
+        for text in [r#"answered  HTTP 200 {"held": 1}"#, "EXPECTED  ok 1", "`value`"] {
+            assert!(told(&output).contains(text), "no `{text}`: {}", told(&output));
+        }
+    }
+}
+
+#[test]
+fn where_too_little_succeeds_the_most_frequent_error_is_shown() {
+    ends(
+        "full",
+        CALLS,
+        3,
+        &["most frequent error", "HTTP 507 no room left"],
+    );
+}
+
+#[test]
+fn a_program_that_does_not_get_through_is_heard() {
+    let client = "[client]\ncommand = \"python3 -c 'import no_such_driver'\"";
+    ends(
+        "none",
+        client,
+        3,
+        &["the client ended by itself", "No module named 'no_such_driver'"],
+    );
+}
+
+#[test]
+fn a_slow_program_is_up_before_the_clock_starts_and_no_node_is_claimed_for_it() {
+    // It needs longer to start than the load lasts, and reads nothing whatever was written.
+    let client = r#"[client]
+command = ["python3", "-c", """
+import json, sys, time
+time.sleep(5)
+for line in sys.stdin:
+    print(json.dumps(dict(id=json.loads(line)["id"], type="ok", value=None)), flush=True)
+"""]"#;
+    if let Some(history) = ends("none", client, 1, &[]) {
+        let first = history
+            .lines()
+            .find(|line| line.contains(r#""type":"ok""#))
+            .unwrap();
+        let first: serde_json::Value = serde_json::from_str(first).unwrap();
+        assert!(first["time"].as_u64().unwrap() < 4_000_000_000, "{first}");
+        assert!(!history.contains(r#""node""#));
+    }
+}

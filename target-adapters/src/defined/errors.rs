@@ -1,0 +1,113 @@
+//! How systems say, in an answer that claims success, that something went wrong or that there is no such key.
+//!
+//! These are guesses, so they never make an operation `ok` or `fail`: they only keep an error from being taken for an
+//! acknowledgement or for a damaged value. What a definition says of an answer comes first.
+
+use serde_json::Value as Json;
+
+/// Members that hold an error, unless they are empty.
+const ERROR_MEMBERS: &[&str] = &[
+    "error",
+    "errors",
+    "err",
+    "errmsg",
+    "errormessage",
+    "errormsg",
+    "exception",
+];
+/// What stands there if there is none.
+const NO_ERROR: &[&str] = &["", "ok", "none", "nil", "null", "success", "noerror"];
+/// Members that tell in words how it went.
+const REMARKS: &[&str] = &["status", "state", "result", "message", "msg", "reason", "detail"];
+/// Words that leave open what became of an operation.
+const DOUBTS: &[&str] = &[
+    "error",
+    "exception",
+    "timeout",
+    "timedout",
+    "deadline",
+    "pending",
+    "unknown",
+    "unavailable",
+    "noleader",
+    "notleader",
+    "nottheleader",
+    "leadershiplost",
+    "noquorum",
+    "quorumlost",
+    "quorumnot",
+    "retry",
+    "tryagain",
+    "busy",
+    "notready",
+];
+const NO_SUCH_KEY: &[&str] = &[
+    "keynotfound",
+    "nosuchkey",
+    "errnokey",
+    "keydoesnotexist",
+    "keynotexist",
+    "unknownkey",
+];
+
+/// So that `Timed out`, `TIMED_OUT` and `timedOut` are the same.
+fn letters(text: &str) -> String {
+    let letters = text.chars().filter(char::is_ascii_alphanumeric);
+    letters.map(|letter| letter.to_ascii_lowercase()).collect()
+}
+
+fn members<'a>(answer: &'a Json, names: &'static [&str]) -> impl Iterator<Item = &'a Json> {
+    let members = answer.as_object().into_iter().flatten();
+    members.filter_map(move |(name, value)| names.contains(&letters(name).as_str()).then_some(value))
+}
+
+/// Is it a text that leaves open what became of an operation?
+pub(super) fn is_doubt(text: &Json) -> bool {
+    let text = letters(text.as_str().unwrap_or_default());
+    !NO_ERROR.contains(&text.as_str()) && DOUBTS.iter().any(|doubt| text.contains(doubt))
+}
+
+/// Does the answer hold an error, or is it one?
+pub(super) fn is_error(answer: &Json) -> bool {
+    let is_set = |error: &Json| match error {
+        Json::Null => false,
+        Json::Bool(is_set) => *is_set,
+        Json::Number(code) => code.as_i64() != Some(0),
+        Json::String(text) => !NO_ERROR.contains(&letters(text).as_str()) && text != "0",
+        Json::Array(errors) => !errors.is_empty(),
+        Json::Object(error) => !error.is_empty(),
+    };
+    let is_bad = |remark: &Json| {
+        let is_page = remark
+            .as_str()
+            .is_some_and(|text| text.starts_with("<!DOCTYPE") || text.starts_with("<html"));
+        is_doubt(remark) || is_page || letters(remark.as_str().unwrap_or_default()).contains("fail")
+    };
+    // JSON that is damaged is a text, and the names of its members are no remarks.
+    let is_damaged = answer.as_str().is_some_and(|text| text.contains(['{', '}']));
+    members(answer, ERROR_MEMBERS).any(is_set)
+        || members(answer, REMARKS).any(is_bad)
+        || (!is_damaged && is_bad(answer))
+}
+
+/// Does it deny that the operation was done, as `false` and `{"ok": false}` do?
+pub(super) fn denies(answer: &Json) -> bool {
+    let mut flags = members(answer, &["ok", "success", "succeeded"]).chain([answer]);
+    flags.any(|flag| *flag == Json::Bool(false))
+}
+
+/// What it says in words: the whole answer, its error or its remarks.
+pub(super) fn words(answer: &Json) -> impl Iterator<Item = &str> {
+    let said = members(answer, ERROR_MEMBERS).chain(members(answer, REMARKS));
+    said.chain([answer]).filter_map(Json::as_str)
+}
+
+/// Does it say that there is no such key?
+pub(super) fn is_absence(answer: &Json) -> bool {
+    words(answer).map(letters).any(|text| {
+        let is_nothing = matches!(text.as_str(), "nil" | "none" | "undefined" | "empty" | "missing");
+        text == "notfound"
+            || (is_nothing && answer.is_string())
+            || NO_SUCH_KEY.iter().any(|words| text.contains(words))
+    })
+}
