@@ -226,10 +226,43 @@ fn an_ordinary_role_with_a_password_is_enough_though_logins_are_slow() {
     assert!(lacks.contains("pg_monitor"), "{lacks}");
 }
 
+/// What Patroni says its version is; nothing if its tests must be skipped.
+fn patroni() -> Option<String> {
+    let version = Command::new("patroni").arg("--version").output();
+    let skip = !can_be_tested()
+        || skip_unpromised("Patroni (apt-get install patroni)", version.is_ok())
+        || skip_unpromised("network namespaces", has_netns());
+    (!skip).then(|| String::from_utf8(version.unwrap().stdout).unwrap())
+}
+
+/// Before that no replica could take over, so a fault would test no failover.
+#[test]
+fn clients_begin_once_patroni_has_chosen_the_synchronous_replica() {
+    let _turn = turn();
+    if patroni().is_none() {
+        return;
+    }
+    let runs = tempfile::tempdir().unwrap();
+    let options = "run patroni-synchronous --nodes 2 --nemesis none --time-limit 1s --json --runs-dir";
+    let mut command = partita(&options.split(' ').collect::<Vec<_>>());
+    let output = command.arg(runs.path()).env("TZ", "UTC").output().unwrap();
+    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", told(&output));
+    let zero = json(&output)["facts"]["time zero"]
+        .as_str()
+        .unwrap()
+        .replace('T', " ");
+    let log = |node: &str| std::fs::read_to_string(runs.path().join(format!("latest/nodes/{node}/node.log")));
+    let logs = log("n1").unwrap() + &log("n2").unwrap();
+    // Each line begins with its time.
+    let chosen = logs
+        .lines()
+        .find(|line| line.contains("is now a synchronous standby"));
+    assert!(chosen.is_some_and(|line| *line < *zero), "{zero}\n{logs}");
+}
+
 /// For how many seconds a primary must be cut off until a replica has taken over: its lock lives for 5, and for 20 since
 /// Patroni 3.2.
-fn until_failover(version: &[u8]) -> u32 {
-    let version = String::from_utf8_lossy(version);
+fn until_failover(version: &str) -> u32 {
     let numbers = version.trim().trim_start_matches("patroni ").split('.');
     let numbers: Vec<u32> = numbers.map_while(|number| number.parse().ok()).collect();
     if numbers < vec![3, 2] { 9 } else { 28 }
@@ -238,16 +271,10 @@ fn until_failover(version: &[u8]) -> u32 {
 #[test]
 fn patroni_loses_commits_that_an_isolated_primary_acknowledged() {
     let _turn = turn();
-    let version = Command::new("patroni").arg("--version").output();
-    if !can_be_tested()
-        || skip_unpromised("Patroni (apt-get install patroni)", version.is_ok())
-        || skip_unpromised("network namespaces", has_netns())
-    {
-        return;
-    }
+    let Some(version) = patroni() else { return };
     let runs = tempfile::tempdir().unwrap();
     let schedule = runs.path().join("schedule.toml");
-    let seconds = until_failover(&version.unwrap().stdout);
+    let seconds = until_failover(&version);
     let isolated =
         format!("[[schedule]]\nfaults = ['partition:isolate-leader']\nat_ms = 2000\nfor_ms = {seconds}000");
     std::fs::write(&schedule, isolated).unwrap();
