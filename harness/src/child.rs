@@ -151,11 +151,12 @@ pub(crate) fn patience(load: Duration) -> Duration {
 
 /// How long a run with these options may take in all.
 pub(crate) fn patience_with(options: &Options) -> Duration {
-    let its_own = options
-        .checker_time_ms
-        .saturating_add(options.operation_timeout_ms);
-    options
-        .time_limit()
+    // A run whose options are refused ends at once.
+    let Ok(plan) = Plan::settled(options.clone()) else {
+        return BESIDE_LOAD;
+    };
+    let its_own = plan.checker_time_ms.saturating_add(plan.operation_timeout_ms);
+    Duration::from_millis(plan.longest_ms())
         .saturating_mul(2)
         .saturating_add(BESIDE_LOAD)
         .saturating_add(Duration::from_millis(its_own))

@@ -1,6 +1,7 @@
 //! The plan of a run: everything needed to repeat it.
 //!
 //! - [`options`]: what `partita run` was asked for, which is also what `plan.toml` holds.
+//! - [`usual`]: the options whose defaults depend on the target.
 //! - [`attach`]: a cluster that already runs.
 //! - [`command`]: from options back to a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`tracks`]: from the tables of `--schedule`, whose
@@ -15,6 +16,7 @@ mod network;
 mod options;
 mod repeat;
 mod tracks;
+mod usual;
 mod written;
 
 use std::collections::BTreeSet;
@@ -33,6 +35,7 @@ use serde::Serialize;
 
 pub(crate) use self::attach::Attached;
 pub(crate) use self::command::{command, quoted, words};
+pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Ground, Obstacle};
 pub(crate) use self::options::{OnViolation, Options, first_line, node_names, seed};
 pub(crate) use self::tracks::Track;
@@ -50,6 +53,8 @@ const RATE_MAX: f64 = 100_000.0;
 const KEY_SKEW_MAX: f64 = 100.0;
 /// More faults are surely a mistake. No set draws as many, even for the longest run.
 const FAULTS_MAX: usize = 100_000;
+/// The times of `--nemesis-interval`. Injecting and probing a fault takes longer than a shorter one.
+const INTERVALS_MS: std::ops::RangeInclusive<u64> = 100..=3_600_000;
 /// A longer run is surely a mistake: 24 hours.
 const TIME_LIMIT_MS_MAX: u64 = 24 * 3600 * 1000;
 
@@ -72,6 +77,11 @@ pub(crate) struct Plan {
     /// The entry of each of the planned faults.
     #[serde(skip)]
     entries: Vec<&'static dyn Fault>,
+    /// Whether the run fits the times of the faults to the system. Those of a file or of `--nemesis-interval` hold as they are.
+    #[serde(skip)]
+    pub(crate) is_paced: bool,
+    #[serde(skip)]
+    pub(crate) open: usual::Open,
 }
 
 impl Deref for Plan {
@@ -116,7 +126,7 @@ impl Plan {
         let file = plan.options.schedule_file.take();
         let ground = plan.ground(obstacle);
         let drawn = if plan.schedule.is_empty() {
-            nemesis::draw(plan.seed, &plan.nemesis, &ground, plan.time_limit_ms)?
+            nemesis::draw(&plan, &ground)?
         } else {
             tracks::draw(
                 plan.seed,
@@ -128,6 +138,8 @@ impl Plan {
         };
         plan.options.faults = drawn.faults;
         plan.options.left_out = drawn.left_out;
+        plan.is_paced =
+            plan.schedule.is_empty() && plan.nemesis_interval_ms.is_none() && !plan.faults.is_empty();
         plan.entries = entries(&plan.options.faults, plan.target)?;
         Ok(plan)
     }
@@ -163,6 +175,7 @@ impl Plan {
         if options.nodes.is_empty() {
             options.nodes = node_names(target.usual_nodes());
         }
+        let open = usual::settle(&mut options, target);
         let isolation = isolation(options.isolation.as_deref(), target)?;
         options.isolation = isolation.map(str::to_owned);
         let workload = workload(options.workload.as_deref(), target)?;
@@ -217,8 +230,18 @@ impl Plan {
                 false => NetworkChoice::Attached,
             },
             entries: entries(&options.faults, target)?,
+            is_paced: false,
+            open,
             options,
         })
+    }
+
+    /// How long the load may last if the system sets the pace, in milliseconds.
+    pub(crate) fn longest_ms(&self) -> u64 {
+        match self.open.time_limit {
+            true => usual::LONGEST_MS.max(self.time_limit_ms),
+            false => self.time_limit_ms,
+        }
     }
 
     /// What decides which faults are possible.
@@ -427,6 +450,12 @@ fn check_ranges(options: &Options) -> anyhow::Result<()> {
     let rate = options.rate;
     if !(rate > 0.0 && rate <= RATE_MAX) {
         bail!("--rate {rate} is out of range: more than 0, at most {RATE_MAX}");
+    }
+    if options
+        .nemesis_interval_ms
+        .is_some_and(|interval| !INTERVALS_MS.contains(&interval))
+    {
+        bail!("--nemesis-interval is out of range: 100ms to 1h");
     }
     if !(1..=TIME_LIMIT_MS_MAX).contains(&options.time_limit_ms) {
         bail!("--time-limit is out of range: more than 0, at most 24h");

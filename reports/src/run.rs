@@ -132,10 +132,13 @@ impl Summary {
         }
     }
 
-    /// Why a pass is a weak one; none if it is not, and of every other verdict.
+    /// Why a pass is a weak one, and what to change; none if it is not, and of every other verdict.
     pub fn weakness(&self) -> Option<String> {
         let tested = self.tested.as_ref().filter(|tested| tested.weakly)?;
-        (self.verdict == Verdict::Valid).then(|| tested.why.join(", "))
+        (self.verdict == Verdict::Valid).then(|| {
+            let remedy = crate::tested::remedy(self, tested);
+            format!("{}. To test more, {remedy}", tested.why.join(", "))
+        })
     }
 }
 

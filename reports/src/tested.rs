@@ -62,6 +62,31 @@ pub fn tested(summary: &Summary, history: &History) -> Option<Tested> {
     })
 }
 
+/// What to change so that a weak run tests more.
+pub(crate) fn remedy(summary: &Summary, tested: &Tested) -> String {
+    let without_ms = tested
+        .without_success_ms
+        .max(tested.without_write_ms.unwrap_or(0));
+    let without = without_ms as f64 / tested.asked_ms.max(1) as f64;
+    let has_faults = summary
+        .faults
+        .values()
+        .any(|count| count.took + count.uncertain > 0);
+    let is_slow = tested.rate_share.is_some_and(|share| share < RATE_SHARE_MIN);
+    if without > WITHOUT_SHARE_MAX && has_faults {
+        "give the system more time between faults: a longer --time-limit, a longer --nemesis-interval, or fewer faults \
+         in the schedule"
+            .into()
+    } else if without > WITHOUT_SHARE_MAX {
+        "see the clients' errors in the report; if they are timeouts, raise --operation-timeout".into()
+    } else if is_slow {
+        let reached = (2.0 * summary.rate.invoked).ceil();
+        format!("raise --concurrency, or ask for what the system can do: --rate {reached}")
+    } else {
+        "see in the report why faults were skipped; if they met each other, raise --nemesis-interval".into()
+    }
+}
+
 /// `10 of 21 s`.
 fn part(served: &Served) -> String {
     let (part, all) = (served.without_ns() as f64 / 1e9, served.asked_ns as f64 / 1e9);
@@ -144,6 +169,33 @@ mod tests {
             "nothing was asked for"
         );
         assert_eq!(tested(&ordinary, &History::default()), None);
+    }
+
+    #[test]
+    fn a_weak_pass_says_what_to_change() {
+        for (summary, history, expected) in [
+            (
+                summary(500.0, 63.0, 4, 4),
+                history(10, 21),
+                "a longer --time-limit",
+            ),
+            (summary(500.0, 63.0, 0, 0), history(10, 21), "--operation-timeout"),
+            (summary(500.0, 63.0, 4, 4), history(0, 5), "--rate 126"),
+            (
+                summary(500.0, 190.0, 9, 3),
+                history(0, 5),
+                "why faults were skipped",
+            ),
+        ] {
+            let tested = tested(&summary, &history);
+            let summary = Summary {
+                tested,
+                verdict: partita_checker::Verdict::Valid,
+                ..summary
+            };
+            let weakness = summary.weakness().unwrap();
+            assert!(weakness.contains(expected), "{weakness}");
+        }
     }
 
     #[test]

@@ -12,7 +12,9 @@ use crate::compare::side::Side;
 use crate::compare::table;
 use crate::matrix::night;
 use crate::names;
-use crate::plan::{Options, Plan};
+use crate::plan::{DRAWN_INTERVAL_MS, Options, Plan};
+
+const INTERVAL: &str = "--nemesis-interval";
 
 /// Arguments of `compare`.
 #[derive(clap::Args)]
@@ -94,6 +96,12 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(Verdict::Valid)
 }
 
+/// Whether a build has the option. One without it keeps the drawn times anyway.
+fn has_interval(build: &std::ffi::OsStr) -> bool {
+    let help = Command::new(build).args(["run", "--help"]).output();
+    help.is_ok_and(|help| String::from_utf8_lossy(&help.stdout).contains(INTERVAL))
+}
+
 /// Runs every side with every seed. The order is reversed each time, so that a machine that becomes slower or faster
 /// favours no side.
 fn live(arguments: &Arguments, kind: Kind) -> Result<Vec<Side>, Failure> {
@@ -107,9 +115,11 @@ fn live(arguments: &Arguments, kind: Kind) -> Result<Vec<Side>, Failure> {
         words
     };
     let mut patience = std::time::Duration::ZERO;
+    let mut is_paced = false;
     for side in &arguments.sides {
         let options = Options::parse(words(side, arguments.seed));
         let plan = options.and_then(Plan::new).map_err(Failure::Usage)?;
+        is_paced |= plan.is_paced;
         patience = patience.max(child::patience_with(&plan));
     }
     let mut sides: Vec<Side> = arguments.sides.iter().map(|word| Side::new(word)).collect();
@@ -131,6 +141,10 @@ fn live(arguments: &Arguments, kind: Kind) -> Result<Vec<Side>, Failure> {
                 .args(words(&side.name, seed))
                 .args(["--json", "--quiet", "--runs-dir"]);
             command.arg(&arguments.runs_dir);
+            // All sides get the same faults at the same times: at its own pace, a slow one would get fewer.
+            if is_paced && (kind == Kind::Target || has_interval(command.get_program())) {
+                command.args([INTERVAL, &format!("{DRAWN_INTERVAL_MS}ms")]);
+            }
             let name = side.name.clone();
             let outcome: anyhow::Result<Outcome> = child::json(command, patience);
             // One broken run must not spoil the others.

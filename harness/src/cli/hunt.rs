@@ -33,8 +33,9 @@ const EPISODE: &str = "10s";
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
 #[command(mut_arg("nemesis", |arg| arg.default_value(FAULTS)))]
-#[command(mut_arg("time_limit_ms", |arg| arg.default_value(EPISODE).help("How long clients work in each episode")))]
+#[command(mut_arg("time_limit_ms", |arg| arg.default_value(EPISODE).hide_default_value(false).help("How long clients work in each episode")))]
 #[command(mut_arg("invariants", |arg| arg.hide(true)))]
+#[command(mut_arg("nemesis_interval_ms", |arg| arg.hide(true)))]
 #[command(mut_arg("schedule", |arg| arg.hide(true)))]
 #[command(mut_arg("on_violation", |arg| arg.hide(true)))]
 pub(super) struct Arguments {
@@ -101,8 +102,8 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let mut hunt = match &arguments.resume {
         Some(directory) => Hunt::resume(directory).map_err(Failure::Usage)?,
         None => {
-            if arguments.options.schedule_file.is_some() {
-                let why = "a hunt makes its own schedules: leave out --schedule, or use `partita run`";
+            if arguments.options.schedule_file.is_some() || arguments.options.nemesis_interval_ms.is_some() {
+                let why = "a hunt makes its own schedules: leave out --schedule and --nemesis-interval, or use `partita run`";
                 return Err(Failure::usage(anyhow!(why)));
             }
             // Whatever is wrong with the options is told before anything is written.

@@ -172,13 +172,15 @@ fn run(protocol: &str, defect: &'static Defect, tries: u64, options: &str, seed:
     let name = named(&format!("canary {protocol} {}", defect.name), options);
     let tries: Vec<_> = (0..tries).map(one_try).collect();
     // Cells of a file are checked afterwards, with better errors.
-    let parsed = tries.first().and_then(|words| Options::parse(words).ok());
+    let parsed = tries
+        .first()
+        .and_then(|words| Options::parse(words).and_then(Plan::settled).ok());
     Cell {
         group: name.clone(),
         name,
         kind: Kind::Run,
         target: protocol.to_owned(),
-        load_ms: parsed.map_or(0, |options| options.time_limit_ms),
+        load_ms: parsed.map_or(0, |plan| plan.time_limit_ms),
         tries,
         canary: Some(Expected {
             defect: defect.name.to_owned(),

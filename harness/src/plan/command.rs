@@ -17,7 +17,7 @@ impl Plan {
             let again = Options::parse(words).and_then(Plan::new);
             again.is_ok_and(|again| again == *self)
         };
-        let words = words(self, file).ok().filter(repeats);
+        let words = words(&self.open.left_out(self), file).ok().filter(repeats);
         // A plan that was edited, or made on another machine, may have faults that its options don't give here.
         let words = words.unwrap_or_else(|| vec!["run".into(), "--plan".into(), file.display().to_string()]);
         command(&words)
@@ -35,7 +35,12 @@ pub(crate) fn words(options: &Options, file: &Path) -> anyhow::Result<Vec<String
     let table = |options: Options| -> anyhow::Result<Table> {
         let mut plan = Plan::settled(options)?;
         plan.options.faults.clear();
-        Ok(Table::try_from(plan)?)
+        let mut table = Table::try_from(&plan)?;
+        // A value that is given holds strictly, so it is not the same as an equal default.
+        for key in plan.open.keys() {
+            table.remove(key);
+        }
+        Ok(table)
     };
     let wanted = table(options.clone())?;
     let mut words = vec!["run".to_owned(), options.target.clone()];

@@ -3,17 +3,20 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, anyhow, bail};
-use partita_generator::faults::{self, FaultKind, PlannedFault, When};
+use partita_generator::faults::{self, FIRST_MS, FaultKind, PlannedFault, When};
 use partita_nemesis::fault::{self, Fault, SETS, Set};
 use partita_nemesis::lab::{NetworkChoice, NetworkKind};
 use partita_targets::{Capability, Target};
 
-use super::unknown;
+use super::{Options, TIME_LIMIT_MS_MAX, unknown};
 
 /// What `--nemesis` says for no faults.
 pub(super) const NONE: &str = "none";
 /// What `--nemesis` is if it is not given.
 pub(super) const DEFAULT: &str = "standard";
+
+/// The mean time from one fault to the next in a schedule as it is drawn, in milliseconds.
+pub(crate) const DRAWN_INTERVAL_MS: u64 = 2_000;
 
 /// Tells why this machine can't inject a fault, if it can't.
 pub(crate) type Obstacle = fn(&dyn Fault) -> Option<String>;
@@ -38,13 +41,21 @@ pub(super) struct Drawn {
 }
 
 /// Draws a schedule from the faults asked for: `kill` in all its shapes, `kill:leader` in one, `partition:n1>n2+n3`
-/// over these links, or a set of faults.
-pub(super) fn draw(seed: u64, asked: &[String], ground: &Ground<'_>, load_ms: u64) -> anyhow::Result<Drawn> {
-    let (kinds, left_out) = ground.kinds(asked)?;
-    Ok(Drawn {
-        faults: faults::schedule(seed, &kinds, load_ms),
-        left_out,
-    })
+/// over these links, or a set of faults. With `--nemesis-interval` it has the same faults, closer together or further apart.
+pub(super) fn draw(options: &Options, ground: &Ground<'_>) -> anyhow::Result<Drawn> {
+    let (kinds, left_out) = ground.kinds(&options.nemesis)?;
+    let interval = options.nemesis_interval_ms.unwrap_or(DRAWN_INTERVAL_MS);
+    let after_first = options.time_limit_ms.saturating_sub(FIRST_MS) * DRAWN_INTERVAL_MS / interval;
+    let load_ms = options.time_limit_ms.min(FIRST_MS) + after_first;
+    if load_ms > TIME_LIMIT_MS_MAX {
+        bail!("that would be too many faults: raise --nemesis-interval, or lower --time-limit");
+    }
+    let mut faults = faults::schedule(options.seed, &kinds, load_ms);
+    for fault in &mut faults {
+        fault.at_ms = FIRST_MS + (fault.at_ms - FIRST_MS) * interval / DRAWN_INTERVAL_MS;
+        fault.for_ms = fault.for_ms * interval / DRAWN_INTERVAL_MS;
+    }
+    Ok(Drawn { faults, left_out })
 }
 
 impl Ground<'_> {
@@ -258,8 +269,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::plan::Plan;
     use crate::plan::tests::{asked, asked_where, command};
-    use crate::plan::{Options, Plan};
 
     fn ask(target: &str, nemesis: &[&str], obstacle: Obstacle) -> anyhow::Result<Plan> {
         let nemesis = nemesis.join(",");

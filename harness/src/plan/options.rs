@@ -19,6 +19,7 @@ use partita_targets::Reads;
 use partita_workloads::Settings;
 use serde::{Deserialize, Serialize};
 
+use super::usual::{USUAL, concurrency, rate, time};
 use super::{Attached, NODES_MAX, Track, nemesis};
 use crate::names;
 use crate::units;
@@ -64,7 +65,7 @@ pub(crate) struct Options {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) attach: Vec<Attached>,
     /// Number of nodes [default: what is usual for the target, mostly 5]
-    #[arg(long, default_value = "usual", hide_default_value = true, value_parser = nodes)]
+    #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = nodes)]
     pub(crate) nodes: Nodes,
     /// What clients do (see `partita list workloads`) [default: the first that fits the target]
     #[arg(long)]
@@ -103,17 +104,22 @@ pub(crate) struct Options {
     /// Network faults also accept links, as in 'partition:n1>n2+n3'
     #[arg(long, default_value = nemesis::DEFAULT, value_delimiter = ',')]
     pub(crate) nemesis: Vec<String>,
-    /// How long clients work
-    #[arg(long = "time-limit", value_name = "TIME", default_value = "30s", value_parser = units::milliseconds)]
+    /// Mean time from one fault to the next; their lengths are in proportion. 2s suits a system that elects within a second
+    /// [default: the system sets the pace]
+    #[arg(long = "nemesis-interval", value_name = "TIME", conflicts_with = "schedule", value_parser = units::milliseconds)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) nemesis_interval_ms: Option<u64>,
+    /// How long clients work [default: 30s, and up to 2m if the system needs that for the same faults]
+    #[arg(long = "time-limit", value_name = "TIME", default_value = USUAL, hide_default_value = true, value_parser = time)]
     pub(crate) time_limit_ms: u64,
-    /// Number of concurrent clients
-    #[arg(long, default_value_t = 10)]
+    /// Number of concurrent clients [default: 10]
+    #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = concurrency)]
     pub(crate) concurrency: u32,
-    /// Operations per second, over all clients
-    #[arg(long, default_value_t = 500.0)]
+    /// Operations per second, over all clients [default: 500, or fewer if the system is much slower]
+    #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = rate)]
     pub(crate) rate: f64,
-    /// How long a client waits for an operation; after that its outcome is unknown
-    #[arg(long = "operation-timeout", value_name = "TIME", default_value = "1s", value_parser = units::milliseconds)]
+    /// How long a client waits for an operation; after that its outcome is unknown [default: 1s]
+    #[arg(long = "operation-timeout", value_name = "TIME", default_value = USUAL, hide_default_value = true, value_parser = time)]
     pub(crate) operation_timeout_ms: u64,
     /// How nodes are connected: network namespaces with iptables (netns) or with our own switch (switch), or forwarders
     /// on loopback (proxy)
@@ -244,7 +250,7 @@ pub(crate) fn node_names(count: usize) -> Nodes {
 /// A number of nodes, or `usual`, which leaves it to the target.
 fn nodes(text: &str) -> Result<Nodes, String> {
     match text.parse::<u8>() {
-        Err(_) if text == "usual" => Ok(Nodes::new()),
+        Err(_) if text == USUAL => Ok(Nodes::new()),
         // No names stand for the usual number.
         Ok(0) => Err(format!("0 is out of range: 1 to {NODES_MAX}")),
         Ok(count) => Ok(node_names(count.into())),

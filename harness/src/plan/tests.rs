@@ -145,6 +145,73 @@ fn a_shape_can_be_asked_for_by_name() {
 }
 
 #[test]
+fn an_interval_gives_the_same_faults_at_fixed_times() {
+    let (paced, fixed, slow) = (
+        plan("standard"),
+        asked("--nemesis-interval 2s"),
+        asked("--nemesis-interval 6s"),
+    );
+    let (fixed, slow) = (fixed.unwrap(), slow.unwrap());
+    assert!(paced.is_paced && !fixed.is_paced && fixed.faults == paced.faults);
+    assert_eq!(slow.time_limit_ms, 90_000);
+    // The last may be cut off by the time limit.
+    for (slow, fixed) in slow.faults.iter().zip(&fixed.faults[..fixed.faults.len() - 1]) {
+        assert_eq!((&slow.shape, slow.for_ms), (&fixed.shape, 3 * fixed.for_ms));
+        assert_eq!(slow.at_ms - 1_500, 3 * (fixed.at_ms - 1_500));
+    }
+    assert_eq!(command(&slow), "partita run raft --nemesis-interval 6s --seed 7");
+}
+
+#[test]
+fn a_value_that_is_given_holds_strictly_even_if_it_is_the_default() {
+    let given = asked("--time-limit 30s --rate 500").unwrap();
+    assert_eq!(
+        (given.longest_ms(), plan("standard").longest_ms()),
+        (30_000, 120_000)
+    );
+    assert_eq!(
+        command(&given),
+        "partita run raft --time-limit 30s --rate 500 --seed 7"
+    );
+}
+
+#[test]
+fn a_definition_gives_defaults_and_the_command_line_beats_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let with = |name: &str, run: &str, line: &str| {
+        let path = folder.path().join(name);
+        let calls = "read = { get = \"/{key}\" }\nwrite = { put = \"/{key}\", body = \"{value}\" }";
+        let text = format!("[run]\n{run}\n[node]\ncommand = \"true\"\n[register]\n{calls}\n");
+        std::fs::write(&path, text).unwrap();
+        asked(&format!("{} {line}", path.display()))
+    };
+    let run = "nodes = 3\nrate = 50\nconcurrency = 6\ntime_limit = \"1m\"\noperation-timeout = \"3s\"\n\
+               nemesis_interval = \"8s\"";
+    let values = |plan: Plan| {
+        let times = [plan.longest_ms(), plan.operation_timeout_ms];
+        (
+            plan.nodes.len(),
+            plan.rate,
+            plan.concurrency,
+            times,
+            plan.nemesis_interval_ms,
+        )
+    };
+    assert_eq!(
+        values(with("a.toml", run, "").unwrap()),
+        (3, 50.0, 6, [60_000, 3_000], Some(8_000))
+    );
+    let line =
+        "--nodes 5 --rate 500 --concurrency 10 --time-limit 30s --operation-timeout 1s --nemesis-interval 2s";
+    assert_eq!(
+        values(with("b.toml", run, line).unwrap()),
+        (5, 500.0, 10, [30_000, 1_000], Some(2_000))
+    );
+    let refusal = format!("{:#}", with("c.toml", "rate = 0", "").unwrap_err());
+    assert!(refusal.contains("c.toml:2: it must be more than 0"), "{refusal}");
+}
+
+#[test]
 fn bounds_are_kept() {
     for line in [
         "--nodes 0",
@@ -154,6 +221,7 @@ fn bounds_are_kept() {
         "--rate 0",
         "--time-limit 0s",
         "--time-limit 25h",
+        "--nemesis-interval 0s",
     ] {
         let told = refused(line);
         assert!(told.contains("is out of range: "), "{line}: {told}");

@@ -105,7 +105,7 @@ async fn worker(
 ) -> anyhow::Result<u64> {
     let (cluster, operations) = (&clients.cluster, &clients.operations);
     let concurrency = u64::from(clients.concurrency);
-    let home = number as usize % cluster.len();
+    let mut home = number as usize % cluster.len();
     let seat = number / u32::try_from(cluster.len())?;
     let mut process = first + u64::from(number);
     let mut idle = clients.started.take(process);
@@ -152,10 +152,17 @@ async fn worker(
         // `stop` does not cut this short: an operation that was begun is awaited, to its end or its timeout.
         let completion = client.perform(request).await;
         let unknown = completion.outcome == Outcome::Info;
+        let is_refused = completion.error.is_some() && completion.observed.is_none();
+        // The last client that has something left to read must not keep asking a node that serves nobody.
+        let moves_on = (unknown || is_refused) && operations.are_final();
         let recorded = operations.complete(process, op, node, completion);
         recorded.context(CANNOT_RECORD)?;
-        if unknown {
-            // The operation may still take effect, so no other may be performed in the name of this process.
+        if moves_on {
+            home = (home + 1) % cluster.len();
+        }
+        if unknown || moves_on {
+            // The operation may still take effect, so no other may be performed in the name of this process. And a process
+            // keeps its node.
             process += concurrency;
         } else {
             idle = Some(client);

@@ -55,18 +55,10 @@ pub(crate) fn create(runs: &Path, plan: &Plan, started: SystemTime) -> anyhow::R
     for node in &plan.nodes {
         fs::create_dir_all(node_directory(&directory, node).join("data")).with_context(cannot)?;
     }
-    let text = match plan.target.definition() {
-        None => toml::to_string(plan),
-        // The run keeps its own, whatever becomes of that one.
-        Some(definition) => {
-            fs::write(directory.join(DEFINITION), definition).with_context(cannot)?;
-            toml::to_string(&Options {
-                target: DEFINITION.to_owned(),
-                ..(**plan).clone()
-            })
-        }
-    };
-    let text = text.context("the plan can't be put in words")?;
+    if let Some(definition) = plan.target.definition() {
+        fs::write(directory.join(DEFINITION), definition).with_context(cannot)?;
+    }
+    let text = plan_text(plan, Options::clone(plan))?;
     let mut file = File::create_new(directory.join("plan.toml")).with_context(cannot)?;
     file.write_all(text.as_bytes())
         .and_then(|()| file.lock())
@@ -74,6 +66,33 @@ pub(crate) fn create(runs: &Path, plan: &Plan, started: SystemTime) -> anyhow::R
     point_latest(&runs, &directory)
         .with_context(|| format!("`{}` can't be made", runs.join("latest").display()))?;
     Ok((directory, file))
+}
+
+/// `plan.toml` with these options.
+fn plan_text(plan: &Plan, mut options: Options) -> anyhow::Result<String> {
+    // The run keeps its own definition, whatever becomes of the original.
+    if plan.target.definition().is_some() {
+        DEFINITION.clone_into(&mut options.target);
+    }
+    toml::to_string(&options).context("the plan can't be put in words")
+}
+
+/// Replaces `plan.toml` by the plan as it was carried out.
+///
+/// # Errors
+/// When it can't be written.
+pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: Options) -> anyhow::Result<()> {
+    let (new, path) = (run.join(".plan.toml"), run.join("plan.toml"));
+    let text = plan_text(plan, carried_out)?;
+    let replace = || {
+        let mut file = File::create(&new)?;
+        file.write_all(text.as_bytes())?;
+        file.lock()?;
+        // Like the first, it stays locked while the controller lives.
+        std::mem::forget(file);
+        fs::rename(&new, &path)
+    };
+    replace().with_context(|| format!("`{}` can't be written", path.display()))
 }
 
 /// A node's own directory.

@@ -9,6 +9,7 @@ use partita_history::{FaultOutcome, FaultPhase, History, Outcome, counted};
 use partita_reports::run::{Outcomes, Rate, Summary, count_faults};
 use partita_workloads::Workload;
 
+use super::unread::Unread;
 use super::useless;
 use crate::child::INTERRUPTED;
 use crate::plan::Plan;
@@ -33,6 +34,8 @@ pub(crate) struct Observed {
     pub(crate) load_seconds: f64,
     /// Operations in that time.
     pub(crate) load: super::recorder::Counts,
+    /// The rate that was requested instead of our default, if the system was too slow for that.
+    pub(crate) lowered_rate: Option<f64>,
     /// Snapshots that nodes were seen to install, where they tell.
     pub(crate) snapshots_installed: Option<u64>,
     /// Exits that nobody caused, each in words.
@@ -45,8 +48,10 @@ pub(crate) struct Observed {
     pub(crate) leaders_apart: Option<Option<String>>,
     /// Why the cluster did not recover when all faults were healed; none if it did.
     pub(crate) not_recovered: Option<String>,
-    /// Is that all that kept it from it: that not everything could be read?
-    pub(crate) unread: bool,
+    /// What could not be read, if that is all that kept it from it.
+    pub(crate) unread: Option<Unread>,
+    /// What was unread when the final reads were given up, because the run was invalid anyway.
+    pub(crate) given_up: Option<String>,
 }
 
 /// Fills in everything of the summary that follows from the history and from what was observed.
@@ -61,7 +66,7 @@ pub(crate) fn judge(
     summary.time_zero_us = observed.time_zero_us;
     summary.ended.clone_from(&observed.ended);
     summary.rate = Rate {
-        asked: plan.rate,
+        asked: observed.lowered_rate.unwrap_or(plan.rate),
         invoked: per_second(observed.load.invoked, observed.load_seconds),
         ok: per_second(observed.load.ok, observed.load_seconds),
     };
@@ -77,10 +82,10 @@ pub(crate) fn judge(
     summary.not_exercised = not_exercised(plan, workload, history, observed);
     let has_leader = plan.target.has_leader();
     let is_defined = plan.target.definition().is_some();
-    let recovery = if is_defined && observed.unread && useless::is_among(plan, history, observed) {
+    let recovery = if is_defined && observed.unread.is_some() && useless::is_among(plan, history, observed) {
         useless::recovery()
     } else {
-        recovery(observed, has_leader)
+        recovery(observed, history, has_leader)
     };
     summary.checks = vec![linearizability];
     summary.checks.extend(useless::answers(history));
@@ -274,31 +279,54 @@ fn leaders(apart: &Option<String>) -> Analysis {
     }
 }
 
-/// A cluster that does not come back when all faults are gone is a finding.
-fn recovery(observed: &Observed, has_leader: bool) -> Analysis {
-    if observed.ended == VIOLATION {
-        return Analysis {
-            checker: "recovery".into(),
-            verdict: Verdict::NotExercised,
-            reason: "not checked, because the run ended at its first violation".into(),
-            ..Analysis::default()
-        };
-    }
+/// A cluster that does not come back when all faults are gone is a finding, and so is one that stops serving without any.
+fn recovery(observed: &Observed, history: &History, has_leader: bool) -> Analysis {
+    let never_worked = |unread: &Unread| unread.never_worked(history);
+    let had_faults = history
+        .faults
+        .iter()
+        .any(|event| event.value.phase == FaultPhase::Healed);
+    let (verdict, reason) = match (&observed.not_recovered, &observed.given_up) {
+        _ if observed.ended == VIOLATION => (
+            Verdict::NotExercised,
+            "not checked, because the run ended at its first violation".into(),
+        ),
+        (Some(why), _) if observed.unread.as_ref().is_some_and(never_worked) => (
+            Verdict::NotExercised,
+            format!(
+                "not judged: {why}. Those calls did not succeed before either, so look at the client first"
+            ),
+        ),
+        (Some(why), unread) => {
+            let what = match had_faults {
+                true => "did not recover after all faults were healed",
+                false => "stopped serving without any fault, and did not recover",
+            };
+            let unread = unread
+                .as_ref()
+                .map_or(String::new(), |unread| format!("; {unread}"));
+            (Verdict::Invalid, format!("the cluster {what}: {why}{unread}"))
+        }
+        (None, Some(unread)) => (
+            Verdict::NotExercised,
+            format!("not waited for, because a violation was certain: {unread}"),
+        ),
+        (None, None) => {
+            let agreed = if has_leader {
+                "all agreed on one leader, "
+            } else {
+                ""
+            };
+            let reason = format!(
+                "after all faults were healed, every node answered, {agreed}and every key could be read"
+            );
+            (Verdict::Valid, reason)
+        }
+    };
     Analysis {
         checker: "recovery".into(),
-        verdict: if observed.not_recovered.is_none() {
-            Verdict::Valid
-        } else {
-            Verdict::Invalid
-        },
-        reason: match &observed.not_recovered {
-            None if has_leader => {
-                "after all faults were healed, every node answered, all agreed on one leader, and every key could be read"
-                    .into()
-            }
-            None => "after all faults were healed, every node answered, and every key could be read".into(),
-            Some(why) => format!("the cluster did not recover after all faults were healed: {why}"),
-        },
+        verdict,
+        reason,
         ..Analysis::default()
     }
 }
@@ -357,218 +385,4 @@ fn reason(summary: &Summary) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use partita_history::{Event, FaultEvent, FaultValue};
-
-    use super::*;
-    use crate::plan::tests::plan;
-
-    fn workload() -> &'static dyn Workload {
-        partita_workloads::find("register").unwrap()
-    }
-
-    fn rich_history() -> History {
-        use partita_history::{EventType, OpEvent, Value};
-        let mut history = History::default();
-        for (i, f) in ["read", "write", "cas"].iter().cycle().take(300).enumerate() {
-            for kind in [EventType::Invoke, EventType::Ok] {
-                let event = OpEvent {
-                    index: 0,
-                    time: i as u64,
-                    process: 0,
-                    kind,
-                    f: (*f).into(),
-                    key: None,
-                    value: Value::Null,
-                    observed: None,
-                    node: None,
-                    error: None,
-                };
-                history.push(Event::Op(event)).unwrap();
-            }
-        }
-        history
-    }
-
-    fn verdict(plan: &Plan, history: &History, observed: &Observed, check: Verdict) -> (Verdict, String) {
-        let mut summary = Summary::default();
-        let analysis = Analysis {
-            verdict: check,
-            reason: "so said the checker".into(),
-            ..Analysis::default()
-        };
-        judge(&mut summary, plan, workload(), history, observed, analysis);
-        assert_eq!(summary.exit_code, summary.verdict.exit_code());
-        (summary.verdict, summary.reason)
-    }
-
-    #[test]
-    fn a_pass_is_never_given_for_work_that_was_not_done() {
-        let calm = plan("none");
-        let observed = Observed {
-            ended: "time limit".into(),
-            ..Observed::default()
-        };
-        assert_eq!(
-            verdict(&calm, &rich_history(), &observed, Verdict::Valid).0,
-            Verdict::Valid
-        );
-        assert_eq!(
-            verdict(&calm, &History::default(), &observed, Verdict::Valid).0,
-            Verdict::NotExercised
-        );
-        let (judged, why) = verdict(&plan("kill"), &rich_history(), &observed, Verdict::Valid);
-        assert_eq!(judged, Verdict::NotExercised);
-        assert!(why.contains("no `kill` took effect"), "{why}");
-        let interrupted = Observed {
-            ended: "interrupted".into(),
-            ..Observed::default()
-        };
-        let early =
-            "nothing was violated, but too little was done: the run was interrupted before its time limit";
-        for (plan, history) in [(&calm, rich_history()), (&plan("kill"), History::default())] {
-            // Whatever else there was too little of.
-            for checked in [Verdict::Valid, Verdict::NotExercised] {
-                let (judged, why) = verdict(plan, &history, &interrupted, checked);
-                assert_eq!((judged, why.as_str()), (Verdict::NotExercised, early));
-            }
-        }
-        let mut summary = Summary::default();
-        not_begun(&mut summary);
-        assert_eq!((summary.verdict, summary.exit_code), (Verdict::NotExercised, 3));
-        assert!(summary.reason.ends_with("interrupted while its nodes started"));
-    }
-
-    fn injected(planned: &PlannedFault, outcome: FaultOutcome) -> Event {
-        let value = FaultValue {
-            id: planned.id,
-            phase: FaultPhase::Injected,
-            outcome: Some(outcome),
-            what: String::new(),
-            started: 0,
-            nodes: vec!["n1".into()],
-            roles: BTreeMap::new(),
-            links: Vec::new(),
-            effect: None,
-            evidence: String::new(),
-        };
-        Event::Fault(FaultEvent {
-            index: 0,
-            time: 300,
-            f: planned.fault.clone(),
-            value,
-        })
-    }
-
-    /// Nothing else can stand for a fault that somebody has put at its place by name.
-    #[test]
-    fn a_fault_that_is_required_must_itself_take_effect() {
-        let mut plan = plan("kill");
-        plan.faults.truncate(2);
-        let observed = Observed {
-            ended: "time limit".into(),
-            ..Observed::default()
-        };
-        for (required, expected) in [(false, Verdict::Valid), (true, Verdict::NotExercised)] {
-            plan.faults[1].required = required;
-            let mut history = rich_history();
-            for (planned, outcome) in plan
-                .faults
-                .iter()
-                .zip([FaultOutcome::Took, FaultOutcome::Skipped])
-            {
-                history.push(injected(planned, outcome)).unwrap();
-            }
-            let (judged, why) = verdict(&plan, &history, &observed, Verdict::Valid);
-            assert_eq!(judged, expected, "{why}");
-            assert_eq!(why.contains("did not take effect"), required, "{why}");
-        }
-    }
-
-    #[test]
-    fn a_plan_made_by_hand_must_take_effect_as_well() {
-        let observed = Observed {
-            ended: "time limit".into(),
-            ..Observed::default()
-        };
-        let judged = |plan: &Plan| verdict(plan, &rich_history(), &observed, Verdict::Valid);
-        let mut unasked = plan("kill");
-        unasked.nemesis.clear();
-        let (it, why) = judged(&unasked);
-        assert_eq!(it, Verdict::NotExercised);
-        assert!(why.contains("no `kill` took effect, of "), "{why}");
-        let mut taken_out = plan("kill");
-        taken_out.faults.clear();
-        let (it, why) = judged(&taken_out);
-        assert_eq!(it, Verdict::NotExercised);
-        assert!(why.contains("the plan has no `kill`"), "{why}");
-    }
-
-    #[test]
-    fn every_kind_of_fault_that_was_asked_for_and_never_took_is_missed() {
-        // Of all targets the one that nothing is left out for.
-        let line = "viewstamped --binary-b /tmp/b --nemesis all --time-limit 900s";
-        let all = crate::plan::tests::asked(line).unwrap();
-        let observed = Observed {
-            ended: "time limit".into(),
-            ..Observed::default()
-        };
-        let missed = |but: &str, outcome| {
-            let mut history = rich_history();
-            for planned in &all.faults {
-                let outcome = if planned.fault == but {
-                    outcome
-                } else {
-                    FaultOutcome::Took
-                };
-                history.push(injected(planned, outcome)).unwrap();
-            }
-            verdict(&all, &history, &observed, Verdict::Valid)
-        };
-        assert_eq!(missed("", FaultOutcome::Skipped).0, Verdict::Valid);
-        for fault in partita_nemesis::fault::ALL {
-            for outcome in [FaultOutcome::Skipped, FaultOutcome::Uncertain] {
-                let (judged, why) = missed(fault.name(), outcome);
-                assert_eq!(judged, Verdict::NotExercised, "{}", fault.name());
-                assert!(
-                    why.contains(&format!("no `{}` took effect", fault.name())),
-                    "{why}"
-                );
-            }
-        }
-    }
-
-    #[test]
-    fn findings_outrank_a_poor_run_and_name_themselves() {
-        let observed = Observed {
-            ended: "interrupted".into(),
-            ..Observed::default()
-        };
-        let (judged, why) = verdict(&plan("kill"), &History::default(), &observed, Verdict::Invalid);
-        assert_eq!((judged, why.as_str()), (Verdict::Invalid, "so said the checker"));
-        let crashed = Observed {
-            unexpected_exits: vec!["n1: exit 101".into()],
-            ..Observed::default()
-        };
-        let (judged, why) = verdict(&plan("none"), &rich_history(), &crashed, Verdict::Valid);
-        assert_eq!(
-            (judged, why.as_str()),
-            (Verdict::Invalid, "a node ended by itself: n1: exit 101")
-        );
-        let twice = Observed {
-            unexpected_exits: vec!["n1: exit 101".into(), "n2: signal 11".into()],
-            ..Observed::default()
-        };
-        let (_, why) = verdict(&plan("none"), &rich_history(), &twice, Verdict::Valid);
-        let expected = "nodes ended by themselves, 2 times: n1: exit 101; and n2: signal 11";
-        assert_eq!(why, expected, "none is only counted");
-        let stuck = Observed {
-            not_recovered: Some("no leader is known".into()),
-            ..Observed::default()
-        };
-        assert_eq!(
-            verdict(&plan("none"), &rich_history(), &stuck, Verdict::Valid).0,
-            Verdict::Invalid
-        );
-    }
-}
+mod tests;

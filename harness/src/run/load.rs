@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use partita_nemesis::schedule::{self, Conductor};
+use partita_nemesis::schedule::Conductor;
 use tokio::sync::watch;
 
 use super::directory;
 use super::invariants::Invariants;
 use super::judge::VIOLATION;
 use super::online::{Alarm, Follower};
+use super::pacing::Nemesis;
 use super::phases::{Notes, Setting, Stage};
 use crate::child::INTERRUPTED;
 use crate::plan::OnViolation;
@@ -44,16 +45,11 @@ async fn under_faults(
 ) -> anyhow::Result<u64> {
     let (recorder, observed) = (&stage.recorder, &mut notes.observed);
     let (stop, stopped) = watch::channel(false);
-    let (stop_faults, faults_stopped) = watch::channel(false);
     let mut work = {
         let clients = stage.clients.clone();
         tokio::spawn(async move { clients.work(0, &stopped).await })
     };
-    let nemesis = {
-        let (conductor, faults) = (conductor(setting, stage), setting.plan.faults.clone());
-        tokio::spawn(async move { schedule::run(&conductor, &faults, faults_stopped).await })
-    };
-    let end = recorder.moment(0) + setting.plan.time_limit();
+    let mut nemesis = Nemesis::start(setting, stage, conductor(setting, stage));
     let violated = async {
         let alarm = follower.alarm().await;
         match setting.plan.on_violation {
@@ -70,7 +66,7 @@ async fn under_faults(
     let mut frozen = Ok(());
     let early = tokio::select! {
         () = setting.progress.show(recorder) => unreachable!("progress is shown until the load ends"),
-        () = tokio::time::sleep_until(end.into()) => { observed.ended = "time limit".into(); None }
+        () = nemesis.until_the_end(follower) => { observed.ended = "time limit".into(); None }
         () = setting.progress.interrupted() => { observed.ended = INTERRUPTED.into(); None }
         () = broken => { observed.ended = VIOLATION.into(); None }
         alarm = violated => {
@@ -86,14 +82,13 @@ async fn under_faults(
     observed.load_seconds = recorder.now() as f64 / 1e9;
     observed.load = recorder.counts();
     stop.send_replace(true);
-    stop_faults.send_replace(true);
-    let nemesis = nemesis.await.context("the nemesis panicked");
+    let nemesis = nemesis.finish(notes).await;
     let next = match early {
         Some(ended) => ended,
         None => work.await,
     };
     let next = next.context("the clients panicked")??;
-    nemesis??;
+    nemesis?;
     frozen?;
     match recorder.broken() {
         Some(error) => bail!("can't write the history: {error}"),

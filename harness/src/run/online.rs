@@ -134,6 +134,11 @@ impl Follower {
         }
     }
 
+    /// Whether it has seen a violation.
+    pub(crate) fn is_alarmed(&self) -> bool {
+        self.alarm.borrow().is_some()
+    }
+
     /// Waits until all is followed, given back the tap that told of it; but no longer than `patience`.
     ///
     /// # Errors

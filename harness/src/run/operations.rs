@@ -12,6 +12,7 @@ use partita_workloads::Workload;
 
 use super::online::Tap;
 use super::recorder::Recorder;
+use super::unread::Unread;
 use crate::plan::Plan;
 
 /// Gives operations to the clients, and reports what becomes of them to the recorder, the generator and the online
@@ -28,6 +29,8 @@ struct Inner {
     pace: Pace,
     rng: Random,
     tap: Option<Tap>,
+    /// None before the final reads.
+    unread: Option<Unread>,
 }
 
 impl Operations {
@@ -38,6 +41,7 @@ impl Operations {
             pace: Pace::new(plan.seed, plan.rate),
             rng: random(plan.seed, "operations"),
             tap: Some(tap),
+            unread: None,
         };
         Operations {
             recorder,
@@ -108,6 +112,22 @@ impl Operations {
         let generator = std::mem::replace(&mut inner.generator, Box::new(UntilOk::new([], 0)));
         inner.generator = generator.finally();
         inner.pace = pace;
+        inner.unread = Some(Unread::default());
+    }
+
+    /// From now on, operations begin at this pace.
+    pub(super) fn set_pace(&self, pace: Pace) {
+        self.lock().pace = pace;
+    }
+
+    /// Looks at the final reads; `None` if they have not begun.
+    pub(super) fn unread<T>(&self, look: impl FnOnce(&Unread) -> T) -> Option<T> {
+        self.lock().unread.as_ref().map(look)
+    }
+
+    /// Whether the final reads have begun.
+    pub(super) fn are_final(&self) -> bool {
+        self.lock().unread.is_some()
     }
 
     /// Ends the reports to the online checker, and returns the tap.
@@ -125,6 +145,9 @@ impl Inner {
     fn record(&mut self, recorder: &Recorder, event: OpEvent) -> io::Result<()> {
         let event = recorder.operation(event)?;
         self.generator.update(&event);
+        if let Some(unread) = &mut self.unread {
+            unread.note(&event);
+        }
         if let Some(tap) = &mut self.tap {
             tap.tell(event.index, event);
         }

@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 
+use super::service::Service;
+
 /// Records events, and counts them.
 ///
 /// One lock covers the clock and the files. So lines are in the order of events, times never go backwards, and the operating
@@ -24,6 +26,7 @@ struct Inner {
     line: Vec<u8>,
     index: u64,
     counts: Counts,
+    service: Service,
     broken: Option<String>,
 }
 
@@ -46,6 +49,7 @@ impl Recorder {
             line: Vec::new(),
             index: 0,
             counts: Counts::default(),
+            service: Service::default(),
             broken: None,
         };
         Ok(Recorder {
@@ -68,6 +72,7 @@ impl Recorder {
     pub(crate) fn operation(&self, mut event: OpEvent) -> io::Result<OpEvent> {
         let mut inner = self.lock();
         (event.index, event.time) = (inner.index, self.now());
+        inner.service.note(&event);
         let event = Event::Op(event);
         inner.write(&event)?;
         match event {
@@ -103,6 +108,11 @@ impl Recorder {
     /// How many events were recorded so far.
     pub(crate) fn counts(&self) -> Counts {
         self.lock().counts
+    }
+
+    /// How writes were served so far.
+    pub(super) fn service(&self) -> Service {
+        self.lock().service
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {

@@ -12,13 +12,14 @@ use tokio::sync::watch;
 use super::judge::VIOLATION;
 use super::online::Follower;
 use super::phases::{Notes, Setting, Stage};
+use super::unread::Unread;
 use crate::plan::OnViolation;
 
 /// How often nodes are restarted that ended because of what a fault left behind.
 const RESTART_EVERY: Duration = Duration::from_secs(1);
 /// Final reads per second.
 const FINAL_RATE: f64 = 200.0;
-/// How long a run that is to stop at a violation still goes on here. A broken cluster would use up every time limit, but one that
+/// How long the cluster is waited for once the run is certainly invalid. A broken cluster would use up every time limit, but one that
 /// works is done by then, and what is read may explain the violation.
 const GRACE: Duration = Duration::from_secs(3);
 
@@ -38,7 +39,7 @@ pub(super) async fn run(
             return Ok(());
         }
     }
-    final_reads(setting, stage, next, violated, notes).await
+    final_reads(setting, stage, follower, next, violated, notes).await
 }
 
 /// Ends soon after the run is certainly invalid, if it is to stop then. A cluster that others use must recover all the same.
@@ -79,8 +80,13 @@ async fn recover(setting: &Setting<'_>, stage: &Stage, notes: &mut Notes) -> any
             }
         }
     };
+    // A node that ended by itself is not started again, so the cluster can't become whole.
+    let limit = match cluster.unexpected_exits().is_empty() {
+        true => setting.target.recovery_limit(),
+        false => GRACE,
+    };
     notes.observed.not_recovered = tokio::select! {
-        ready = stage.watch.ready(setting.target.recovery_limit(), || None) => ready.err(),
+        ready = stage.watch.ready(limit, || None) => ready.err(),
         error = restarting => return Err(error.into()),
     };
     // A node that ended by itself is a finding. Anything else that isn't as before is our own failure.
@@ -98,37 +104,65 @@ fn changes_members(fault: &str) -> bool {
     fault::find(fault).is_some_and(|fault| fault.needs() == Some(Capability::Members))
 }
 
+/// Why final reads end before all are answered.
+enum Unfinished {
+    /// The cluster had all its time.
+    Late,
+    /// The verdict is certain, and no read succeeds.
+    Stalled,
+    /// The run is to stop at a violation.
+    Violated,
+}
+
 /// Reads everything that was used, until each read is answered, time is up, or `violated` ends.
 async fn final_reads(
     setting: &Setting<'_>,
     stage: &Stage,
+    follower: &Follower,
     next: u64,
     violated: impl Future<Output = ()>,
     notes: &mut Notes,
 ) -> anyhow::Result<()> {
     setting.progress.phase("final reads");
     let _lap = setting.times.lap("final reads");
-    let pace = Pace::new(setting.plan.seed, FINAL_RATE);
-    stage.clients.operations.finally(pace);
+    let operations = &stage.clients.operations;
+    operations.finally(Pace::new(setting.plan.seed, FINAL_RATE));
     let (stop, stopped) = watch::channel(false);
     let limit = setting.target.recovery_limit();
+    let observed = &mut notes.observed;
+    let is_certain = || {
+        observed.not_recovered.is_some()
+            || follower.is_alarmed()
+            || !stage.ground.cluster.unexpected_exits().is_empty()
+    };
+    let stalled = async {
+        let period = GRACE.max(stage.clients.options.timeout);
+        loop {
+            let before = operations.unread(|unread| unread.succeeded);
+            tokio::time::sleep(period).await;
+            if is_certain() && before == operations.unread(|unread| unread.succeeded) {
+                return;
+            }
+        }
+    };
     let mut work = pin!(stage.clients.work(next, &stopped));
-    let is_late = tokio::select! {
+    let unfinished = tokio::select! {
+        biased;
         done = &mut work => return done.map(drop),
-        () = tokio::time::sleep(limit) => true,
-        () = violated => false,
+        () = violated => Unfinished::Violated,
+        () = tokio::time::sleep(limit) => Unfinished::Late,
+        () = stalled => Unfinished::Stalled,
     };
     stop.send_replace(true);
     work.await?;
-    if is_late {
-        let why = format!(
-            "after {} s not everything that was used could be read",
-            limit.as_secs()
-        );
-        notes.observed.unread = notes.observed.not_recovered.is_none();
-        notes.observed.not_recovered.get_or_insert(why);
-    } else {
-        notes.observed.ended = VIOLATION.into();
+    let unread = operations.unread(Unread::clone).unwrap_or_default();
+    match unfinished {
+        Unfinished::Late if observed.not_recovered.is_none() => {
+            observed.not_recovered = Some(format!("after {} s {}", limit.as_secs(), unread.in_words()));
+            observed.unread = Some(unread);
+        }
+        Unfinished::Late | Unfinished::Stalled => observed.given_up = Some(unread.in_words()),
+        Unfinished::Violated => observed.ended = VIOLATION.into(),
     }
     Ok(())
 }

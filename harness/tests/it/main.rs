@@ -23,6 +23,7 @@ mod mariadb;
 mod new;
 mod nightly;
 mod online;
+mod pace;
 mod postgres;
 mod programs;
 mod runs;

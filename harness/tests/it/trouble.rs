@@ -473,14 +473,16 @@ fn a_cluster_that_answers_nothing_in_the_end_has_not_recovered() {
         &[&arguments[..], &[program.to_str().unwrap()]].concat(),
     );
     assert_eq!(output.status.code(), Some(1), "{}", told(&output));
-    assert!(
-        json(&output)["reason"]
-            .as_str()
-            .unwrap()
-            .contains("did not recover"),
-        "{}",
-        told(&output)
-    );
+    let reason = json(&output)["reason"].to_string();
+    for part in [
+        "did not recover",
+        "without any fault",
+        "keys r0, ",
+        " at n1;",
+        "tries ended with: ",
+    ] {
+        assert!(reason.contains(part), "{reason}");
+    }
 }
 
 #[test]

@@ -34,6 +34,10 @@ impl Fault for CommandFault {
         ]
     }
 
+    fn isolates(&self) -> bool {
+        true
+    }
+
     fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected> {
         Box::pin(async move {
             let hit = match Hit::aim(self, context, planned).await {

@@ -39,6 +39,10 @@ impl Fault for CutFault {
         true
     }
 
+    fn isolates(&self) -> bool {
+        true
+    }
+
     fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected> {
         Box::pin(inject(context, planned, self.interference))
     }

@@ -15,6 +15,7 @@ pub(super) const FREEZE: NodeFault = NodeFault {
     name: "freeze",
     summary: "Freezes the control group of a node (cgroup.freeze, or the freezer of cgroup v1). Healing thaws it.",
     nodes_were: "frozen",
+    isolates: true,
     lengths_ms: PAUSES_MS,
     impossible,
     means,

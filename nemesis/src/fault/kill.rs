@@ -14,6 +14,7 @@ pub(super) const KILL: NodeFault = NodeFault {
     name: "kill",
     summary: "Kills node processes (SIGKILL). Healing restarts them with their data.",
     nodes_were: "killed",
+    isolates: true,
     act: |hit| Box::pin(inject(hit)),
     ..NodeFault::PLAIN
 };

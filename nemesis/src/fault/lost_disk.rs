@@ -16,6 +16,7 @@ pub(super) const LOST_DISK: NodeFault = NodeFault {
     summary: "Kills nodes and deletes all of their data. A run always hits the same minority. Healing restarts them with \
               empty disks.",
     nodes_were: "killed and lost its data",
+    isolates: true,
     shapes: SPOILING_SHAPES,
     least_nodes: SPOILING_NODES,
     needs: Some(Capability::EmptyDisks),

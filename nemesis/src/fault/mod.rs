@@ -245,6 +245,11 @@ pub trait Fault: Sync {
         false
     }
 
+    /// Whether a node that it hits can't work with the others while it lasts, so that they must replace a leader.
+    fn isolates(&self) -> bool {
+        false
+    }
+
     /// Why it is not possible on this machine, and how to change that; `None` if no obstacle is known. This may start a process
     /// to try it, so call it before there are threads.
     fn impossible(&self) -> Option<String> {

@@ -38,6 +38,8 @@ pub(super) struct NodeFault {
     pub(super) harsh: bool,
     /// Whether it only makes nodes take longer.
     pub(super) slows: bool,
+    /// Whether nodes can't work with the others while it lasts.
+    pub(super) isolates: bool,
     pub(super) settings: &'static [Setting],
     pub(super) go_together: fn(&Settings) -> Result<(), String>,
     pub(super) impossible: fn() -> Option<String>,
@@ -63,6 +65,7 @@ impl NodeFault {
         lasts: true,
         harsh: false,
         slows: false,
+        isolates: false,
         settings: &[],
         go_together: |_| Ok(()),
         impossible: || None,
@@ -125,6 +128,10 @@ impl Fault for NodeFault {
 
     fn slows(&self) -> bool {
         self.slows
+    }
+
+    fn isolates(&self) -> bool {
+        self.isolates
     }
 
     fn settings(&self) -> &'static [Setting] {

@@ -14,6 +14,7 @@ pub(super) const PAUSE: NodeFault = NodeFault {
     name: "pause",
     summary: "Pauses node processes (SIGSTOP). Healing resumes them (SIGCONT).",
     nodes_were: "paused",
+    isolates: true,
     lengths_ms: PAUSES_MS,
     act: |hit| Box::pin(inject(hit)),
     ..NodeFault::PLAIN

@@ -12,6 +12,7 @@ pub(super) const POWER_CUT: NodeFault = NodeFault {
     name: "power-cut",
     summary: "Kills nodes and discards what they had not synced to disk. Healing restarts them.",
     nodes_were: "hit by a power failure",
+    isolates: true,
     needs_disk: Some(Reach::Everything),
     act: |hit| {
         Box::pin(async move {

@@ -12,6 +12,7 @@ pub(super) const STOP: NodeFault = NodeFault {
     name: "stop",
     summary: "Stops node processes gracefully (SIGTERM), as a deployment does. Healing starts them again.",
     nodes_were: "stopped",
+    isolates: true,
     act: |hit| Box::pin(inject(hit)),
     ..NodeFault::PLAIN
 };

@@ -12,6 +12,7 @@ pub(super) const TORN_WRITES: NodeFault = NodeFault {
     name: "torn-writes",
     summary: "Kills nodes in the middle of a write; the disk keeps only its first sectors. Healing restarts them.",
     nodes_were: "hit by a power failure during a write",
+    isolates: true,
     needs_disk: Some(Reach::Everything),
     act: |hit| Box::pin(inject(hit)),
     ..NodeFault::PLAIN

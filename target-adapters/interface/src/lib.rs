@@ -127,7 +127,7 @@ pub use fault::{CommandFault, FaultCommands};
 pub use observer::{Checksum, Observer, Status};
 pub use partita_history::{Outcome, Value};
 pub use target::{
-    ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, Program, Start, Surroundings, Target,
+    ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, Program, RunDefaults, Start, Surroundings, Target,
 };
 
 /// A future that can be sent to another thread. It makes traits with async methods usable as objects.

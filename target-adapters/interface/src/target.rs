@@ -77,6 +77,11 @@ pub trait Target: Send + Sync {
         DEFAULT_NODES
     }
 
+    /// What a run takes for the options that the user leaves out.
+    fn run_defaults(&self) -> RunDefaults {
+        RunDefaults::default()
+    }
+
     /// Finds the program of the nodes, and its version.
     ///
     /// # Errors
@@ -296,6 +301,22 @@ impl Options {
         let program = self.own_program.display().to_string();
         vec![program, "helper".into(), target.into()]
     }
+}
+
+/// A target's own defaults for options of a run. Where there is none, Partita's default holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct RunDefaults {
+    /// `--concurrency`.
+    pub concurrency: Option<u32>,
+    /// `--rate`.
+    pub rate: Option<f64>,
+    /// `--operation-timeout`.
+    pub operation_timeout: Option<Duration>,
+    /// `--time-limit`.
+    pub time_limit: Option<Duration>,
+    /// `--nemesis-interval`.
+    pub nemesis_interval: Option<Duration>,
 }
 
 /// The folder and environment of a program.

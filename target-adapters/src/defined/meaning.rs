@@ -11,7 +11,7 @@ use super::calls::{Ask, Calls, Told};
 use super::places::Places;
 use super::template::Template;
 use crate::own::Functions;
-use crate::{Capability, CommandFault};
+use crate::{Capability, CommandFault, RunDefaults};
 
 pub(super) struct Definition {
     /// Its text, as it can be read anywhere else.
@@ -33,6 +33,9 @@ pub(super) struct Definition {
     pub(super) found: Option<Vec<Template>>,
     /// How long the cluster may take to start, and to recover.
     pub(super) limits: [Option<Duration>; 2],
+    /// How many nodes a cluster has if the user doesn't say.
+    pub(super) nodes: usize,
+    pub(super) run_defaults: RunDefaults,
     /// The number of the signal that asks a node to end, if not SIGTERM.
     pub(super) stop_signal: Option<i32>,
     /// What prints the version.

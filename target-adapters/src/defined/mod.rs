@@ -187,6 +187,14 @@ impl Target for Defined {
         self.definition.needs_own_addresses
     }
 
+    fn usual_nodes(&self) -> usize {
+        self.definition.nodes
+    }
+
+    fn run_defaults(&self) -> crate::RunDefaults {
+        self.definition.run_defaults
+    }
+
     fn start_limit(&self) -> Duration {
         self.definition.limits[0].unwrap_or(DEFAULT_LIMIT)
     }

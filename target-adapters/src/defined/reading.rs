@@ -2,6 +2,7 @@
 
 mod attached;
 mod clients;
+mod run;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -168,6 +169,8 @@ impl Source<'_> {
                 self.limit(tables.cluster.start_limit.as_ref())?,
                 self.limit(tables.cluster.recovery_limit.as_ref())?,
             ],
+            nodes: self.nodes(&tables.run)?,
+            run_defaults: self.run_defaults(&tables.run)?,
             stop_signal: tables
                 .node
                 .stop

@@ -55,6 +55,8 @@ pub(super) struct Definition {
     #[serde(default)]
     pub(super) cluster: Cluster,
     #[serde(default)]
+    pub(super) run: Run,
+    #[serde(default)]
     pub(super) client: Client,
     pub(super) ready: Option<Spanned<Ready>>,
     pub(super) status: Option<Spanned<Status>>,
@@ -118,6 +120,21 @@ pub(super) struct Cluster {
     pub(super) setup: Option<Command>,
     pub(super) start_limit: Option<Spanned<String>>,
     pub(super) recovery_limit: Option<Spanned<String>>,
+}
+
+/// Defaults for options of `partita run`. As in `partita.toml`, a name may have `-` or `_`.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Run {
+    pub(super) nodes: Option<Spanned<u8>>,
+    pub(super) concurrency: Option<Spanned<u32>>,
+    pub(super) rate: Option<Spanned<f64>>,
+    #[serde(alias = "operation-timeout")]
+    pub(super) operation_timeout: Option<Text>,
+    #[serde(alias = "time-limit")]
+    pub(super) time_limit: Option<Text>,
+    #[serde(alias = "nemesis-interval")]
+    pub(super) nemesis_interval: Option<Text>,
 }
 
 /// What all clients have in common, and their program, if they are one.

@@ -1,0 +1,111 @@
+//! Options whose defaults depend on the target. Until the target is known, each has a value that no run can have.
+
+use std::time::Duration;
+
+use partita_targets::Target;
+
+use super::Options;
+use super::nemesis::DRAWN_INTERVAL_MS;
+use crate::units;
+
+/// The value of an option that is left to the target.
+pub(super) const USUAL: &str = "usual";
+
+const OPEN_TIME: u64 = u64::MAX;
+const OPEN_CONCURRENCY: u32 = u32::MAX;
+const OPEN_RATE: f64 = f64::MAX;
+
+const TIME_LIMIT_MS: u64 = 30_000;
+const CONCURRENCY: u32 = 10;
+const RATE: f64 = 500.0;
+const OPERATION_TIMEOUT_MS: u64 = 1_000;
+
+/// How long a load without a time limit may last on a slow system, in milliseconds.
+pub(super) const LONGEST_MS: u64 = 120_000;
+
+/// A time in milliseconds, or `usual`.
+pub(super) fn time(text: &str) -> Result<u64, String> {
+    match text {
+        USUAL => Ok(OPEN_TIME),
+        _ => units::milliseconds(text),
+    }
+}
+
+/// A number of clients, or `usual`.
+pub(super) fn concurrency(text: &str) -> Result<u32, std::num::ParseIntError> {
+    match text {
+        USUAL => Ok(OPEN_CONCURRENCY),
+        _ => text.parse().map(|clients: u32| clients.min(OPEN_CONCURRENCY - 1)),
+    }
+}
+
+/// Operations per second, or `usual`.
+pub(super) fn rate(text: &str) -> Result<f64, std::num::ParseFloatError> {
+    match text {
+        USUAL => Ok(OPEN_RATE),
+        _ => text.parse(),
+    }
+}
+
+/// The options that neither the user nor the target has set. A run may fit them to the system.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Open {
+    pub(crate) time_limit: bool,
+    pub(crate) rate: bool,
+}
+
+/// Gives each option that was left out the target's default, or else ours.
+pub(super) fn settle(options: &mut Options, target: &dyn Target) -> Open {
+    let defaults = target.run_defaults();
+    let open = Open {
+        time_limit: options.time_limit_ms == OPEN_TIME && defaults.time_limit.is_none(),
+        rate: options.rate == OPEN_RATE && defaults.rate.is_none(),
+    };
+    let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    if options.concurrency == OPEN_CONCURRENCY {
+        options.concurrency = defaults.concurrency.unwrap_or(CONCURRENCY);
+    }
+    if options.rate == OPEN_RATE {
+        options.rate = defaults.rate.unwrap_or(RATE);
+    }
+    if options.operation_timeout_ms == OPEN_TIME {
+        options.operation_timeout_ms = defaults
+            .operation_timeout
+            .map_or(OPERATION_TIMEOUT_MS, milliseconds);
+    }
+    if options.nemesis_interval_ms.is_none() && options.schedule_file.is_none() && options.schedule.is_empty()
+    {
+        options.nemesis_interval_ms = defaults.nemesis_interval.map(milliseconds);
+    }
+    if options.time_limit_ms == OPEN_TIME {
+        // As many faults as at the usual interval.
+        let interval = options.nemesis_interval_ms.unwrap_or(0).max(DRAWN_INTERVAL_MS);
+        let ours = TIME_LIMIT_MS.saturating_mul(interval) / DRAWN_INTERVAL_MS;
+        options.time_limit_ms = defaults.time_limit.map_or(ours, milliseconds);
+    }
+    open
+}
+
+impl Open {
+    /// The same options, with these left out again.
+    pub(super) fn left_out(self, options: &Options) -> Options {
+        Options {
+            time_limit_ms: if self.time_limit {
+                OPEN_TIME
+            } else {
+                options.time_limit_ms
+            },
+            rate: if self.rate { OPEN_RATE } else { options.rate },
+            ..options.clone()
+        }
+    }
+
+    /// Their keys in `plan.toml`.
+    pub(super) fn keys(self) -> impl Iterator<Item = &'static str> {
+        let keys = [
+            self.time_limit.then_some("time_limit_ms"),
+            self.rate.then_some("rate"),
+        ];
+        keys.into_iter().flatten()
+    }
+}

@@ -1,0 +1,241 @@
+//! The verdict of a run, from histories and observations that are made up.
+
+use partita_history::{Event, FaultEvent, FaultValue};
+
+use super::*;
+use crate::plan::tests::plan;
+
+fn workload() -> &'static dyn Workload {
+    partita_workloads::find("register").unwrap()
+}
+
+fn rich_history() -> History {
+    use partita_history::{EventType, OpEvent, Value};
+    let mut history = History::default();
+    for (i, f) in ["read", "write", "cas"].iter().cycle().take(300).enumerate() {
+        for kind in [EventType::Invoke, EventType::Ok] {
+            let event = OpEvent {
+                index: 0,
+                time: i as u64,
+                process: 0,
+                kind,
+                f: (*f).into(),
+                key: None,
+                value: Value::Null,
+                observed: None,
+                node: None,
+                error: None,
+            };
+            history.push(Event::Op(event)).unwrap();
+        }
+    }
+    history
+}
+
+fn verdict(plan: &Plan, history: &History, observed: &Observed, check: Verdict) -> (Verdict, String) {
+    let mut summary = Summary::default();
+    let analysis = Analysis {
+        verdict: check,
+        reason: "so said the checker".into(),
+        ..Analysis::default()
+    };
+    judge(&mut summary, plan, workload(), history, observed, analysis);
+    assert_eq!(summary.exit_code, summary.verdict.exit_code());
+    (summary.verdict, summary.reason)
+}
+
+#[test]
+fn a_pass_is_never_given_for_work_that_was_not_done() {
+    let calm = plan("none");
+    let observed = Observed {
+        ended: "time limit".into(),
+        ..Observed::default()
+    };
+    assert_eq!(
+        verdict(&calm, &rich_history(), &observed, Verdict::Valid).0,
+        Verdict::Valid
+    );
+    assert_eq!(
+        verdict(&calm, &History::default(), &observed, Verdict::Valid).0,
+        Verdict::NotExercised
+    );
+    let (judged, why) = verdict(&plan("kill"), &rich_history(), &observed, Verdict::Valid);
+    assert_eq!(judged, Verdict::NotExercised);
+    assert!(why.contains("no `kill` took effect"), "{why}");
+    let interrupted = Observed {
+        ended: "interrupted".into(),
+        ..Observed::default()
+    };
+    let early =
+        "nothing was violated, but too little was done: the run was interrupted before its time limit";
+    for (plan, history) in [(&calm, rich_history()), (&plan("kill"), History::default())] {
+        // Whatever else there was too little of.
+        for checked in [Verdict::Valid, Verdict::NotExercised] {
+            let (judged, why) = verdict(plan, &history, &interrupted, checked);
+            assert_eq!((judged, why.as_str()), (Verdict::NotExercised, early));
+        }
+    }
+    let mut summary = Summary::default();
+    not_begun(&mut summary);
+    assert_eq!((summary.verdict, summary.exit_code), (Verdict::NotExercised, 3));
+    assert!(summary.reason.ends_with("interrupted while its nodes started"));
+}
+
+fn injected(planned: &PlannedFault, outcome: FaultOutcome) -> Event {
+    let value = FaultValue {
+        id: planned.id,
+        phase: FaultPhase::Injected,
+        outcome: Some(outcome),
+        what: String::new(),
+        started: 0,
+        nodes: vec!["n1".into()],
+        roles: BTreeMap::new(),
+        links: Vec::new(),
+        effect: None,
+        evidence: String::new(),
+    };
+    Event::Fault(FaultEvent {
+        index: 0,
+        time: 300,
+        f: planned.fault.clone(),
+        value,
+    })
+}
+
+/// Nothing else can stand for a fault that somebody has put at its place by name.
+#[test]
+fn a_fault_that_is_required_must_itself_take_effect() {
+    let mut plan = plan("kill");
+    plan.faults.truncate(2);
+    let observed = Observed {
+        ended: "time limit".into(),
+        ..Observed::default()
+    };
+    for (required, expected) in [(false, Verdict::Valid), (true, Verdict::NotExercised)] {
+        plan.faults[1].required = required;
+        let mut history = rich_history();
+        for (planned, outcome) in plan
+            .faults
+            .iter()
+            .zip([FaultOutcome::Took, FaultOutcome::Skipped])
+        {
+            history.push(injected(planned, outcome)).unwrap();
+        }
+        let (judged, why) = verdict(&plan, &history, &observed, Verdict::Valid);
+        assert_eq!(judged, expected, "{why}");
+        assert_eq!(why.contains("did not take effect"), required, "{why}");
+    }
+}
+
+#[test]
+fn a_plan_made_by_hand_must_take_effect_as_well() {
+    let observed = Observed {
+        ended: "time limit".into(),
+        ..Observed::default()
+    };
+    let judged = |plan: &Plan| verdict(plan, &rich_history(), &observed, Verdict::Valid);
+    let mut unasked = plan("kill");
+    unasked.nemesis.clear();
+    let (it, why) = judged(&unasked);
+    assert_eq!(it, Verdict::NotExercised);
+    assert!(why.contains("no `kill` took effect, of "), "{why}");
+    let mut taken_out = plan("kill");
+    taken_out.faults.clear();
+    let (it, why) = judged(&taken_out);
+    assert_eq!(it, Verdict::NotExercised);
+    assert!(why.contains("the plan has no `kill`"), "{why}");
+}
+
+#[test]
+fn every_kind_of_fault_that_was_asked_for_and_never_took_is_missed() {
+    // Of all targets the one that nothing is left out for.
+    let line = "viewstamped --binary-b /tmp/b --nemesis all --time-limit 900s";
+    let all = crate::plan::tests::asked(line).unwrap();
+    let observed = Observed {
+        ended: "time limit".into(),
+        ..Observed::default()
+    };
+    let missed = |but: &str, outcome| {
+        let mut history = rich_history();
+        for planned in &all.faults {
+            let outcome = if planned.fault == but {
+                outcome
+            } else {
+                FaultOutcome::Took
+            };
+            history.push(injected(planned, outcome)).unwrap();
+        }
+        verdict(&all, &history, &observed, Verdict::Valid)
+    };
+    assert_eq!(missed("", FaultOutcome::Skipped).0, Verdict::Valid);
+    for fault in partita_nemesis::fault::ALL {
+        for outcome in [FaultOutcome::Skipped, FaultOutcome::Uncertain] {
+            let (judged, why) = missed(fault.name(), outcome);
+            assert_eq!(judged, Verdict::NotExercised, "{}", fault.name());
+            assert!(
+                why.contains(&format!("no `{}` took effect", fault.name())),
+                "{why}"
+            );
+        }
+    }
+}
+
+#[test]
+fn findings_outrank_a_poor_run_and_name_themselves() {
+    let observed = Observed {
+        ended: "interrupted".into(),
+        ..Observed::default()
+    };
+    let (judged, why) = verdict(&plan("kill"), &History::default(), &observed, Verdict::Invalid);
+    assert_eq!((judged, why.as_str()), (Verdict::Invalid, "so said the checker"));
+    let crashed = Observed {
+        unexpected_exits: vec!["n1: exit 101".into()],
+        ..Observed::default()
+    };
+    let (judged, why) = verdict(&plan("none"), &rich_history(), &crashed, Verdict::Valid);
+    assert_eq!(
+        (judged, why.as_str()),
+        (Verdict::Invalid, "a node ended by itself: n1: exit 101")
+    );
+    let twice = Observed {
+        unexpected_exits: vec!["n1: exit 101".into(), "n2: signal 11".into()],
+        ..Observed::default()
+    };
+    let (_, why) = verdict(&plan("none"), &rich_history(), &twice, Verdict::Valid);
+    let expected = "nodes ended by themselves, 2 times: n1: exit 101; and n2: signal 11";
+    assert_eq!(why, expected, "none is only counted");
+    let stuck = Observed {
+        not_recovered: Some("no leader is known".into()),
+        ..Observed::default()
+    };
+    let (judged, why) = verdict(&plan("none"), &rich_history(), &stuck, Verdict::Valid);
+    assert_eq!(judged, Verdict::Invalid);
+    assert!(
+        why.starts_with("the cluster stopped serving without any fault"),
+        "{why}"
+    );
+}
+
+#[test]
+fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
+    use partita_history::{EventType, OpEvent, Value};
+    for (key, expected) in [
+        (None, Verdict::Invalid),
+        (Some("new".into()), Verdict::NotExercised),
+    ] {
+        let mut unread = Unread::default();
+        unread.note(&OpEvent {
+            key,
+            error: Some("HTTP 404".into()),
+            ..OpEvent::new(0, EventType::Info, "read", Value::Null)
+        });
+        let observed = Observed {
+            not_recovered: Some(unread.in_words()),
+            unread: Some(unread),
+            ..Observed::default()
+        };
+        let (judged, why) = verdict(&plan("none"), &rich_history(), &observed, Verdict::Valid);
+        assert_eq!(judged, expected, "{why}");
+        assert!(why.contains("HTTP 404"), "{why}");
+    }
+}

@@ -1,0 +1,273 @@
+//! Carries out the faults of a plan: at the times in the plan, or at the pace of the system, as [`pacer`] decides.
+
+mod pacer;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use partita_generator::faults::PlannedFault;
+use partita_generator::pace::Pace;
+use partita_history::{FaultOutcome, FaultPhase, FaultValue};
+use partita_nemesis::fault::Observer as _;
+use partita_nemesis::schedule::{self, Conductor, ScheduleError};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+
+use self::pacer::{Hit, Limits, Measured, Moment, Pacer, Step, median};
+use super::directory;
+use super::online::Follower;
+use super::phases::{Notes, Setting, Stage};
+use crate::plan::{Options, Plan};
+
+/// How often the pacer looks at the run.
+const TICK: Duration = Duration::from_millis(10);
+const LEADER: &str = "leader";
+
+/// The faults of a load.
+pub(super) struct Nemesis<'a> {
+    setting: &'a Setting<'a>,
+    stage: &'a Stage,
+    conductor: Conductor,
+    /// None if the times in the plan hold.
+    pacer: Option<Pacer>,
+    /// Each carries out faults from a position of the schedule on.
+    tasks: JoinSet<(usize, Result<(), ScheduleError>)>,
+    /// What makes each of them heal its faults and end.
+    stops: BTreeMap<usize, watch::Sender<bool>>,
+    /// The faults that were injected, by position.
+    injections: (
+        mpsc::UnboundedSender<Injection>,
+        mpsc::UnboundedReceiver<Injection>,
+    ),
+    result: anyhow::Result<()>,
+}
+
+type Injection = (usize, FaultValue);
+
+impl<'a> Nemesis<'a> {
+    /// The schedule's times count from now.
+    pub(super) fn start(setting: &'a Setting<'a>, stage: &'a Stage, conductor: Conductor) -> Nemesis<'a> {
+        let plan = setting.plan;
+        let limits = Limits {
+            shortest: plan.time_limit_ms,
+            longest: plan.longest_ms(),
+            rate: plan.rate,
+            // The default rate and the drawn times are made for our own servers.
+            is_rate_open: plan.open.rate && !plan.target.is_ours(),
+            measures: plan.target.has_leader() && !plan.target.is_ours(),
+        };
+        let mut nemesis = Nemesis {
+            setting,
+            stage,
+            conductor,
+            pacer: plan
+                .is_paced
+                .then(|| Pacer::new(plan.faults.clone(), needed(plan), limits)),
+            tasks: JoinSet::new(),
+            stops: BTreeMap::new(),
+            injections: mpsc::unbounded_channel(),
+            result: Ok(()),
+        };
+        if nemesis.pacer.is_none() {
+            nemesis.spawn(0, nemesis.conductor.clone(), plan.faults.clone());
+        }
+        nemesis
+    }
+
+    /// Injects and heals faults until the load is to end.
+    pub(super) async fn until_the_end(&mut self, follower: &Follower) {
+        let (recorder, plan) = (&self.stage.recorder, self.setting.plan);
+        if self.pacer.is_none() {
+            return tokio::time::sleep_until((recorder.moment(0) + plan.time_limit()).into()).await;
+        }
+        while self.result.is_ok() && self.step(follower).await {
+            tokio::time::sleep(TICK).await;
+        }
+    }
+
+    /// Heals all faults. If the system set the pace, the times go into `plan.toml`, so that the run can be repeated.
+    ///
+    /// # Errors
+    /// When a fault panicked, or the plan can't be written.
+    pub(super) async fn finish(mut self, notes: &mut Notes) -> anyhow::Result<()> {
+        let ended = self.now();
+        for stop in self.stops.values() {
+            stop.send_replace(true);
+        }
+        while let Some(ended) = self.tasks.join_next().await {
+            self.join(ended);
+        }
+        let (plan, Some(pacer)) = (self.setting.plan, &self.pacer) else {
+            return self.result;
+        };
+        if let Some(pace) = in_words(pacer.measured()) {
+            notes.fact("pace of the system", pace);
+        }
+        notes.observed.lowered_rate = pacer.measured().rate.map(f64::from);
+        let (faults, time_limit_ms) = pacer.schedule(ended);
+        let carried_out = Options {
+            faults,
+            time_limit_ms,
+            rate: notes.observed.lowered_rate.unwrap_or(plan.rate),
+            ..Options::clone(plan)
+        };
+        let written = directory::replace_plan(self.setting.directory, plan, carried_out);
+        self.result.and(written)
+    }
+
+    /// Tells the pacer what has happened, and does what it says. Returns whether the load goes on.
+    async fn step(&mut self, follower: &Follower) -> bool {
+        let roles = self.stage.watch.roles().await;
+        let leaders = roles.into_iter().filter(|(_, role)| role == LEADER);
+        let leaders: Vec<String> = leaders.map(|(node, _)| node).collect();
+        // A task that has ended has reported its injection before, so those are taken second.
+        let ended: Vec<_> = std::iter::from_fn(|| self.tasks.try_join_next()).collect();
+        let ended: Vec<_> = ended.into_iter().filter_map(|ended| self.join(ended)).collect();
+        let injected: Vec<_> = std::iter::from_fn(|| self.injections.1.try_recv().ok()).collect();
+        let hit = |(position, value): Injection| (position, self.hit(position, &value));
+        let injected: Vec<_> = injected.into_iter().map(hit).collect();
+        let recorder = &self.stage.recorder;
+        let (service, invoked) = (recorder.service(), recorder.counts().invoked);
+        let moment = Moment {
+            now: self.now(),
+            service: &service,
+            invoked,
+            leaders: &leaders,
+            is_violated: follower.is_alarmed(),
+        };
+        let Some(pacer) = &mut self.pacer else {
+            return false;
+        };
+        for (position, hit) in injected {
+            pacer.injected(position, moment.now, hit);
+        }
+        for position in ended {
+            pacer.ended(position, moment.now);
+        }
+        if pacer.is_over(moment) {
+            return false;
+        }
+        let was_measured = !pacer.measured().elections.is_empty();
+        let steps = pacer.steps(moment);
+        if let Some(&election) = pacer.measured().elections.first().filter(|_| !was_measured) {
+            let election = seconds(election);
+            let told = format!("an election takes {election}; faults keep that pace");
+            self.setting.progress.line(&told);
+        }
+        for step in steps {
+            match step {
+                Step::Inject(position) => self.inject(position),
+                Step::Rate(rate) => {
+                    let pace = Pace::new(self.setting.plan.seed, rate.into());
+                    self.stage.clients.operations.set_pace(pace);
+                    self.setting.progress.line(&lowered(rate));
+                }
+                Step::Heal(position) => drop(self.stops.get(&position).map(|stop| stop.send_replace(true))),
+            }
+        }
+        true
+    }
+
+    /// Injects a fault now. It lasts until it is stopped.
+    fn inject(&mut self, position: usize) {
+        let plan = self.setting.plan;
+        let fault = PlannedFault {
+            at_ms: 0,
+            for_ms: plan.longest_ms(),
+            ..plan.faults[position].clone()
+        };
+        let (record, injections) = (Arc::clone(&self.conductor.sink), self.injections.0.clone());
+        let conductor = Conductor {
+            sink: Arc::new(move |name, value| {
+                if value.phase == FaultPhase::Injected && value.outcome != Some(FaultOutcome::Skipped) {
+                    // Nobody listens once the load has ended.
+                    let _ = injections.send((position, value.clone()));
+                }
+                record(name, value);
+            }),
+            ..self.conductor.clone()
+        };
+        self.spawn(position, conductor, vec![fault]);
+    }
+
+    fn spawn(&mut self, position: usize, conductor: Conductor, faults: Vec<PlannedFault>) {
+        let (stop, stopped) = watch::channel(false);
+        self.stops.insert(position, stop);
+        self.tasks
+            .spawn(async move { (position, schedule::run(&conductor, &faults, stopped).await) });
+    }
+
+    /// Keeps the error of a task that has ended, and gives its position.
+    fn join(
+        &mut self,
+        ended: Result<(usize, Result<(), ScheduleError>), tokio::task::JoinError>,
+    ) -> Option<usize> {
+        let ended = ended.context("the nemesis panicked");
+        match ended.and_then(|(position, result)| Ok(result.map(|()| position)?)) {
+            Ok(position) => self.stops.remove(&position).map(|_| position),
+            Err(error) => {
+                self.result = std::mem::replace(&mut self.result, Ok(())).and(Err(error));
+                None
+            }
+        }
+    }
+
+    fn hit(&self, position: usize, value: &FaultValue) -> Hit {
+        let (plan, cluster) = (self.setting.plan, &self.stage.ground.cluster);
+        let isolates = plan
+            .planned()
+            .nth(position)
+            .is_some_and(|(fault, _)| fault.isolates());
+        let mut nodes = value.nodes.iter().filter_map(|node| cluster.find(node));
+        Hit {
+            deposed: deposed(value, plan.nodes.len()).filter(|_| isolates),
+            restarts: plan.attach.is_empty() && nodes.any(|node| cluster.status(node).has_ended()),
+        }
+    }
+
+    fn now(&self) -> u64 {
+        self.stage.recorder.now() / 1_000_000
+    }
+}
+
+/// How many faults, from the first on, contain each that was asked for.
+fn needed(plan: &Plan) -> usize {
+    let first = |(name, shape): (&str, Option<&str>)| {
+        let mut faults = plan.faults.iter();
+        faults.position(|fault| fault.fault == name && shape.is_none_or(|shape| fault.shape == shape))
+    };
+    let last = plan.asked().into_iter().filter_map(first).max();
+    last.map_or(0, |last| last + 1)
+}
+
+/// The leader, if this fault took it from a majority that it left alone.
+fn deposed(value: &FaultValue, nodes: usize) -> Option<String> {
+    let (leader, _) = value.roles.iter().find(|(_, role)| *role == LEADER)?;
+    let effect = value.effect.as_ref()?;
+    let is_cut = |from: &str, to: &str| effect.cut.iter().any(|link| link.from == from && link.to == to);
+    let links = effect.cut.iter();
+    let lost = links.filter(|link| link.from == *leader && is_cut(&link.to, leader));
+    let is_apart = effect.cut.is_empty() || !effect.intermittent && 2 * lost.count() > nodes;
+    (is_apart && 2 * value.nodes.len() < nodes).then(|| leader.clone())
+}
+
+fn in_words(measured: &Measured) -> Option<String> {
+    let told = [
+        median(&measured.elections).map(|time| format!("an election took {}", seconds(time))),
+        (measured.no_election).map(|time| format!("no other node led within {}", seconds(time))),
+        median(&measured.restarts).map(|time| format!("a restart took {}", seconds(time))),
+        measured.rate.map(lowered),
+    ];
+    let told: Vec<_> = told.into_iter().flatten().collect();
+    (!told.is_empty()).then(|| told.join("; "))
+}
+
+fn lowered(rate: u32) -> String {
+    format!("the system can't serve the default rate, so {rate} operations a second are requested (--rate)")
+}
+
+fn seconds(milliseconds: u64) -> String {
+    partita_history::clock(milliseconds * 1_000_000, 1)
+}

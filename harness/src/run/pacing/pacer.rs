@@ -1,0 +1,450 @@
+//! Decides when each fault of a drawn schedule begins and ends. It has no clock and does no I/O.
+//!
+//! The seed gives the order of the faults, their shapes, and which of them overlap. Their times are drawn for a system
+//! that elects within a second, and are only the earliest. All times here are in milliseconds since the load began.
+
+use std::collections::BTreeSet;
+
+use partita_generator::faults::{PlannedFault, hits_leader};
+
+use crate::run::service::Service;
+
+/// The election that drawn times are meant for.
+const DRAWN_ELECTION: u64 = 1_000;
+/// The share of the time that may pass without a successful write. It is well below that of a weak pass, because
+/// the system still needs time to recover when a fault is healed.
+const OUTAGE_SHARE: f64 = 0.37;
+/// The share of the requested operations that is to be started, likewise.
+const RATE_SHARE: f64 = 0.28;
+/// Waiting makes up for operations only if a healthy system takes this share of those requested.
+const HEALTHY_RATE_SHARE_MIN: f64 = 0.4;
+
+// These are times as drawn: they are scaled like the faults.
+/// How long clients succeed between faults that don't overlap, at least.
+const SERVED: u64 = 250;
+/// The outage that a fault is expected to cause, and after which nothing more is expected of one.
+const USUAL_OUTAGE: u64 = 1_500;
+/// Outages may use up in advance what this much time allows, so that early faults are as hard as later ones.
+const CREDIT: u64 = 8_000;
+/// How long a new leader works before the old one returns, if a fault is held for an election.
+const NEW_LEADER: u64 = 1_500;
+/// How long a system without faults is waited for, beside the time of a restart. Then faults go on without it.
+const PATIENCE: u64 = 10_000;
+
+/// How much more than a healthy system has served is requested of it, if nobody has set a rate.
+const RATE_HEADROOM: f64 = 1.5;
+/// Our default is never lowered beyond this: a system that serves fewer operations is weakly tested.
+const RATE_MIN: f64 = 100.0;
+/// For how long a rate is measured, at least.
+const RATE_WINDOW: u64 = 1_000;
+
+/// With less time left than this, no fault begins.
+const SHORTEST: u64 = 100;
+
+/// The bounds of a load.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    /// How long it lasts at least.
+    pub(super) shortest: u64,
+    /// How long it may last while faults are left.
+    pub(super) longest: u64,
+    /// The operations requested in a second.
+    pub(super) rate: f64,
+    /// Whether that is only our default, which is lowered for a system that is much slower.
+    pub(super) is_rate_open: bool,
+    /// Whether the time of an election has to be measured.
+    pub(super) measures: bool,
+}
+
+/// What is known of the run at one moment.
+#[derive(Clone, Copy)]
+pub(super) struct Moment<'a> {
+    pub(super) now: u64,
+    pub(super) service: &'a Service,
+    /// Operations started so far.
+    pub(super) invoked: u64,
+    /// The nodes that say that they lead.
+    pub(super) leaders: &'a [String],
+    /// Whether a violation is certain.
+    pub(super) is_violated: bool,
+}
+
+/// What an injected fault did.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Hit {
+    /// The leader, if the fault keeps it from a majority that can elect another.
+    pub(super) deposed: Option<String>,
+    /// Whether healing has to start nodes.
+    pub(super) restarts: bool,
+}
+
+/// What to do now. A fault is named by its position in the schedule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Inject(usize),
+    Heal(usize),
+    /// Request so many operations a second from now on.
+    Rate(u32),
+}
+
+/// How long the system took.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Measured {
+    /// From a fault that hit the leader until another node led.
+    pub(super) elections: Vec<u64>,
+    /// From the start of nodes until they answered.
+    pub(super) restarts: Vec<u64>,
+    /// How long another leader was waited for in vain.
+    pub(super) no_election: Option<u64>,
+    /// The rate that was requested instead of our default.
+    pub(super) rate: Option<u32>,
+}
+
+/// The middle of these times.
+pub(super) fn median(times: &[u64]) -> Option<u64> {
+    let mut times = times.to_vec();
+    times.sort_unstable();
+    times.get(times.len() / 2).copied()
+}
+
+/// A fault that has begun.
+struct Begun {
+    at: u64,
+    length: u64,
+    /// For how long it stays in force even if no write succeeds.
+    least: u64,
+    state: State,
+    hit: Hit,
+    /// Whether it stays in force until another node leads.
+    is_held: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Injecting,
+    InForce { since: u64 },
+    Healing { since: u64 },
+    Over,
+}
+
+/// Follows one run.
+pub(super) struct Pacer {
+    drawn: Vec<PlannedFault>,
+    limits: Limits,
+    /// So many faults, from the first on, have to begin for the run to be exercised.
+    needed: usize,
+    begun: Vec<Begun>,
+    /// The positions of those that are not over.
+    open: BTreeSet<usize>,
+    /// When the last fault was due. A fault that was late takes its time from the pauses after it.
+    due: u64,
+    /// When the last fault was over.
+    calm_since: u64,
+    /// When clients were first served after that, and the operations started until then.
+    recovered: Option<(u64, u64)>,
+    /// Whether the present outage has outlasted the patience.
+    is_stuck: bool,
+    /// The names of the faults that were held.
+    held: BTreeSet<String>,
+    measured: Measured,
+}
+
+impl Pacer {
+    /// The first `needed` faults begin in time, however slow the system is.
+    pub(super) fn new(drawn: Vec<PlannedFault>, needed: usize, limits: Limits) -> Pacer {
+        Pacer {
+            due: 0,
+            drawn,
+            limits,
+            needed,
+            begun: Vec::new(),
+            open: BTreeSet::new(),
+            calm_since: 0,
+            recovered: None,
+            is_stuck: false,
+            held: BTreeSet::new(),
+            measured: Measured::default(),
+        }
+    }
+
+    pub(super) fn measured(&self) -> &Measured {
+        &self.measured
+    }
+
+    /// A drawn time at the pace of this system.
+    pub(super) fn scaled(&self, time: u64) -> u64 {
+        let election = median(&self.measured.elections).unwrap_or(0);
+        time * election.max(DRAWN_ELECTION) / DRAWN_ELECTION
+    }
+
+    /// What is to be done at this moment. It counts as done.
+    pub(super) fn steps(&mut self, moment: Moment<'_>) -> Vec<Step> {
+        let mut steps = Vec::new();
+        for position in self.open.clone() {
+            let State::InForce { since } = self.begun[position].state else {
+                continue;
+            };
+            self.watch_election(position, since, moment);
+            if self.is_to_end(position, since, moment) {
+                let begun = &mut self.begun[position];
+                begun.length = moment.now.saturating_sub(since);
+                begun.state = State::Healing { since: moment.now };
+                if std::mem::take(&mut begun.is_held) {
+                    self.measured.no_election = Some(begun.length);
+                }
+                steps.push(Step::Heal(position));
+            }
+        }
+        self.watch_recovery(moment);
+        if self.is_to_begin(moment) {
+            let position = self.begun.len();
+            if position == 0 {
+                steps.extend(self.lower_rate(moment).map(Step::Rate));
+            }
+            self.due = self.next_due();
+            self.begun.push(Begun {
+                at: moment.now,
+                length: self.scaled(self.drawn[position].for_ms),
+                least: 0,
+                state: State::Injecting,
+                hit: Hit::default(),
+                is_held: false,
+            });
+            self.open.insert(position);
+            steps.push(Step::Inject(position));
+        }
+        steps
+    }
+
+    /// A fault is in force.
+    pub(super) fn injected(&mut self, position: usize, now: u64, mut hit: Hit) {
+        // Beside another fault, a majority may be missing.
+        hit.deposed = hit
+            .deposed
+            .filter(|_| self.open.len() == 1 && self.limits.measures);
+        let is_held = hit.deposed.is_some() && self.wants_election(position);
+        if is_held {
+            self.held.insert(self.drawn[position].fault.clone());
+        }
+        let begun = &mut self.begun[position];
+        (begun.state, begun.hit, begun.is_held) = (State::InForce { since: now }, hit, is_held);
+    }
+
+    /// A fault was healed, or skipped.
+    pub(super) fn ended(&mut self, position: usize, now: u64) {
+        let begun = &mut self.begun[position];
+        if let State::Healing { since } = begun.state
+            && begun.hit.restarts
+            && self.open.len() == 1
+        {
+            self.measured.restarts.push(now.saturating_sub(since));
+        }
+        (begun.state, begun.is_held) = (State::Over, false);
+        self.open.remove(&position);
+        self.calm_since = now;
+    }
+
+    /// Whether the load is to end.
+    pub(super) fn is_over(&self, moment: Moment<'_>) -> bool {
+        let Moment { now, .. } = moment;
+        let is_done = self.begun.len() == self.drawn.len()
+            && self.open.is_empty()
+            && (self.drawn.is_empty() || self.can_afford(0, moment));
+        now >= self.limits.longest
+            || now >= self.limits.shortest && (is_done || moment.is_violated || self.is_given_up(moment))
+    }
+
+    /// The schedule as it was carried out by a load that ended now, and that load's time limit. If it ended early, the
+    /// faults that were still to come follow.
+    pub(super) fn schedule(&self, now: u64) -> (Vec<PlannedFault>, u64) {
+        let limit = now
+            .next_multiple_of(100)
+            .clamp(self.limits.shortest, self.limits.longest);
+        let next = self.drawn.get(self.begun.len()).map_or(0, |next| next.at_ms);
+        let times = |position: usize, drawn: &PlannedFault| match self.begun.get(position) {
+            Some(begun) => (begun.at, begun.length),
+            None => (
+                self.next_due().max(now) + self.scaled(drawn.at_ms - next),
+                self.scaled(drawn.for_ms),
+            ),
+        };
+        let faults = self.drawn.iter().enumerate().filter_map(|(position, drawn)| {
+            let (at_ms, for_ms) = times(position, drawn);
+            (at_ms + SHORTEST <= limit).then(|| PlannedFault {
+                at_ms,
+                for_ms: for_ms.min(limit - at_ms),
+                ..drawn.clone()
+            })
+        });
+        (faults.collect(), limit)
+    }
+
+    /// Whether this fault is held if it hits the leader. The first measures the election. On a slow system few faults
+    /// fit into a run, so there the first of each name is sure to see a new leader.
+    fn wants_election(&self, position: usize) -> bool {
+        let is_fast = median(&self.measured.elections).is_some_and(|election| election <= DRAWN_ELECTION);
+        self.limits.measures
+            && !is_fast
+            && self.measured.no_election.is_none()
+            && !self.held.contains(&self.drawn[position].fault)
+    }
+
+    fn watch_election(&mut self, position: usize, since: u64, moment: Moment<'_>) {
+        let begun = &mut self.begun[position];
+        if self.open.len() > 1 {
+            begun.hit.deposed = None;
+        }
+        let is_replaced = |deposed: &mut String| moment.leaders.iter().any(|leader| leader != deposed);
+        if begun.hit.deposed.take_if(is_replaced).is_none() {
+            return;
+        }
+        let election = moment.now.saturating_sub(since);
+        self.measured.elections.push(election);
+        if std::mem::take(&mut begun.is_held) {
+            let drawn = self.scaled(self.drawn[position].for_ms);
+            let least = election + self.scaled(NEW_LEADER);
+            (self.begun[position].least, self.begun[position].length) = (least, drawn.max(least));
+        }
+    }
+
+    fn is_to_end(&self, position: usize, since: u64, moment: Moment<'_>) -> bool {
+        let (begun, drawn, now) = (&self.begun[position], &self.drawn[position], moment.now);
+        if self.is_last_chance(drawn.at_ms + drawn.for_ms, now) && now >= since + drawn.for_ms {
+            return true;
+        }
+        if begun.is_held && moment.service.has_begun() {
+            return now >= since + begun.length.max(self.limits.longest / 3);
+        }
+        // Whatever the drawn length, a system that does not answer can't answer wrongly.
+        let is_wasted = moment.service.has_begun()
+            && moment.service.outage(now).min(now.saturating_sub(since)) >= self.scaled(USUAL_OUTAGE)
+            && now >= since + begun.least
+            && (!self.is_within_budget(self.scaled(DRAWN_ELECTION), moment)
+                || self.lacks_operations(0, moment));
+        is_wasted || now >= since + begun.length
+    }
+
+    fn is_to_begin(&self, moment: Moment<'_>) -> bool {
+        let (position, now) = (self.begun.len(), moment.now);
+        let Some(next) = self.drawn.get(position) else {
+            return false;
+        };
+        let open = || {
+            self.open
+                .iter()
+                .map(|&open| (&self.drawn[open], &self.begun[open]))
+        };
+        if now + SHORTEST > self.limits.longest || open().any(|(drawn, _)| drawn.fault == next.fault) {
+            return false;
+        }
+        if self.is_last_chance(next.at_ms, now) {
+            return true;
+        }
+        if now < self.next_due() {
+            return false;
+        }
+        if self.open.is_empty() {
+            let least = match position == 0 && self.limits.is_rate_open {
+                true => RATE_WINDOW,
+                false => self.scaled(SERVED),
+            };
+            let is_served = moment.service.served(self.calm_since, now) >= least;
+            return self.is_given_up(moment)
+                || is_served && self.can_afford(self.scaled(USUAL_OUTAGE), moment);
+        }
+        // It overlaps the faults that are in force only if it was drawn so, and as far into them.
+        let mut in_force = open().filter(|(_, begun)| !matches!(begun.state, State::Healing { .. }));
+        let overlaps = |(drawn, begun): (&PlannedFault, &Begun)| {
+            drawn.at_ms + drawn.for_ms > next.at_ms
+                && now >= begun.at + self.scaled(next.at_ms - drawn.at_ms)
+                && begun.state != State::Injecting
+                && !begun.is_held
+        };
+        let needs_majority = hits_leader(&next.shape) && self.wants_election(position);
+        !needs_majority && in_force.next().is_some_and(overlaps) && in_force.all(overlaps)
+    }
+
+    /// When the next fault may begin at the earliest.
+    fn next_due(&self) -> u64 {
+        let position = self.begun.len();
+        let before = position.checked_sub(1).map_or(0, |last| self.drawn[last].at_ms);
+        let next = self.drawn.get(position).map_or(before, |next| next.at_ms);
+        self.due + self.scaled(next - before)
+    }
+
+    /// Whether what was drawn for this time must happen now, so that the needed faults still fit in at the drawn pace.
+    fn is_last_chance(&self, drawn_time: u64, now: u64) -> bool {
+        let Some(last) = self.drawn[..self.needed]
+            .last()
+            .filter(|_| self.begun.len() < self.needed)
+        else {
+            return false;
+        };
+        now >= drawn_time + self.limits.longest.saturating_sub(last.at_ms + last.for_ms)
+    }
+
+    /// Whether waiting for the system is useless: it never served a write, or does not come back.
+    fn is_given_up(&self, moment: Moment<'_>) -> bool {
+        !moment.service.has_begun() || self.is_stuck
+    }
+
+    /// Notes whether the system is back since the last fault.
+    fn watch_recovery(&mut self, moment: Moment<'_>) {
+        let Moment { now, service, .. } = moment;
+        let patience = self.scaled(PATIENCE) + median(&self.measured.restarts).unwrap_or(0);
+        let is_calm = self.open.is_empty();
+        let waited = service.outage(now).min(now.saturating_sub(self.calm_since));
+        self.is_stuck = service.outage(now) > 0 && (self.is_stuck || is_calm && waited >= patience);
+        if is_calm && service.served(self.calm_since, now) > 0 {
+            self.recovered.get_or_insert((now, moment.invoked));
+        } else {
+            self.recovered = None;
+        }
+    }
+
+    /// The operations started a second since the system has recovered, once that can be told.
+    fn healthy_rate(&self, moment: Moment<'_>) -> Option<f64> {
+        let (since, invoked) = self.recovered?;
+        let time = moment.now - since;
+        (2 * time >= RATE_WINDOW).then(|| (moment.invoked - invoked) as f64 * 1e3 / time as f64)
+    }
+
+    /// Lowers our default rate to what suits the system, before the first fault.
+    fn lower_rate(&mut self, moment: Moment<'_>) -> Option<u32> {
+        let healthy = self.healthy_rate(moment).filter(|_| self.limits.is_rate_open)?;
+        let rate = (((RATE_HEADROOM * healthy).max(RATE_MIN)) as u32).next_multiple_of(10);
+        if f64::from(rate) < self.limits.rate {
+            (self.limits.rate, self.measured.rate) = (rate.into(), Some(rate));
+        }
+        self.measured.rate
+    }
+
+    /// Whether the pass would not be weak after a further outage of this length, or waiting can't help that.
+    fn can_afford(&self, outage: u64, moment: Moment<'_>) -> bool {
+        let is_enough = |rate: f64| rate >= HEALTHY_RATE_SHARE_MIN * self.limits.rate;
+        let may_catch_up = self.healthy_rate(moment).is_none_or(is_enough);
+        self.is_within_budget(outage, moment) && !(self.lacks_operations(outage, moment) && may_catch_up)
+    }
+
+    /// Whether too few operations will have been started after a further outage of this length.
+    fn lacks_operations(&self, outage: u64, moment: Moment<'_>) -> bool {
+        let credit = self
+            .limits
+            .shortest
+            .saturating_sub(moment.now)
+            .min(self.scaled(CREDIT));
+        let requested = self.limits.rate * (moment.now + outage).saturating_sub(credit) as f64 / 1e3;
+        (moment.invoked as f64) < RATE_SHARE * requested
+    }
+
+    /// Whether outages keep to their share of the time, with a further one of this length.
+    fn is_within_budget(&self, outage: u64, moment: Moment<'_>) -> bool {
+        let Moment { now, service, .. } = moment;
+        let end = (now + outage).clamp(self.limits.shortest, self.limits.longest);
+        let time = end.min(now + self.scaled(CREDIT));
+        (service.outages(now) + outage) as f64 <= OUTAGE_SHARE * time as f64
+    }
+}
+
+#[cfg(test)]
+mod tests;
