@@ -56,6 +56,16 @@ impl<'a> From<&'a OpEvent> for Record<'a> {
     }
 }
 
+/// What a reader knows of the program that wrote a history, and the operations don't show.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Dialect {
+    /// It is written in Go, where what was never set is `""` or 0.
+    pub has_zero_values: bool,
+    /// Reads return `[version, value]`, and a compare-and-set is given `[version, value]`.
+    pub has_versions: bool,
+}
+
 /// A process that may still do something.
 #[derive(Clone, Copy)]
 struct Client {
@@ -74,6 +84,7 @@ pub struct History {
     pub faults: Vec<FaultEvent>,
     /// What its reader took for what, in sentences for people.
     pub notes: Vec<String>,
+    pub(crate) dialect: Dialect,
     events: u32,
     clients: FxHashMap<u64, Client>,
     /// Of processes that were given by name.
@@ -302,6 +313,11 @@ impl History {
             .into_iter()
             .map(|(process, name)| (number(process), name))
             .collect();
+    }
+
+    /// What its reader knows of the program that wrote it.
+    pub fn dialect(&self) -> Dialect {
+        self.dialect
     }
 
     /// How many events were pushed.

@@ -26,6 +26,6 @@ pub use event::{
     FaultValue, OpEvent,
 };
 pub use format::{ReadError, jsonl};
-pub use history::{Call, History, Moment, OpId, Operation, Outcome, PairingError};
+pub use history::{Call, Dialect, History, Moment, OpId, Operation, Outcome, PairingError};
 pub use value::Value;
 pub use words::{clock, counted, duration, is_printable, printable};

@@ -2,7 +2,8 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{Functions, Options};
+use super::unused::{Beside, Unused};
+use super::{Columns, Functions, Options, ReadError};
 use crate::history::Record;
 use crate::{Event, EventType, FaultEvent, History, Operation, Value};
 
@@ -37,6 +38,21 @@ pub(super) fn is_nemesis(name: &str) -> bool {
         .is_some_and(|begin| begin.eq_ignore_ascii_case("nemesis"))
 }
 
+/// Whether a completion that names a key names that of its call.
+///
+/// # Errors
+/// In words, if not.
+pub(super) fn same_key(f: &str, called: Option<&Value>, completed: &Value) -> Result<(), String> {
+    let called = match called {
+        Some(called) if called == completed || called.to_string() == completed.to_string() => return Ok(()),
+        Some(called) => format!("on key `{called}`"),
+        None => "without a key".to_owned(),
+    };
+    Err(format!(
+        "this `{f}` completes on key `{completed}`, but it was called {called}"
+    ))
+}
+
 /// The number that stands for the first process with a name, until all are known.
 const FIRST_NAMED: u64 = u64::MAX / 2;
 
@@ -48,6 +64,8 @@ pub(super) struct Builder {
     independent: bool,
     functions: Functions,
     last_index: Option<u64>,
+    pub(super) columns: Columns,
+    unused: Unused,
 }
 
 impl Builder {
@@ -58,18 +76,61 @@ impl Builder {
             independent: options.independent,
             functions: options.functions.clone(),
             last_index: None,
+            columns: options.columns.clone(),
+            unused: Unused::new(&options.columns),
         }
     }
 
     /// The history of all events so far.
-    pub(super) fn finish(mut self) -> History {
+    ///
+    /// # Errors
+    /// If something was passed over that may carry meaning.
+    pub(super) fn finish(self) -> Result<History, ReadError> {
+        self.finish_with(|_| true)
+    }
+
+    /// The same in a format in which `--columns` can name only some columns.
+    pub(super) fn finish_with(mut self, can_name: fn(&str) -> bool) -> Result<History, ReadError> {
         self.history.name_processes(self.named);
         if self.independent {
             self.history
                 .take_keys_out_of_values()
                 .expect("memory ends long before the numbers of values do");
         }
-        self.history
+        self.unused.finish(&mut self.history, can_name)?;
+        Ok(self.history)
+    }
+
+    /// Takes note of the members of the next event that are none of ours, each with its value as text.
+    pub(super) fn pass_over(&mut self, record: &Record<'_>, members: &[(String, String)]) {
+        if members.is_empty() || matches!(record.kind, EventType::Fail | EventType::Info) {
+            return;
+        }
+        let open = self.open_operation(record.process);
+        let beside = Beside {
+            is_ok: record.kind == EventType::Ok,
+            lacks_value: record.value.is_null() && open.is_none_or(|open| open.input.is_null()),
+        };
+        for (name, text) in members {
+            self.unused.add(name, false, false, text, beside);
+        }
+    }
+
+    /// Counts an event of a process with a name that has no type of ours: a remark, unless the process is a client.
+    ///
+    /// # Errors
+    /// In words, if it has an operation open, whose end this may be.
+    pub(super) fn add_remark(&mut self, name: &str, kind: &str) -> Result<(), String> {
+        match self
+            .named
+            .get(name)
+            .and_then(|&process| self.open_operation(process))
+        {
+            Some(_) => Err(format!(
+                "unknown type `{kind}`, expected invoke, ok, fail or info"
+            )),
+            None => self.add_other(),
+        }
     }
 
     /// The number that stands for a process with a name.
@@ -102,6 +163,11 @@ impl Builder {
         {
             self.last_index = index;
             return self.add_other();
+        }
+        if let Some(key) = record.key.filter(|_| record.kind != EventType::Invoke)
+            && let Some(open) = self.open_operation(process).filter(|open| open.f == record.f)
+        {
+            same_key(record.f, open.key, key)?;
         }
         self.history.record(record).map_err(|error| {
             let name = self.named.iter().find(|&(_, &number)| number == process);

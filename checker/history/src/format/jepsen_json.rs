@@ -50,8 +50,8 @@ fn read_elements(mut elements: Elements<'_>, options: &Options) -> Result<Histor
         });
         match read {
             Ok(true) => {}
-            Ok(false) => return Ok(builder.finish()),
-            Err(_) if options.cut_short && elements.is_at_end() => return Ok(builder.finish()),
+            Ok(false) => return builder.finish(),
+            Err(_) if options.cut_short && elements.is_at_end() => return builder.finish(),
             Err(error) => return Err(error),
         }
     }

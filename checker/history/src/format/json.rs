@@ -9,7 +9,7 @@ mod tests;
 use std::fmt;
 
 use serde::Deserialize;
-use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
+use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use parts::{KindSeed, OptionalText, ProcessSeed, Text, Whole, Words};
@@ -27,6 +27,13 @@ pub(super) enum Parsed<'a> {
         /// The name of the process, if that is what it has.
         name: Option<&'a str>,
         record: Record<'a>,
+        /// The members that are none of ours, each with its value as text.
+        others: &'a [(String, String)],
+    },
+    /// Of a process with a name, and of a type that is none of ours.
+    Remark {
+        name: &'a str,
+        kind: &'a str,
     },
     Fault {
         index: Option<u64>,
@@ -43,10 +50,18 @@ impl Parsed<'_> {
     /// In words, if it can't have come next.
     pub(super) fn add_to(self, builder: &mut Builder) -> Result<(), String> {
         match self {
-            Parsed::Op { index, name, record } => {
+            Parsed::Op {
+                index,
+                name,
+                record,
+                others,
+            } => {
                 let process = name.map_or(record.process, |name| builder.process(name));
-                builder.add_op(index, Record { process, ..record })
+                let record = Record { process, ..record };
+                builder.pass_over(&record, others);
+                builder.add_op(index, record)
             }
+            Parsed::Remark { name, kind } => builder.add_remark(name, kind),
             Parsed::Fault { index, fault } => builder.add_fault(index, fault),
             Parsed::Other => builder.add_other(),
         }
@@ -75,6 +90,7 @@ struct Fields {
     observed: Slot,
     node: String,
     error: String,
+    others: Vec<(String, String)>,
     /// Are all values in their slots, as they are? Maps and most numbers that are no integers are not.
     are_whole: bool,
 }
@@ -116,6 +132,7 @@ enum Kind {
 impl Reader {
     /// Reads one event from one JSON object.
     pub(super) fn parse(&mut self, text: &[u8]) -> Result<Parsed<'_>, Mistake> {
+        self.fields.others.clear();
         if scan::scan(text, &mut self.fields).is_none() {
             self.fields.read(text).map_err(mistake)?;
         }
@@ -135,6 +152,7 @@ impl Reader {
                     index,
                     name,
                     record: self.fields.record(process, time, kind),
+                    others: &self.fields.others,
                 })
             }
             (Process::Client(_), Kind::Fault) => Err(somewhere(
@@ -144,7 +162,11 @@ impl Reader {
                 "unknown type `{}`, expected invoke, ok, fail, info or fault",
                 self.fields.odd_kind
             ))),
-            (Process::Named | Process::Nemesis, Kind::Of(_) | Kind::Odd) => Ok(Parsed::Other),
+            (Process::Named, Kind::Odd) => Ok(Parsed::Remark {
+                name: &self.fields.name,
+                kind: &self.fields.odd_kind,
+            }),
+            (Process::Nemesis, Kind::Of(_) | Kind::Odd) => Ok(Parsed::Other),
             (Process::Named | Process::Nemesis, Kind::Fault) => {
                 let line: FaultLine = serde_json::from_slice(text).map_err(mistake)?;
                 Ok(Parsed::Fault {
@@ -245,8 +267,7 @@ enum Field {
     Observed,
     Node,
     Error,
-    #[serde(other)]
-    Unknown,
+    Unknown(String),
 }
 
 struct FieldsSeed<'s>(&'s mut Fields);
@@ -328,8 +349,9 @@ impl<'de> Visitor<'de> for FieldsSeed<'_> {
                     let buffer = &mut fields.error;
                     fields.seen.error = map.next_value_seed(Words { buffer })?;
                 }
-                Field::Unknown => {
-                    map.next_value::<IgnoredAny>()?;
+                Field::Unknown(name) => {
+                    let text = map.next_value::<&RawValue>()?.get();
+                    fields.others.push((name, text.trim_matches('"').to_owned()));
                 }
             }
         }

@@ -5,7 +5,7 @@
 //! {"index":1,"time":2110001,"process":3,"type":"ok","f":"cas","key":"x","value":[1,2]}
 //! {"index":2,"time":2200000,"process":"nemesis","type":"fault","f":"partition","value":{"phase":"injected",...}}
 //! ```
-//! Fields that are not known are passed over. `time`, `index` and `key` may be absent or null; where there are indexes,
+//! Fields that are not known are passed over, unless they may carry meaning. `time`, `index` and `key` may be absent or null; where there are indexes,
 //! they increase. An operation without `f` is a transaction (`txn`) if its value is one, as Elle has it:
 //! `[["append",9,1],["r",8,null]]`. Blank lines, and lines that begin with `//` or `#`, are passed over.
 
@@ -83,7 +83,7 @@ fn read_with(mut input: impl BufRead, options: &Options) -> Result<History, Read
             return Err(fail(format!("is longer than {LINE_BYTES_MAX} bytes")));
         }
         if line.is_empty() {
-            return Ok(builder.finish());
+            return builder.finish();
         }
         let torn = line.last() != Some(&b'\n');
         let indent = line.len() - line.trim_ascii_start().len();
@@ -97,7 +97,7 @@ fn read_with(mut input: impl BufRead, options: &Options) -> Result<History, Read
             text => text,
         };
         let parsed = match reader.parse(text) {
-            Err(_) if options.cut_short && torn => return Ok(builder.finish()),
+            Err(_) if options.cut_short && torn => return builder.finish(),
             parsed => parsed.map_err(|mistake| {
                 let place = Place {
                     line: number,

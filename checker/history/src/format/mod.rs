@@ -9,6 +9,7 @@
 //! [`LINE_BYTES_MAX`] long; decompressing takes at most 128 MiB (frames that ask for more are refused); a history of
 //! more than 2^32 - 1 events is an error.
 
+mod absence;
 mod builder;
 mod date;
 pub mod edn;
@@ -25,10 +26,13 @@ mod porcupine_kv;
 mod records;
 mod source;
 mod text;
+mod unused;
+mod wrapped;
 mod zstd;
 
 use std::io::{BufRead, BufReader, Cursor, Read};
 
+pub use absence::is_no_such_key;
 pub use error::ReadError;
 use flate2::bufread::MultiGzDecoder;
 pub use functions::Functions;
@@ -147,8 +151,15 @@ pub fn decompressed<'a>(input: impl BufRead + 'a) -> std::io::Result<Box<dyn Buf
     Ok(Box::new(BufReader::with_capacity(DECOMPRESSED_BYTES, decoder)))
 }
 
-fn read_plain(input: impl BufRead, format: Option<&Format>, options: &Options) -> Result<History, ReadError> {
+fn read_plain(
+    input: Box<dyn BufRead + '_>,
+    format: Option<&Format>,
+    options: &Options,
+) -> Result<History, ReadError> {
     let mut text = text_of(input, format)?;
+    if wrapped::sniff(&text.first_bytes, options) {
+        return wrapped::read(&mut text.input, options);
+    }
     let format = format
         .or_else(|| text.detected(options))
         .ok_or_else(|| text.unknown())?;
@@ -228,8 +239,11 @@ impl<'a> Text<'a> {
     }
 
     fn detected(&self, options: &Options) -> Option<&'static Format> {
+        let detected = detect(&self.first_bytes);
+        let is_edn =
+            detected.is_some_and(|it| [edn::FORMAT.name, porcupine_kv::FORMAT.name].contains(&it.name));
         // Who names columns has records.
-        if !options.columns.is_empty() {
+        if options.columns.names_any() && !is_edn {
             let is_json = matches!(self.first_bytes.trim_ascii_start().first(), Some(b'{' | b'['));
             let format = if is_json {
                 &records::json::FORMAT
@@ -238,7 +252,7 @@ impl<'a> Text<'a> {
             };
             return find(format.name);
         }
-        detect(&self.first_bytes)
+        detected
     }
 
     fn unknown(&self) -> ReadError {

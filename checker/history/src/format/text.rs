@@ -98,14 +98,14 @@ fn read(input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<Hist
                     "no line of this log tells of an operation, such as `jepsen.util: 4 :invoke :read nil`",
                 ));
             }
-            return Ok(builder.finish());
+            return builder.finish();
         }
         let torn = line.last() != Some(&b'\n');
         if line.trim_ascii().is_empty() {
             continue;
         }
         let event = match parse(&line, place.line, log.as_mut(), &builder) {
-            Err(_) if options.cut_short && torn => return Ok(builder.finish()),
+            Err(_) if options.cut_short && torn => return builder.finish(),
             parsed => parsed?,
         };
         let added = match &event {

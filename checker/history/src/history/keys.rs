@@ -5,12 +5,14 @@ use rustc_hash::FxHashMap;
 use super::{ABSENT, History, NULL, Table};
 use crate::{Operation, Outcome, PairingError, Value};
 
-/// What the operations of one function look like.
+/// What an operation looks like.
 #[derive(Clone, Copy)]
 struct Look {
-    /// All are invoked with `[key nil]`, and those that end ok give `[key value]` back.
+    /// It is invoked with `[key nil]`.
     asks: bool,
-    /// All have a key, and then one argument, or two: `[key value]`, `[key from to]`.
+    /// Whether it gave `[key value]` back, if it ended ok.
+    answers: Option<bool>,
+    /// It has a key, and then one argument, or two: `[key value]`, `[key from to]`.
     has_key: bool,
 }
 
@@ -33,18 +35,30 @@ fn without_key(rest: &[Value]) -> Value {
     }
 }
 
+/// Whether it only has places for what is to be read: `nil`, `[nil nil]`, `[[:r x nil]]`.
+fn is_blank(value: &Value) -> bool {
+    let is_place = |part: &Value| match part {
+        Value::List(step) => matches!(&step[..], [Value::Str(f), _, Value::Null] if f == "r" || f == "read"),
+        part => part.is_null(),
+    };
+    match value {
+        Value::List(parts) => !parts.is_empty() && parts.iter().all(is_place),
+        value => value.is_null(),
+    }
+}
+
 impl Look {
     fn at(operation: &Operation<'_>) -> Look {
-        let Some((key, rest)) = split(operation.input).filter(|(key, _)| !matches!(key, Value::Null)) else {
+        let Some((_, rest)) = split(operation.input).filter(|(key, _)| !matches!(key, Value::Null)) else {
             return Look {
                 asks: false,
+                answers: None,
                 has_key: false,
             };
         };
-        let answers = operation.outcome != Outcome::Ok
-            || matches!(split(operation.output), Some((same, [_])) if same == key);
         Look {
-            asks: matches!(rest, [Value::Null]) && answers,
+            asks: matches!(rest, [asked] if is_blank(asked)),
+            answers: (operation.outcome == Outcome::Ok).then(|| operation.output.as_pair().is_some()),
             has_key: true,
         }
     }
@@ -58,14 +72,17 @@ impl History {
         if self.is_empty() || self.key.iter().any(|&key| key != ABSENT) {
             return false;
         }
-        let mut asks: FxHashMap<u16, bool> = FxHashMap::default();
+        // Of each function: whether all ask, and whether any answers. One damaged result must not hide the keys.
+        let mut asks: FxHashMap<u16, (bool, Option<bool>)> = FxHashMap::default();
         let (mut counts, mut last) = (self.len() > 2, None);
         for (operation, &f) in self.operations().zip(&self.f) {
             let look = Look::at(&operation);
             if !look.has_key {
                 return false;
             }
-            *asks.entry(f).or_insert(true) &= look.asks;
+            let (all, any) = asks.entry(f).or_insert((true, None));
+            *all &= look.asks;
+            *any = look.answers.max(*any);
             let number = match split(operation.input) {
                 Some((Value::Int(number), _)) => Some(*number),
                 _ => None,
@@ -74,7 +91,7 @@ impl History {
             counts &= number.is_some() && next.is_none_or(|next| next == number);
             last = number;
         }
-        !counts && asks.into_values().any(|asks| asks)
+        !counts && asks.into_values().any(|(all, any)| all && any != Some(false))
     }
 
     /// Takes the keys out of the values of all operations that have no key of their own: `[key value]` becomes a key and

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 
-use super::{ABSENT, History};
-use crate::{Event, EventType, OpEvent, Operation, PairingError, Value};
+use super::{ABSENT, History, OpId};
+use crate::{Event, EventType, OpEvent, Operation, Outcome, PairingError, Value};
 
 impl History {
     /// The names of all functions that were invoked, in alphabetical order.
@@ -78,6 +78,21 @@ impl History {
         Ok(count)
     }
 
+    /// Says otherwise how an operation ended. One that never ended stays as it is.
+    ///
+    /// # Errors
+    /// If there are more values than can be numbered.
+    ///
+    /// # Panics
+    /// If there is no such operation.
+    pub fn restate(&mut self, id: OpId, outcome: Outcome, result: &Value) -> Result<(), PairingError> {
+        if self.completed[id] > 0 {
+            self.output[id] = self.value(result)?;
+            self.outcome[id] = outcome;
+        }
+        Ok(())
+    }
+
     /// The history with some operations told as several, each by a process of its own, and all in the time that the one
     /// took. `parts` gives what each did: its function and its completion; none to leave the operation as it is.
     ///
@@ -87,6 +102,33 @@ impl History {
         &self,
         parts: impl Fn(&Operation<'_>) -> Option<Vec<(&'static str, EventType, Value)>>,
     ) -> Result<History, PairingError> {
+        self.split(false, |operation| {
+            let parts = parts(operation)?.into_iter();
+            Some(
+                parts
+                    .map(|(f, kind, result)| (f, Value::Null, kind, result))
+                    .collect(),
+            )
+        })
+    }
+
+    /// As [`History::split_operations`], but each part has an argument, after its function, and the first is done by the
+    /// process that did the whole.
+    ///
+    /// # Errors
+    /// If there are more values than can be numbered.
+    pub fn retell_operations(
+        &self,
+        parts: impl Fn(&Operation<'_>) -> Option<Vec<(&'static str, Value, EventType, Value)>>,
+    ) -> Result<History, PairingError> {
+        self.split(true, parts)
+    }
+
+    fn split(
+        &self,
+        keeps_process: bool,
+        parts: impl Fn(&Operation<'_>) -> Option<Vec<(&'static str, Value, EventType, Value)>>,
+    ) -> Result<History, PairingError> {
         let mut process = self
             .processes
             .iter()
@@ -94,18 +136,21 @@ impl History {
             .map_or(0, |last| last.saturating_add(1));
         let mut events: Vec<(u32, OpEvent)> = Vec::with_capacity(2 * self.len());
         for operation in self.operations() {
-            match parts(&operation) {
-                None => {
-                    let last = (operation.outcome.into(), operation.output.clone());
-                    tell(&mut events, operation, operation.f, operation.process, last);
-                }
-                Some(parts) => {
-                    for (f, kind, result) in parts {
-                        let input = &Value::Null;
-                        let part = Operation { input, ..operation };
-                        tell(&mut events, part, f, process, (kind, result));
-                        process += 1;
-                    }
+            let Some(parts) = parts(&operation) else {
+                let last = (operation.outcome.into(), operation.output.clone());
+                tell(&mut events, operation, operation.f, operation.process, last);
+                continue;
+            };
+            for (place, (f, input, kind, result)) in parts.into_iter().enumerate() {
+                let part = Operation {
+                    input: &input,
+                    ..operation
+                };
+                if keeps_process && place == 0 {
+                    tell(&mut events, part, f, operation.process, (kind, result));
+                } else {
+                    tell(&mut events, part, f, process, (kind, result));
+                    process += 1;
                 }
             }
         }
@@ -114,7 +159,7 @@ impl History {
         history.faults.clone_from(&self.faults);
         history.notes.clone_from(&self.notes);
         history.process_names.clone_from(&self.process_names);
-        history.notes.clone_from(&self.notes);
+        history.dialect = self.dialect;
         Ok(history)
     }
 }
@@ -156,7 +201,7 @@ fn tell(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Outcome, jsonl};
+    use crate::jsonl;
 
     const HISTORY: &str = r#"{"process":0,"type":"invoke","f":"put","value":1}
 {"process":0,"type":"ok","f":"put","value":1}

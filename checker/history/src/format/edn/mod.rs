@@ -7,7 +7,7 @@
 //! ```
 //! An operation without a function is a transaction if its value is one, `[[:append 9 1] [:r 8 nil]]`, as Elle has it.
 //! Keywords and strings are text, and tags are passed over, but for that of `jepsen.independent`'s tuples:
-//! `#jepsen.independent/tuple [key value]`. Fields that are not known are passed over.
+//! `#jepsen.independent/tuple [key value]`. Fields that are not known are passed over, unless they may carry meaning.
 
 mod form;
 mod write;
@@ -67,9 +67,10 @@ pub(super) fn read_renamed(
     let mut reader = Reader::new(Source::new(&mut input));
     let mut builder = Builder::new(options);
     match read_all(&mut reader, &mut builder, rename) {
-        Err(_) if options.cut_short && reader.source.is_at_end() => Ok(builder.finish()),
-        result => result.map(|()| builder.finish()),
+        Err(_) if options.cut_short && reader.source.is_at_end() => {}
+        result => result?,
     }
+    builder.finish_with(|column| matches!(column, "key" | "value"))
 }
 
 fn read_all(
@@ -161,6 +162,7 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
     reader.enter()?;
     reader.source.bump()?;
     let mut fields = Fields::default();
+    let mut others = Vec::new();
     while reader.skip_blank()? != Some(b'}') {
         let place = reader.source.place();
         let name = reader.form()?;
@@ -169,7 +171,7 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
         let Form::Name(name) = name else {
             continue;
         };
-        let field = match name.as_str() {
+        let field = match builder.columns.ours(&name).unwrap_or(&name) {
             "type" => &mut fields.kind,
             "process" => &mut fields.process,
             "f" => &mut fields.f,
@@ -180,7 +182,10 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
             "error" => &mut fields.error,
             "time" => &mut fields.time,
             "index" => &mut fields.index,
-            _ => continue,
+            _ => {
+                others.push((name, in_words(&value.1)));
+                continue;
+            }
         };
         if field.replace(value).is_some() {
             return Err(place.error(format!("`:{name}` for the second time in one operation")));
@@ -188,7 +193,11 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
     }
     reader.source.bump()?;
     reader.leave();
-    event(fields, begin, builder)
+    let (index, event) = event(fields, begin, builder)?;
+    if let Event::Op(event) = &event {
+        builder.pass_over(&Record::from(event), &others);
+    }
+    Ok((index, event))
 }
 
 fn event(fields: Fields, begin: Place, builder: &mut Builder) -> Result<(Option<u64>, Event), ReadError> {

@@ -27,6 +27,14 @@ pub(super) enum Column {
     Node,
     /// What a call and its return have in common.
     Id,
+    /// True if nobody knows how it ended, as after a timeout.
+    Unknown,
+    /// False if a read found no such key.
+    Found,
+    /// How often the key had been written when the operation ended.
+    Version,
+    /// The version without which a write does nothing.
+    IfVersion,
 }
 
 /// How many there are.
@@ -43,7 +51,7 @@ struct Entry {
 }
 
 /// In the order of [`Column`].
-const ALL: [Entry; 16] = [
+const ALL: [Entry; 20] = [
     Entry {
         column: Column::Process,
         name: "process",
@@ -243,6 +251,37 @@ const ALL: [Entry; 16] = [
         meaning: "number of the operation",
         names: &["id", "opid", "operationid", "requestid", "callid"],
     },
+    Entry {
+        column: Column::Unknown,
+        name: "unknown",
+        meaning: "flag that the outcome is unknown",
+        names: &[
+            "unknown",
+            "timedout",
+            "timeout",
+            "istimeout",
+            "indeterminate",
+            "ambiguous",
+        ],
+    },
+    Entry {
+        column: Column::Found,
+        name: "found",
+        meaning: "flag that the key was there",
+        names: &["found", "exists", "present"],
+    },
+    Entry {
+        column: Column::Version,
+        name: "version",
+        meaning: "version",
+        names: &["version"],
+    },
+    Entry {
+        column: Column::IfVersion,
+        name: "if-version",
+        meaning: "version that a write requires",
+        names: &["ifversion", "expectedversion"],
+    },
 ];
 
 /// All columns, in their order.
@@ -302,12 +341,38 @@ fn plain(name: &str) -> String {
 
 /// What the user says of the columns: `--columns process=who,start=t_begin:us`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Columns(Vec<(Column, String, Option<Unit>)>);
+pub struct Columns {
+    named: Vec<(Column, String, Option<Unit>)>,
+    /// Those that mean nothing, whatever they are called: `ignore=revision`.
+    ignored: Vec<String>,
+}
 
 impl Columns {
     /// Are none named?
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.named.is_empty() && self.ignored.is_empty()
+    }
+
+    /// Is any said to mean something?
+    pub(in crate::format) fn names_any(&self) -> bool {
+        !self.named.is_empty()
+    }
+
+    /// Our name for what is called so, if that was said.
+    pub(in crate::format) fn ours(&self, theirs: &str) -> Option<&'static str> {
+        let found = self
+            .named
+            .iter()
+            .find(|(_, name, _)| plain(name) == plain(theirs));
+        found.map(|(column, ..)| column.entry().name)
+    }
+
+    /// Is it said to mean nothing? `Version` stands for `Input.Version` too.
+    pub(in crate::format) fn ignores(&self, name: &str) -> bool {
+        let own = name.rsplit('.').next().unwrap_or(name);
+        self.ignored
+            .iter()
+            .any(|ignored| *ignored == plain(name) || *ignored == plain(own))
     }
 }
 
@@ -315,17 +380,24 @@ impl std::str::FromStr for Columns {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Columns, String> {
-        let mut told = Vec::new();
+        let mut told = Columns::default();
         for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
             let (ours, theirs) = part
                 .split_once('=')
                 .ok_or_else(|| format!("`{part}`: expected OURS=THEIRS, such as process=client"))?;
+            if ours.trim() == "ignore" {
+                told.ignored.push(plain(theirs));
+                continue;
+            }
             let entry = ALL
                 .iter()
                 .find(|entry| entry.name == ours.trim())
                 .ok_or_else(|| {
                     let names: Vec<_> = ALL.iter().map(|entry| entry.name).collect();
-                    format!("`{ours}` is not a known column; there are: {}", names.join(", "))
+                    format!(
+                        "`{ours}` is not a known column; there are: {}, and ignore",
+                        names.join(", ")
+                    )
                 })?;
             let (theirs, unit) = match theirs.rsplit_once(':') {
                 Some((name, unit)) if entry.column.is_time() && Unit::named(unit).is_some() => {
@@ -333,9 +405,9 @@ impl std::str::FromStr for Columns {
                 }
                 _ => (theirs, None),
             };
-            told.push((entry.column, theirs.trim().to_owned(), unit));
+            told.named.push((entry.column, theirs.trim().to_owned(), unit));
         }
-        Ok(Columns(told))
+        Ok(told)
     }
 }
 
@@ -363,6 +435,15 @@ impl Name {
         }
     }
 
+    /// Is it part of an argument or of a result?
+    pub(super) fn is_inner(&self) -> bool {
+        let around = self
+            .around
+            .as_ref()
+            .and_then(|around| Column::called(&plain(around)));
+        matches!(around, Some((Column::Input | Column::Output | Column::Value, ..)))
+    }
+
     /// What it is taken for if the user does not say otherwise.
     pub(super) fn meaning(&self) -> Option<(Column, usize, Option<Unit>)> {
         let (column, rank, unit) = Column::called(&plain(&self.name))?;
@@ -374,10 +455,14 @@ impl Name {
             (Some(Column::Input), Column::Value | Column::Output) => Column::Input,
             (Some(Column::Output), Column::Value | Column::Output | Column::Input) => Column::Output,
             // A result's key is that of the argument.
-            (Some(Column::Output), Column::Status | Column::Error) => column,
+            (
+                Some(Column::Output),
+                Column::Status | Column::Error | Column::Unknown | Column::Found | Column::Version,
+            ) => column,
             (Some(Column::Output), _) => return None,
             // The number of a request is one among many, and `Type` says which there are.
             (Some(Column::Input), Column::Type) => Column::Function,
+            (Some(Column::Input), Column::Version) => Column::IfVersion,
             (_, column) => column,
         };
         Some((column, rank, unit))
@@ -398,14 +483,16 @@ impl std::fmt::Display for Name {
 pub(super) struct Assignment {
     /// For each [`Column`], the place of its name and the unit that it tells.
     pub(super) places: [Option<(usize, Option<Unit>)>; COLUMNS],
+    /// They are not those of the first record, of which a note tells.
+    pub(super) has_new_names: bool,
 }
 
 impl Assignment {
     /// What names are taken for; what the user says comes first.
     pub(super) fn new(names: &[Name], told: &Columns) -> Assignment {
         let mut assignment = Assignment::default();
-        let mut taken = vec![false; names.len()];
-        for (column, theirs, unit) in &told.0 {
+        let mut taken: Vec<bool> = names.iter().map(|name| told.ignores(&name.to_string())).collect();
+        for (column, theirs, unit) in &told.named {
             let theirs = plain(theirs);
             let exact = names.iter().position(|name| plain(&name.to_string()) == theirs);
             let place = exact.or_else(|| names.iter().position(|name| plain(&name.name) == theirs));
@@ -414,7 +501,7 @@ impl Assignment {
                 taken[place] = true;
             }
         }
-        let is_told = |column| told.0.iter().any(|(told, ..)| *told == column);
+        let is_told = |column| told.named.iter().any(|(told, ..)| *told == column);
         let mut best = [usize::MAX; COLUMNS];
         for (place, name) in names.iter().enumerate().filter(|&(place, _)| !taken[place]) {
             if let Some((column, rank, unit)) = name.meaning()
@@ -424,6 +511,10 @@ impl Assignment {
                 best[column as usize] = rank;
                 assignment.places[column as usize] = Some((place, unit));
             }
+        }
+        // By itself, a version may count anything.
+        if !assignment.has(Column::IfVersion) && !is_told(Column::Version) {
+            assignment.places[Column::Version as usize] = None;
         }
         assignment.share_unit();
         assignment
@@ -445,7 +536,7 @@ impl Assignment {
 
     /// What the user named and is not there.
     pub(super) fn missing<'a>(&self, told: &'a Columns) -> Option<&'a str> {
-        let missing = told.0.iter().find(|(column, ..)| !self.has(*column));
+        let missing = told.named.iter().find(|(column, ..)| !self.has(*column));
         missing.map(|(_, theirs, _)| theirs.as_str())
     }
 
@@ -476,110 +567,4 @@ pub(super) enum Rows {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn assigned(names: &[&str], told: &str) -> Vec<(&'static str, String)> {
-        let told = told.parse().unwrap();
-        let names: Vec<Name> = names.iter().map(|name| Name::in_header(name)).collect();
-        let assignment = Assignment::new(&names, &told);
-        let places = ALL.iter().zip(assignment.places);
-        places
-            .filter_map(|(entry, place)| {
-                let (place, unit) = place?;
-                let unit = unit.map_or(String::new(), |unit| format!(" in {}", unit.name()));
-                Some((entry.name, format!("{}{unit}", names[place])))
-            })
-            .collect()
-    }
-
-    #[test]
-    fn names_are_known_in_any_case_and_with_any_separator() {
-        for names in [
-            [
-                "ClientId",
-                "Op",
-                "Key",
-                "start_time_ms",
-                "End Time (ms)",
-                "Status",
-            ],
-            [
-                "client-id",
-                "OPERATION",
-                "key",
-                "StartTimeMs",
-                "ended_at_ms",
-                "outcome",
-            ],
-            ["Worker", "method", "k", "called [ms]", "returned_ms", "ok"],
-        ] {
-            let columns: Vec<_> = assigned(&names, "")
-                .into_iter()
-                .map(|(column, _)| column)
-                .collect();
-            assert_eq!(
-                columns,
-                ["process", "f", "key", "start", "end", "status"],
-                "{names:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn the_user_has_the_first_word() {
-        let names = ["who", "client", "verb", "t_a", "t_b", "value"];
-        assert_eq!(
-            assigned(&names, "process=client, start=t_a:us, end=T_B:us"),
-            [
-                ("process", "client".to_owned()),
-                ("f", "verb".to_owned()),
-                ("value", "value".to_owned()),
-                ("start", "t_a in microseconds".to_owned()),
-                ("end", "t_b in microseconds".to_owned()),
-            ]
-        );
-        assert!(
-            "client=who"
-                .parse::<Columns>()
-                .unwrap_err()
-                .contains("process, f, key")
-        );
-        assert!("process".parse::<Columns>().unwrap_err().contains("OURS=THEIRS"));
-    }
-
-    #[test]
-    fn members_of_arguments_and_results_are_told_apart() {
-        let names = [
-            "ClientId",
-            "Input.Op",
-            "Input.Key",
-            "Input.Value",
-            "Call",
-            "Output.Value",
-            "Return",
-        ];
-        let expected = [
-            ("process", "ClientId"),
-            ("f", "Input.Op"),
-            ("key", "Input.Key"),
-            ("input", "Input.Value"),
-            ("output", "Output.Value"),
-            ("start", "Call"),
-            ("end", "Return"),
-        ];
-        let found = assigned(&names, "");
-        let found: Vec<_> = found
-            .iter()
-            .map(|(column, name)| (*column, name.as_str()))
-            .collect();
-        assert_eq!(found, expected);
-    }
-
-    #[test]
-    fn the_table_is_in_the_order_of_the_columns() {
-        for (place, entry) in ALL.iter().enumerate() {
-            assert_eq!(entry.column as usize, place);
-        }
-    }
-}
+mod tests;

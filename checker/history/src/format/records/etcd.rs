@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 
 use super::Records;
-use super::rows::{Row, Rows, When};
+use super::rows::{Details, Row, Rows, When};
 use crate::{Outcome, Value};
 
 #[derive(Deserialize)]
@@ -175,7 +175,7 @@ pub(super) fn is_request(element: &[u8]) -> bool {
 /// What is only known at the end.
 #[derive(Default)]
 pub(super) struct Seen {
-    is_any: bool,
+    pub(super) is_any: bool,
     /// The keys that were put with each lease.
     leased: BTreeMap<i64, BTreeSet<String>>,
     /// The first revocation of each lease.
@@ -227,6 +227,7 @@ fn push(rows: &mut Rows, frame: Frame, part: Part, error: Option<String>) -> Res
         outcome: frame.outcome,
         node: None,
         error,
+        details: Details::default(),
     };
     rows.push(row).map(|_| ())
 }
@@ -438,6 +439,7 @@ impl Seen {
         };
         for ((_, key), value) in &others {
             let row = Row {
+                details: Details::default(),
                 line,
                 client: rows.clients.number("a client without a file"),
                 f: rows.functions.number("write"),

@@ -3,7 +3,7 @@
 use super::super::Functions;
 
 /// The name that all of Partita uses for a function.
-pub(super) fn usual(name: &str) -> &str {
+pub(in crate::format) fn usual(name: &str) -> &str {
     let plain: String = name
         .chars()
         .filter(|character| character.is_alphanumeric())

@@ -7,7 +7,7 @@ use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::cell::Cell;
-use super::columns::{Assignment, Columns, Name, Rows};
+use super::columns::{Assignment, Column, Columns, Name, Rows};
 use super::{Records, etcd};
 use crate::format::elements::{Elements, without_comments};
 use crate::format::json::mistake;
@@ -58,7 +58,7 @@ pub(in crate::format) fn read(
 }
 
 /// The members of an object, in their order.
-struct Members<'a>(Vec<(String, &'a RawValue)>);
+pub(in crate::format) struct Members<'a>(pub(in crate::format) Vec<(String, &'a RawValue)>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for Members<'a> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -144,8 +144,22 @@ pub(in crate::format) fn sniff(first_bytes: &[u8]) -> bool {
     }
 }
 
+/// Is the first object an operation or an event, ours or not?
+pub(in crate::format) fn is_operation(text: &[u8], told: &Columns) -> bool {
+    let members = first_members(text).unwrap_or_default();
+    let names: Vec<Name> = members
+        .into_iter()
+        .map(|(name, _)| Name { around: None, name })
+        .collect();
+    let assignment = Assignment::new(&names, told);
+    let says_what = [Column::Function, Column::Input, Column::Value]
+        .iter()
+        .any(|&column| assignment.has(column));
+    assignment.rows().is_some() && says_what
+}
+
 /// The names of the first object's members, each with the text that follows; none if there is no object.
-fn first_members(text: &[u8]) -> Option<Vec<(String, &[u8])>> {
+pub(in crate::format) fn first_members(text: &[u8]) -> Option<Vec<(String, &[u8])>> {
     let rest = without_comments(text);
     let rest = rest.strip_prefix(b"[").unwrap_or(rest).trim_ascii_start();
     rest.strip_prefix(b"{")?;

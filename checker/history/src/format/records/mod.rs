@@ -15,9 +15,10 @@
 mod cell;
 pub(super) mod columns;
 mod etcd;
-mod functions;
+pub(super) mod functions;
 pub(super) mod json;
-mod outcome;
+pub(super) mod outcome;
+mod record;
 mod rows;
 pub(super) mod table;
 mod time;
@@ -28,10 +29,13 @@ use rustc_hash::FxHashMap;
 
 use cell::Cell;
 use columns::{Assignment, Column, Name};
-use rows::{Row, Rows, When};
+use record::Record;
+use rows::{Details, Row, Rows, When};
 use time::{Time, Unit};
 
+use super::builder::same_key;
 use super::source::Place;
+use super::unused::{Beside, Unused};
 use super::{Options, ReadError};
 use crate::{History, Outcome, Value};
 
@@ -50,6 +54,7 @@ pub(super) struct Records<'o> {
     etcd: etcd::Seen,
     /// What `--columns` named and no record had so far.
     missing: Option<String>,
+    unused: Unused,
 }
 
 /// What the times of a file are: only times of one kind can be compared.
@@ -72,6 +77,7 @@ impl<'o> Records<'o> {
             doubtful: None,
             etcd: etcd::Seen::default(),
             missing: None,
+            unused: Unused::new(&options.columns),
         }
     }
 
@@ -92,7 +98,18 @@ impl<'o> Records<'o> {
                  means that it certainly did not"
             ));
         }
-        self.rows.finish(self.options)
+        let mut endless = self.rows.rows.iter().filter(|row| row.end.is_none());
+        if let Some(first) = endless.next().filter(|_| !self.etcd.is_any) {
+            let note = format!(
+                "operations without an end may have happened, at any time after their start ({} in all, the first in line {})",
+                1 + endless.count(),
+                first.line
+            );
+            self.rows.notes.push(note);
+        }
+        let mut history = self.rows.finish(self.options)?;
+        self.unused.finish(&mut history, |_| true)?;
+        Ok(history)
     }
 
     /// Adds a record that begins here.
@@ -100,10 +117,15 @@ impl<'o> Records<'o> {
         let (known, assignment) = match self.known.take() {
             Some(known) if known.0 == names => known,
             before => {
-                let assignment = Assignment::new(names, &self.options.columns);
+                let mut assignment = Assignment::new(names, &self.options.columns);
+                assignment.has_new_names = before.is_some();
                 let missing = assignment.missing(&self.options.columns);
                 if before.is_none() {
                     self.note_columns(names, &assignment);
+                    // Go's JSON has the names of exported fields.
+                    let is_exported =
+                        |name: &Name| name.is_inner() && name.name.starts_with(char::is_uppercase);
+                    self.rows.dialect.has_zero_values = names.iter().any(is_exported);
                     self.missing = missing.map(str::to_owned);
                 } else if missing.is_none() {
                     self.missing = None;
@@ -122,8 +144,49 @@ impl<'o> Records<'o> {
             Some(columns::Rows::Events) => self.add_event(&record),
             None => Err(place.error(unclear(names))),
         };
+        if let Ok(Some(row)) = added {
+            self.pass_over(&record, row);
+        }
         self.known = Some((known, assignment));
-        added
+        added.map(drop)
+    }
+
+    /// The name that we have for a function, if it has one.
+    fn usual<'a>(&'a self, f: &'a str) -> &'a str {
+        self.options
+            .functions
+            .get(f)
+            .unwrap_or_else(|| functions::usual(f))
+    }
+
+    /// Takes note of what a record of this operation has that nothing was taken from.
+    fn pass_over(&mut self, record: &Record<'_>, row: usize) {
+        let row = &self.rows.rows[row];
+        let is_ok = row.outcome == Outcome::Ok;
+        let beside = Beside {
+            is_ok,
+            lacks_value: (is_ok || row.end.is_none())
+                && row.input.is_null()
+                && row.output.as_ref().is_none_or(Value::is_null),
+        };
+        let is_idle =
+            |column| column == Column::Expected && self.usual(&self.rows.functions.names[row.f]) == "write";
+        let used = columns::all().zip(record.assignment.places);
+        let used: Vec<usize> = used
+            .filter_map(|(column, place)| Some(place.filter(|_| !is_idle(column))?.0))
+            .collect();
+        for (place, (name, cell)) in record.names.iter().zip(record.cells).enumerate() {
+            if !used.contains(&place) && !cell.is_absent() {
+                let is_noted = !record.assignment.has_new_names;
+                self.unused.add(
+                    &name.to_string(),
+                    name.is_inner(),
+                    is_noted,
+                    &cell.plain(),
+                    beside,
+                );
+            }
+        }
     }
 
     /// Says what was taken for what.
@@ -153,7 +216,8 @@ impl<'o> Records<'o> {
         self.rows.notes.push(text);
     }
 
-    fn add_operation(&mut self, record: &Record<'_>) -> Result<(), ReadError> {
+    /// Adds an operation; its number.
+    fn add_operation(&mut self, record: &Record<'_>) -> Result<Option<usize>, ReadError> {
         self.position += 1;
         let start = self
             .time(record, Column::Start)?
@@ -188,17 +252,18 @@ impl<'o> Records<'o> {
             client: self.rows.clients.number(&record.text(Column::Process)),
             f: self.rows.functions.number(&f),
             key: Some(record.value(Column::Key)?).filter(|key| !key.is_null()),
-            input: record.input()?,
+            input: record.input(self.usual(&f) == "cas")?,
             output,
             start: when(start),
             end: end.map(when),
             outcome,
             node: Some(record.text(Column::Node)).filter(|node| !node.is_empty()),
             error: record.problem(),
+            details: record.details()?,
         };
         self.rows
             .push(row)
-            .map(|_| ())
+            .map(Some)
             .map_err(|message| record.place.error(message))
     }
 
@@ -249,13 +314,14 @@ impl<'o> Records<'o> {
         Ok(Some(start.saturating_add(duration)))
     }
 
-    fn add_event(&mut self, record: &Record<'_>) -> Result<(), ReadError> {
+    /// Adds a call or a return; the number of its operation, if it is a client's.
+    fn add_event(&mut self, record: &Record<'_>) -> Result<Option<usize>, ReadError> {
         self.rows.are_events = true;
         self.position += 1;
         let client = record.text(Column::Process);
         // What was done to the system has no bearing.
         if client.trim_start_matches(':') == "nemesis" {
-            return Ok(());
+            return Ok(None);
         }
         let when = When {
             time: match record.assignment.has(Column::Time) {
@@ -286,13 +352,14 @@ impl<'o> Records<'o> {
                 client: self.rows.clients.number(&client),
                 f: self.rows.functions.number(&f),
                 key: Some(record.value(Column::Key)?).filter(|key| !key.is_null()),
-                input: record.input()?,
+                input: record.input(self.usual(&f) == "cas")?,
                 output: None,
                 start: when,
                 end: None,
                 outcome: Outcome::Info,
                 node: Some(record.text(Column::Node)).filter(|node| !node.is_empty()),
                 error: None,
+                details: record.details()?,
             };
             let id = self
                 .rows
@@ -302,7 +369,7 @@ impl<'o> Records<'o> {
                 let text = format!("{who} begins `{f}` while what it began before is still open");
                 return Err(record.place.error(text));
             }
-            return Ok(());
+            return Ok(Some(id));
         }
         let by_type = match kind.as_str() {
             "true" => Some(Outcome::Ok),
@@ -313,29 +380,41 @@ impl<'o> Records<'o> {
                 format!("`{kind}` is not known: expected invoke, ok, fail or info, or call and return");
             return Err(record.error(Column::Type, &text));
         };
-        let Some(row) = self.open.remove(&common) else {
+        let Some(id) = self.open.remove(&common) else {
             return Err(record
                 .place
                 .error(format!("{who} ends `{f}`, which it had not begun")));
         };
         let (said, output) = record.outcome_and_output()?;
-        let row = &mut self.rows.rows[row];
+        let is_cas = self.usual(&self.rows.functions.names[self.rows.rows[id].f]) == "cas";
+        let row = &mut self.rows.rows[id];
         if !f.is_empty() && self.rows.functions.number(&f) != row.f {
             let open = &self.rows.functions.names[row.f];
             return Err(record
                 .place
                 .error(format!("{who} ends `{f}`, but what it began is `{open}`")));
         }
+        let key = record.value(Column::Key)?;
+        // Go leaves the empty string where a return does not repeat the key.
+        if !key.is_null() && key != Value::from("") {
+            let f = &self.rows.functions.names[row.f];
+            same_key(f, row.key.as_ref(), &key).map_err(|message| record.place.error(message))?;
+        }
+        row.details = Details {
+            if_version: row.details.if_version,
+            ..record.details()?
+        };
         row.end = Some(when);
         row.outcome = if said == Outcome::Ok { by_type } else { said };
         // A return carries what it found, and a compare-and-set what it was asked for.
         row.output = match output {
-            None if functions::usual(&self.rows.functions.names[row.f]) == "cas" => None,
+            None if is_cas => None,
             None => Some(record.value(Column::Value)?),
             output => output,
         };
         row.error = record.problem();
-        Ok(())
+        self.remember_doubt(record);
+        Ok(Some(id))
     }
 
     fn remember_doubt(&mut self, record: &Record<'_>) {
@@ -398,114 +477,4 @@ fn unclear(names: &[Name]) -> String {
          the columns, such as --columns process=...,f=...,start=...,end=...",
         names.join(", ")
     )
-}
-
-/// One record, and what its parts are taken for.
-struct Record<'a> {
-    names: &'a [Name],
-    cells: &'a [Cell],
-    assignment: &'a Assignment,
-    place: Place,
-}
-
-impl Record<'_> {
-    fn cell(&self, column: Column) -> Option<&Cell> {
-        let (place, _) = self.assignment.places[column as usize]?;
-        self.cells.get(place)
-    }
-
-    fn text(&self, column: Column) -> String {
-        self.cell(column)
-            .filter(|cell| !cell.is_absent())
-            .map_or(String::new(), Cell::plain)
-    }
-
-    fn value(&self, column: Column) -> Result<Value, ReadError> {
-        self.cell(column)
-            .map_or(Ok(Value::Null), Cell::value)
-            .map_err(|message| self.error(column, &message))
-    }
-
-    /// An error in this column.
-    fn error(&self, column: Column, message: &str) -> ReadError {
-        let place = self
-            .cell(column)
-            .and_then(|cell| cell.place)
-            .unwrap_or(self.place);
-        match self.assignment.places[column as usize] {
-            Some((name, _)) => place.error(format!("`{}`: {message}", self.names[name])),
-            None => place.error(message),
-        }
-    }
-
-    /// The argument; a compare-and-set has two.
-    fn input(&self) -> Result<Value, ReadError> {
-        let column = match self.assignment.has(Column::Input) {
-            true => Column::Input,
-            false => Column::Value,
-        };
-        let input = self.value(column)?;
-        match self.cell(Column::Expected) {
-            Some(expected) if functions::usual(&self.text(Column::Function)) == "cas" => {
-                let expected = expected
-                    .value()
-                    .map_err(|message| self.error(Column::Expected, &message))?;
-                Ok(Value::pair(expected, input))
-            }
-            _ => Ok(input),
-        }
-    }
-
-    /// How it ended, and what it returned, if that is not its argument again.
-    fn outcome_and_output(&self) -> Result<(Outcome, Option<Value>), ReadError> {
-        let mut outcome = Outcome::Ok;
-        if let Some(status) = self.cell(Column::Status).filter(|cell| !cell.is_absent()) {
-            let name = self.assignment.places[Column::Status as usize]
-                .map_or("", |(place, _)| &self.names[place].name);
-            let is_truth = !matches!(name.to_lowercase().as_str(), "status" | "state" | "outcome");
-            outcome = match status.plain().as_str() {
-                "1" if is_truth => Outcome::Ok,
-                "0" if is_truth => Outcome::Info,
-                word => outcome::named(word).ok_or_else(|| {
-                    let text = format!(
-                        "`{word}` is not known: expected ok, fail (it certainly did not happen) or info (nobody knows, as \
-                         after a timeout)"
-                    );
-                    self.error(Column::Status, &text)
-                })?,
-            };
-        }
-        if self.problem().is_some() && outcome == Outcome::Ok {
-            outcome = Outcome::Info;
-        }
-        let Some(output) = self.cell(Column::Output) else {
-            let has_argument = self.assignment.has(Column::Input);
-            let value =
-                (has_argument && self.assignment.has(Column::Value)).then(|| self.value(Column::Value));
-            return Ok((outcome, value.transpose()?));
-        };
-        // `result` is often no result, but how it went.
-        let as_outcome = match output.plain().as_str() {
-            "true" | "false" | "yes" | "no" | "" => None,
-            word if self.assignment.has(Column::Status) || word.bytes().all(|byte| byte.is_ascii_digit()) => {
-                None
-            }
-            word => outcome::named(word),
-        };
-        match as_outcome {
-            Some(said) => Ok((if outcome == Outcome::Ok { said } else { outcome }, None)),
-            None if output.is_absent() && self.assignment.has(Column::Value) => Ok((outcome, None)),
-            None => Ok((outcome, Some(self.value(Column::Output)?))),
-        }
-    }
-
-    /// What went wrong, in the record's words.
-    fn problem(&self) -> Option<String> {
-        let error = self.text(Column::Error);
-        let is_none = matches!(
-            error.to_lowercase().as_str(),
-            "" | "ok" | "0" | "false" | "no" | "{}" | "[]"
-        );
-        (!is_none).then_some(error)
-    }
 }

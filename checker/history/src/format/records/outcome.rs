@@ -5,9 +5,10 @@
 //! unknown outcome says nothing, and neither does one that failed: for reads nothing is lost.
 
 use crate::Outcome;
+use crate::format::absence::words;
 
 /// The outcome that a word stands for; none if it is not known.
-pub(super) fn named(word: &str) -> Option<Outcome> {
+pub(in crate::format) fn named(word: &str) -> Option<Outcome> {
     let word: String = word
         .chars()
         .filter(|character| character.is_alphanumeric())
@@ -22,13 +23,29 @@ pub(super) fn named(word: &str) -> Option<Outcome> {
         | "canceled" | "aborted" | "crashed" | "crash" | "lost" | "pending" | "open" | "unavailable" => {
             Some(Outcome::Info)
         }
-        // Those of HTTP: 200 to 299 say that it was done.
+        // Those of HTTP: 200 to 299 say that it was done, but 202 only that it was accepted.
+        "202" => Some(Outcome::Info),
         _ if word.len() == 3 && word.starts_with('2') && word.parse::<u16>().is_ok() => Some(Outcome::Ok),
         _ if word.len() == 3 && word.starts_with(['3', '4', '5']) && word.parse::<u16>().is_ok() => {
             Some(Outcome::Info)
         }
         _ => None,
     }
+}
+
+/// Does this error say that the condition of a compare-and-set did not hold, so that it did nothing?
+pub(super) fn is_mismatch(error: &str) -> bool {
+    let error = words(error).concat();
+    let phrases = [
+        "errversion",
+        "badversion",
+        "wrongversion",
+        "versionmismatch",
+        "versionconflict",
+        "preconditionfailed",
+        "comparefailed",
+    ];
+    phrases.iter().any(|phrase| error.contains(phrase))
 }
 
 /// Is this what some call a refusal, and others any error?

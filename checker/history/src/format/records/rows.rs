@@ -14,11 +14,12 @@ use std::collections::BinaryHeap;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::functions::{self, Evidence};
+use super::outcome::is_mismatch;
 use super::time::{Unit, is_fraction, nanoseconds};
 use crate::format::builder::Builder;
-use crate::format::{Options, ReadError};
+use crate::format::{Options, ReadError, is_no_such_key};
 use crate::history::Record;
-use crate::{EventType, History, Outcome, Value};
+use crate::{Dialect, EventType, History, Outcome, Value};
 
 /// The most operations that are read from records: all are held until the last is known, some 300 bytes each.
 const OPERATIONS_MAX: usize = 20_000_000;
@@ -50,6 +51,19 @@ pub(super) struct Row {
     pub(super) outcome: Outcome,
     pub(super) node: Option<String>,
     pub(super) error: Option<String>,
+    pub(super) details: Details,
+}
+
+/// What a record may say beside argument and result.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Details {
+    /// Whether a read found its key.
+    pub(super) found: Option<bool>,
+    /// The version that it found or made, and the one that it required.
+    pub(super) version: Option<i64>,
+    pub(super) if_version: Option<i64>,
+    /// A result that was taken for how it went: `done`, `lost`.
+    pub(super) word: Option<String>,
 }
 
 /// Numbers for names.
@@ -81,6 +95,7 @@ pub(super) struct Rows {
     /// What numbers count, if something tells. Dates are in nanoseconds.
     pub(super) unit: Option<Unit>,
     pub(super) notes: Vec<String>,
+    pub(super) dialect: Dialect,
 }
 
 impl Rows {
@@ -103,9 +118,25 @@ impl Rows {
     /// # Errors
     /// If functions are numbers that can't be told, or what a compare-and-set returned says nothing.
     pub(super) fn finish(mut self, options: &Options) -> Result<History, ReadError> {
-        let functions = self.name_functions(options)?;
+        let mut functions = self.name_functions(options)?;
+        self.take_words_for_values(&functions);
         for row in &mut self.rows {
             settle(row, &functions[row.f])?;
+        }
+        self.put_versions_in_values(&mut functions)?;
+        for row in self
+            .rows
+            .iter_mut()
+            .filter(|row| row.end.is_some() && functions[row.f] == "cas")
+        {
+            let key = row.key.as_ref().map_or(String::new(), Value::to_string);
+            if row
+                .error
+                .as_ref()
+                .is_some_and(|error| is_mismatch(error) || is_no_such_key(error, &key))
+            {
+                row.outcome = Outcome::Fail;
+            }
         }
         let in_order = self.put_in_order();
         let first = self.rows.iter().map(|row| row.start.time).min().unwrap_or(0);
@@ -165,9 +196,90 @@ impl Rows {
             }
         }
         self.notes.extend(clients.notes());
-        let mut history = builder.finish();
+        let mut history = builder.finish()?;
         history.notes = self.notes;
+        history.dialect = self.dialect;
         Ok(history)
+    }
+
+    /// A read that returns `pending` has found that, if somebody wrote it.
+    fn take_words_for_values(&mut self, functions: &[String]) {
+        let is_worded =
+            |row: &Row| functions[row.f] == "read" && row.end.is_some() && row.details.word.is_some();
+        if !self.rows.iter().any(is_worded) {
+            return;
+        }
+        let changes = self.rows.iter().filter(|row| functions[row.f] != "read");
+        let written: FxHashSet<Value> = changes.map(|row| row.input.clone()).collect();
+        for row in self.rows.iter_mut().filter(|row| is_worded(row)) {
+            let word = row.details.word.take().map(Value::Str);
+            if word.as_ref().is_some_and(|word| written.contains(word)) {
+                (row.outcome, row.output) = (Outcome::Ok, word);
+            }
+        }
+    }
+
+    /// Tells operations that have versions as the model `versioned-register` has them.
+    fn put_versions_in_values(&mut self, functions: &mut Vec<String>) -> Result<(), ReadError> {
+        if !self
+            .rows
+            .iter()
+            .any(|row| row.details.version.or(row.details.if_version).is_some())
+        {
+            return Ok(());
+        }
+        self.dialect.has_versions = true;
+        self.notes.push(
+            "versions count the writes to each key, from 0, and a write that names one holds only if that is the current \
+             one; if they don't, use --columns ignore=NAME"
+                .to_owned(),
+        );
+        let cas = functions.len();
+        functions.push("cas".to_owned());
+        for row in &mut self.rows {
+            let version = row.details.version.map_or(Value::Null, Value::Int);
+            // Go leaves 0 where no version is told, and ZooKeeper has -1 for "any".
+            let made = row
+                .details
+                .version
+                .filter(|made| *made > 0)
+                .map_or(Value::Null, Value::Int);
+            match (
+                functions[row.f].as_str(),
+                row.details.if_version.filter(|it| *it >= 0),
+            ) {
+                ("read", _) => {
+                    let is_blank = |found: &Value| {
+                        found.is_null()
+                            || version == Value::Int(0)
+                                && (*found == Value::from("") || *found == Value::Int(0))
+                    };
+                    let found = row.output.take().filter(|found| !is_blank(found));
+                    let told = |found: Value| match found.as_unreadable() {
+                        Some(_) => found,
+                        None => Value::pair(version, found),
+                    };
+                    row.output = Some(found.map_or(Value::Null, told));
+                }
+                ("write", None) => row.output = Some(made),
+                ("write" | "cas", Some(required)) => {
+                    row.f = cas;
+                    row.input = Value::pair(required.into(), std::mem::take(&mut row.input));
+                    if row.outcome == Outcome::Ok && row.output == Some(false.into()) {
+                        row.outcome = Outcome::Fail;
+                    }
+                    row.output = Some(made);
+                }
+                (f, _) => {
+                    let message = format!(
+                        "versions are checked for reads, and for writes that may name one, and this is a `{f}`: --columns \
+                         ignore=NAME checks the values alone"
+                    );
+                    return Err(at(row.line, message));
+                }
+            }
+        }
+        Ok(())
     }
 
     fn name_functions(&mut self, options: &Options) -> Result<Vec<String>, ReadError> {
@@ -254,11 +366,13 @@ fn settle(row: &mut Row, f: &str) -> Result<(), ReadError> {
         // What is said of a read is what it found.
         ("read", output) => {
             let found = output.clone().unwrap_or_else(|| row.input.clone());
-            row.output = Some(if row.outcome == Outcome::Ok {
-                found
-            } else {
-                Value::Null
-            });
+            row.output = Some(
+                if row.outcome == Outcome::Ok && row.details.found != Some(false) {
+                    found
+                } else {
+                    Value::Null
+                },
+            );
             row.input = Value::Null;
         }
         // It was done, and the answer was no.

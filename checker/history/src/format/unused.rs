@@ -1,0 +1,315 @@
+//! Members and columns that a reader has no use for. Most are of no account; one that may carry meaning is refused, since a
+//! verdict without it would be on another history.
+
+use super::absence::{is_no_such_key, words};
+use super::records::{functions, outcome};
+use super::{Columns, ReadError};
+use crate::{History, Outcome};
+
+/// More names than these are not kept apart: who has so many has data in them.
+const NAMES_MAX: usize = 256;
+/// How many are named in a note.
+const NOTED_MAX: usize = 10;
+/// How many characters of a value are compared.
+const COMPARED_MAX: usize = 200;
+
+/// Words in names that say who, where and when, or how large.
+const HARMLESS: &[&str] = &[
+    "seq",
+    "seqno",
+    "sequence",
+    "client",
+    "clerk",
+    "process",
+    "worker",
+    "thread",
+    "time",
+    "timestamp",
+    "ts",
+    "at",
+    "ms",
+    "us",
+    "ns",
+    "duration",
+    "latency",
+    "leader",
+    "node",
+    "server",
+    "host",
+    "region",
+    "term",
+    "index",
+    "trace",
+    "span",
+    "attempt",
+    "attempts",
+    "retry",
+    "retries",
+    "note",
+    "comment",
+    "source",
+    "final",
+    "debug",
+    "size",
+    "len",
+    "length",
+    "bytes",
+    "op",
+    "type",
+    "kind",
+    "test",
+    "run",
+];
+const KEYS: &[&str] = &[
+    "key", "k", "path", "name", "slot", "cell", "field", "row", "resource", "entity", "doc", "document",
+    "reg", "register", "var", "variable", "location", "account", "topic", "queue", "lock", "obj", "object",
+    "item",
+];
+const VALUES: &[&str] = &[
+    "value", "values", "val", "v", "data", "payload", "content", "body", "item", "element", "input", "arg",
+    "args", "output", "out", "result", "ret", "got",
+];
+const VERSIONS: &[&str] = &["version", "ver", "revision", "rev", "etag", "generation"];
+const CONDITIONS: &[&str] = &["expected", "expect", "compare", "condition"];
+/// If true, the operation did not end well.
+const DOUBTS: &[&str] = &[
+    "timeout",
+    "timedout",
+    "timed",
+    "unknown",
+    "indeterminate",
+    "maybe",
+    "ambiguous",
+    "uncertain",
+    "pending",
+    "crashed",
+    "lost",
+    "dropped",
+    "cancelled",
+    "canceled",
+    "failed",
+    "fail",
+    "aborted",
+    "rejected",
+    "refused",
+    "conflict",
+    "error",
+    "err",
+];
+/// If false, it did not.
+const OUTCOMES: &[&str] = &[
+    "ok",
+    "success",
+    "succeeded",
+    "successful",
+    "applied",
+    "swapped",
+    "committed",
+    "ack",
+    "acked",
+    "acknowledged",
+    "confirmed",
+    "done",
+    "completed",
+    "status",
+    "outcome",
+    "code",
+    "found",
+    "exists",
+    "result",
+];
+
+/// The record that a member stands in.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Beside {
+    /// The operation is taken to have ended ok.
+    pub(super) is_ok: bool,
+    /// Neither an argument nor a result was found.
+    pub(super) lacks_value: bool,
+}
+
+#[derive(Default)]
+struct Member {
+    /// As `--columns` takes it.
+    name: String,
+    words: Vec<String>,
+    /// It is part of an argument or a result, all of which a Porcupine model is given.
+    is_inner: bool,
+    is_noted: bool,
+    first: Option<String>,
+    varies: bool,
+    /// It said something where no value was found, and where one was.
+    is_instead_of_value: bool,
+    is_beside_value: bool,
+    /// In an operation that is taken for ok it said yes; it said no, or named an error.
+    says_yes: bool,
+    says_no: bool,
+    says_error: bool,
+}
+
+impl Member {
+    fn is(&self, kind: &[&str]) -> bool {
+        self.words.iter().any(|word| kind.contains(&word.as_str()))
+    }
+
+    /// What it may be, and the column in `--columns` that is that.
+    fn meaning(&self, has_keys: bool, lacks_values: bool) -> Option<(&'static str, &'static str)> {
+        let is_inner_id = self.is_inner && (self.is(&["id"]) || self.is(KEYS) && has_keys);
+        if self.is(HARMLESS) && !self.is(VALUES) || is_inner_id {
+            None
+        } else if self.is_instead_of_value
+            && (self.is(VALUES) && !self.is(HARMLESS)
+                || lacks_values && !self.is_beside_value && !self.is(&["id"]))
+        {
+            Some(("may hold the value of operations that have none", "value"))
+        } else if self.is(HARMLESS) {
+            None
+        } else if self.is(DOUBTS) && (self.says_yes || self.says_error) {
+            Some(("may say that the outcome of an operation is not known", "unknown"))
+        } else if self.is(OUTCOMES) && (self.says_no || self.says_error && !self.is(VALUES)) {
+            Some(("may say that an operation did not succeed", "status"))
+        } else if !self.varies {
+            None
+        } else if self.is(VERSIONS) {
+            Some((
+                "may be a version, which is checked if it counts the writes to its key",
+                "version",
+            ))
+        } else if self.is(KEYS) && !has_keys {
+            Some((
+                "may be the key, without which all operations are on one object",
+                "key",
+            ))
+        } else if self.is(CONDITIONS) {
+            Some((
+                "may be the condition of a compare-and-set (--functions THEIRS=cas)",
+                "expected",
+            ))
+        } else if self.is_inner {
+            Some((
+                "is part of arguments or results, and nothing says what it means",
+                "OURS",
+            ))
+        } else {
+            None
+        }
+    }
+}
+
+/// What was passed over so far.
+pub(super) struct Unused {
+    members: Vec<Member>,
+    columns: Columns,
+}
+
+impl Unused {
+    pub(super) fn new(columns: &Columns) -> Unused {
+        Unused {
+            members: Vec::new(),
+            columns: columns.clone(),
+        }
+    }
+
+    /// A member, with its value as text. `is_noted` if some other note says that it is ignored.
+    pub(super) fn add(&mut self, name: &str, is_inner: bool, is_noted: bool, text: &str, beside: Beside) {
+        let place = self.members.iter().position(|member| member.name == name);
+        if place.is_none() && self.members.len() < NAMES_MAX {
+            let own = name.rsplit('.').next().filter(|_| is_inner).unwrap_or(name);
+            self.members.push(Member {
+                name: name.to_owned(),
+                words: words(own),
+                is_inner,
+                is_noted,
+                ..Member::default()
+            });
+        } else if place.is_none() {
+            return;
+        }
+        let place = place.unwrap_or(self.members.len() - 1);
+        let member = &mut self.members[place];
+        let text: String = text.chars().take(COMPARED_MAX).collect();
+        if matches!(text.as_str(), "" | "null" | "nil" | "[]" | "{}") {
+            return;
+        }
+        member.varies |= *member.first.get_or_insert_with(|| text.clone()) != text;
+        if member.is(HARMLESS) && !member.is(VALUES) {
+            return;
+        }
+        let said = outcome::named(&text);
+        let is_remark = said == Some(Outcome::Ok) || is_no_such_key(&text, "");
+        member.is_instead_of_value |= beside.lacks_value && !is_remark;
+        member.is_beside_value |= !beside.lacks_value;
+        if beside.is_ok {
+            match text.to_lowercase().as_str() {
+                "true" | "yes" | "1" => member.says_yes = true,
+                "false" | "no" => member.says_no = true,
+                _ if text.parse::<f64>().is_ok() && !member.is(OUTCOMES) => {}
+                _ => member.says_error |= said.is_some() && !is_remark,
+            }
+        }
+    }
+
+    /// Notes in the history what was passed over. `can_name` says which columns `--columns` can name in this format.
+    ///
+    /// # Errors
+    /// If any of it may carry meaning.
+    pub(super) fn finish(self, history: &mut History, can_name: fn(&str) -> bool) -> Result<(), ReadError> {
+        if self.members.is_empty() {
+            return Ok(());
+        }
+        let has_keys =
+            history.operations().any(|it| it.key.is_some() || it.f == "txn") || history.has_keys_in_values();
+        let lacks_values = lacks_values(history);
+        for member in self
+            .members
+            .iter()
+            .filter(|member| !self.columns.ignores(&member.name))
+        {
+            let Some((what, ours)) = member.meaning(has_keys, lacks_values) else {
+                continue;
+            };
+            let name = &member.name;
+            let to_use = match can_name(ours) {
+                true => format!("--columns {ours}={name} uses it"),
+                false => "put what it says into `:type` or `:value`".to_owned(),
+            };
+            return Err(ReadError {
+                line: 1,
+                column: None,
+                message: format!(
+                    "`{name}` {what}: {to_use}; --columns ignore={name} says that it means nothing"
+                ),
+            });
+        }
+        let unnoted = self
+            .members
+            .iter()
+            .filter(|member| !member.is_noted && !member.name.is_empty());
+        let mut names: Vec<String> = unnoted.map(|member| format!("`{}`", member.name)).collect();
+        if names.len() > NOTED_MAX {
+            let more = format!("and {} more", names.len() - NOTED_MAX);
+            names.splice(NOTED_MAX.., [more]);
+        }
+        if !names.is_empty() {
+            history.notes.push(format!("ignored {}", names.join(", ")));
+        }
+        Ok(())
+    }
+}
+
+/// Whether no write has a value, or no read found one.
+fn lacks_values(history: &History) -> bool {
+    let names = history.functions();
+    let called = |wanted: &[&str]| -> Vec<&str> {
+        let names = names.iter().copied();
+        names.filter(|f| wanted.contains(&functions::usual(f))).collect()
+    };
+    let (writes, reads) = (
+        called(&["write", "append", "add", "enqueue"]),
+        called(&["read", "dequeue"]),
+    );
+    let mut written = history.operations().filter(|it| writes.contains(&it.f));
+    let mut found = history.operations().filter(|it| reads.contains(&it.f));
+    !writes.is_empty()
+        && (written.all(|it| it.input.is_null()) || !reads.is_empty() && found.all(|it| it.output.is_null()))
+}

@@ -1,0 +1,77 @@
+//! Operations in a list inside an object, as programs write them that also say something of the run:
+//! `{"seed": 3, "history": [...]}`.
+
+use std::io::{BufRead, Read};
+
+use super::json::mistake;
+use super::records::json::{Members, first_members, is_operation};
+use super::source::Place;
+use super::{Options, ReadError, fail, read_plain, unreadable};
+use crate::History;
+
+/// Such an object is held as a whole, and may be so long.
+const BYTES_MAX: u64 = 1 << 30;
+
+/// Whether JSON that begins so is a list of objects.
+fn has_objects(value: &[u8]) -> bool {
+    let rest = value.strip_prefix(b"[");
+    rest.is_some_and(|rest| rest.trim_ascii_start().starts_with(b"{"))
+}
+
+/// Whether a file that begins with these bytes is such an object.
+pub(super) fn sniff(first_bytes: &[u8], options: &Options) -> bool {
+    let is_object = first_bytes.trim_ascii_start().starts_with(b"{");
+    let Some(members) = first_members(first_bytes).filter(|_| is_object) else {
+        return false;
+    };
+    let is_list = |(_, value): &(String, &[u8])| has_objects(value) && is_operation(value, &options.columns);
+    !members.iter().any(|(name, _)| name == "process") && members.iter().any(is_list)
+}
+
+/// Reads the operations in the only member that has any.
+pub(super) fn read(input: &mut dyn BufRead, options: &Options) -> Result<History, ReadError> {
+    let mut text = Vec::new();
+    input
+        .take(BYTES_MAX + 1)
+        .read_to_end(&mut text)
+        .map_err(unreadable)?;
+    if text.len() as u64 > BYTES_MAX {
+        let message =
+            format!("an object around the operations may have {BYTES_MAX} bytes: give the list by itself");
+        return Err(fail(message));
+    }
+    let begin = Place { line: 1, column: 1 };
+    let Members(members) = serde_json::from_slice(&text).map_err(|error| begin.plus(mistake(error)))?;
+    let (lists, others): (Vec<_>, Vec<_>) = members.into_iter().partition(|(_, value)| {
+        let value = value.get().as_bytes();
+        has_objects(value) && is_operation(value, &options.columns)
+    });
+    let names = |members: &[(String, _)]| {
+        let names: Vec<String> = members.iter().map(|(name, _)| format!("`{name}`")).collect();
+        names.join(", ")
+    };
+    let [(_, list)] = &lists[..] else {
+        return Err(fail(format!(
+            "there are operations in {}: give them as one list",
+            names(&lists)
+        )));
+    };
+    // Mistakes are told by their lines in the file.
+    let offset = list.get().as_ptr().addr() - text.as_ptr().addr();
+    let blank = |&byte: &u8| if byte == b'\n' { byte } else { b' ' };
+    let before: Vec<u8> = text[..offset].iter().map(blank).collect();
+    let mut history = read_plain(
+        Box::new(before.as_slice().chain(list.get().as_bytes())),
+        None,
+        options,
+    )?;
+    let ignored = match others.is_empty() {
+        true => String::new(),
+        false => format!("; ignored {}", names(&others)),
+    };
+    history.notes.insert(
+        0,
+        format!("the operations are those in {}{ignored}", names(&lists)),
+    );
+    Ok(history)
+}
