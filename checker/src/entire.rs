@@ -4,12 +4,12 @@
 //! A model says so in its [`Facts`](crate::model::Facts). All that judges histories, online and offline, then asks its
 //! function instead of a monitor or the search.
 
-use partita_history::{History, OpId, Outcome};
+use partita_history::{History, OpId};
 
 use crate::isolation::Isolation;
 use crate::model::{Model, Options};
 use crate::verdict::{Analysis, Anomaly, KeyResult, Verdict};
-use crate::{InputError, Involved, Witness, WitnessError};
+use crate::{InputError, Involved, Witness, WitnessError, answers};
 
 /// Judges a history, and explains what is wrong. Gives up when the last argument says so; what is then not known is
 /// [`Verdict::Unknown`].
@@ -71,21 +71,15 @@ impl Entire {
     pub(crate) fn analyse(
         &self,
         history: &History,
-        model: &str,
+        model: &Model,
         options: &Options,
         stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<(Analysis, Vec<Witness>), InputError> {
         let found = (self.judge)(history, options, stop)?;
         let of_key = found.verdict;
-        let is_exercised = history
-            .operations()
-            .any(|operation| operation.outcome == Outcome::Ok);
-        let (verdict, reason) = match is_exercised {
-            true => (found.verdict, found.reason),
-            false => (
-                found.verdict.join(Verdict::NotExercised),
-                "No operation completed ok, so nothing could be judged.".to_owned(),
-            ),
+        let (verdict, reason) = match answers::unexercised(history, &*(model.specification)(options)) {
+            Some(why) if found.verdict == Verdict::Valid => (Verdict::NotExercised, why.to_owned()),
+            _ => (found.verdict, found.reason),
         };
         let key = KeyResult {
             key: None,
@@ -100,7 +94,7 @@ impl Entire {
         let witnesses = found.order.map(|order| Witness { key: None, order });
         let analysis = Analysis {
             checker: self.checker.to_owned(),
-            model: model.to_owned(),
+            model: model.name.to_owned(),
             verdict,
             reason,
             anomalies: found.anomalies,

@@ -14,6 +14,7 @@ pub struct InputError {
     process: u64,
     f: String,
     message: String,
+    is_not_understood: bool,
 }
 
 impl InputError {
@@ -24,7 +25,21 @@ impl InputError {
             process: operation.process,
             f: operation.f.to_owned(),
             message,
+            is_not_understood: false,
         }
+    }
+
+    pub(crate) fn not_understood(id: OpId, operation: &Operation, message: String) -> Self {
+        InputError {
+            is_not_understood: true,
+            ..InputError::new(id, operation, message)
+        }
+    }
+
+    /// Whether all calls make sense, and the results of a function never did: then the client, or the choice of the model,
+    /// is at fault, and a test has shown nothing.
+    pub fn is_not_understood(&self) -> bool {
+        self.is_not_understood
     }
 }
 

@@ -75,6 +75,7 @@
 #[doc = include_str!("../README.md")]
 struct Readme;
 
+mod answers;
 #[doc(hidden)]
 pub mod assertion;
 mod entire;

@@ -161,6 +161,11 @@ pub struct Anomaly {
 }
 
 impl Anomaly {
+    /// Whether an operation succeeded with a result that no client can have written.
+    pub fn is_unreadable(&self) -> bool {
+        self.name == crate::answers::UNREADABLE
+    }
+
     /// What the name means, where the story does not say so itself.
     pub fn unsaid(&self) -> Option<&str> {
         let plain = self

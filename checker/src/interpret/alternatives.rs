@@ -33,7 +33,8 @@ pub fn alternatives(
     };
     let mut found = Vec::new();
     // What was there before a transaction is found out anyway.
-    let is_given = options.before != Before::Same || options.initial != Value::Null;
+    let is_empty = options.before == Before::Same || options.before == Before::nothing();
+    let is_given = !is_empty || options.initial != Value::Null;
     if !is_given && !model.has_levels() {
         let any = Options {
             before: Before::Any,

@@ -4,17 +4,17 @@ use partita_history::{History, Operation, Outcome, PairingError, Value};
 use rustc_hash::FxHashSet;
 
 use super::transactions;
-use crate::InputError;
 use crate::model::transaction::TXN;
 use crate::model::{ALL, DEFAULT, Function, Model, Options};
+use crate::{InputError, answers};
 
 /// Why a history can't be judged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Misfit {
-    /// The model that was named does not know a function.
+    /// An operation makes no sense: the model that was named does not know its function, or its call and completion disagree.
     #[error("{error}")]
     Function {
-        /// The first operation with such a function.
+        /// The first such operation.
         error: InputError,
         /// The models that fit, the best first.
         fitting: Vec<&'static str>,
@@ -49,36 +49,40 @@ fn knows(functions: &[Function], f: &str) -> bool {
         .any(|it| it.is_called(f) || it.is_called_until_empty(f))
 }
 
-/// The models that know all functions of a history and make sense of every operation, the best first: those that know
-/// every function by the name that it has here.
+/// The models that know all functions of a history and make sense of it, the best first: those that can read most results,
+/// and then those that know every function by the name that it has here.
 pub fn fitting(history: &History, options: &Options) -> Vec<&'static Model> {
     let names = history.functions();
-    let mut found: Vec<(bool, &Model)> = Vec::new();
+    let mut found: Vec<(usize, bool, &Model)> = Vec::new();
     for model in ALL {
         let functions = (model.specification)(options).functions();
-        if names.iter().all(|f| knows(functions, f)) && misunderstood(history, model, options).is_none() {
+        if names.iter().all(|f| knows(functions, f))
+            && let Ok(unreadable) = unreadable(history, model, options)
+        {
             let is_own = |f: &&str| functions.iter().any(|it| it.name == *f);
-            found.push((!names.iter().all(is_own), model));
+            found.push((unreadable, !names.iter().all(is_own), model));
         }
     }
-    found.sort_by_key(|&(has_others, model)| (has_others, model.name != DEFAULT.name));
-    found.into_iter().map(|(_, model)| model).collect()
+    found
+        .sort_by_key(|&(unreadable, has_others, model)| (unreadable, has_others, model.name != DEFAULT.name));
+    found.into_iter().map(|(.., model)| model).collect()
 }
 
-/// Why the first operation that makes no sense to a model makes none.
-fn misunderstood(history: &History, model: &Model, options: &Options) -> Option<String> {
+/// How many results a model can't read.
+///
+/// # Errors
+/// When a call makes no sense to it, or the results of a function never do.
+fn unreadable(history: &History, model: &Model, options: &Options) -> Result<usize, InputError> {
     let specification = (model.specification)(options);
     let functions = specification.functions();
-    history.operations().find_map(|operation| {
-        let meant = functions
-            .iter()
-            .find(|function| function.is_called(operation.f))?;
-        let operation = Operation {
-            f: meant.name,
-            ..operation
-        };
-        specification.classify(&operation).err()
-    })
+    let names = history.functions();
+    let meant = |f: &str| functions.iter().find(|function| function.is_called(f));
+    let meant: Vec<Option<&Function>> = names.iter().map(|f| meant(f)).collect();
+    let operations = history.operations().enumerate().filter_map(|(id, operation)| {
+        let f = meant[names.binary_search(&operation.f).ok()?]?.name;
+        Some((id, Operation { f, ..operation }))
+    });
+    answers::unreadable(operations, &*specification).map(|found| found.len())
 }
 
 /// The model that was named, or else the default one if it knows all functions, or else the one that fits best.
@@ -101,7 +105,7 @@ pub(super) fn choose(
     let Some(unknown) = names.iter().find(|f| !knows(known, f)) else {
         if named.is_none() && reads_many_at_once(history) {
             let many = ALL.iter().filter(|model| knows(functions(model), TXN));
-            let mut fitting = many.filter(|model| misunderstood(history, model, options).is_none());
+            let mut fitting = many.filter(|model| unreadable(history, model, options).is_ok());
             return Ok(fitting.next().unwrap_or(wanted));
         }
         return Ok(wanted);
@@ -128,7 +132,8 @@ pub(super) fn choose(
         .filter(|model| names.iter().all(|f| knows(functions(model), f)));
     Err(Misfit::None {
         functions: names.iter().map(|f| (*f).to_owned()).collect(),
-        nearest: knowing.find_map(|model| Some((model.name, misunderstood(history, model, options)?))),
+        nearest: knowing
+            .find_map(|model| Some((model.name, unreadable(history, model, options).err()?.to_string()))),
     })
 }
 
@@ -145,7 +150,7 @@ fn reads_many_at_once(history: &History) -> bool {
             .filter(|it| it.outcome == Outcome::Ok && it.input.is_null());
         read.map(|it| it.output)
     };
-    if results().next().is_none() || !results().all(is_pairs) {
+    if !results().any(is_pairs) || !results().all(|it| is_pairs(it) || it.as_unreadable().is_some()) {
         return false;
     }
     let written: FxHashSet<&Value> = history.operations().map(|it| it.input).collect();

@@ -3,11 +3,14 @@
 //! [`check`](crate::check) takes a history at its word: it knows the functions of a model by one name, and a value is
 //! what it is. Other tools have other names (`get`, `lock`), put keys into values, return the text of a number that was
 //! written, and empty a queue with one operation. [`interpret`] puts such a history into our words, finds the model that
-//! fits if none was named, and says what it took for what ([`Note`]). If the verdict is then invalid, [`alternatives`]
+//! fits if none was named, and says what it took for what ([`Note`], [`History::notes`]). If the verdict is then invalid, [`alternatives`]
 //! tells which other assumption would make it valid.
 
+mod agreement;
 mod alternatives;
 mod choice;
+mod missing;
+mod shapes;
 mod transactions;
 mod types;
 
@@ -19,6 +22,7 @@ use crate::model::{DEFAULT, Function, Model, Options};
 
 pub use alternatives::{Alternative, alternatives};
 pub use choice::{Misfit, fitting};
+pub use missing::zero_value;
 
 /// What was taken for what.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,7 +90,7 @@ pub fn keys(history: &History) -> BTreeSet<&Value> {
 /// have their keys inside; if it says nothing, the history has to show it ([`History::has_keys_in_values`]).
 ///
 /// # Errors
-/// When no model fits, or not the one that was named.
+/// When no model fits, or not the one that was named; when a call and its completion disagree.
 pub fn interpret(
     mut history: History,
     model: Option<&'static Model>,
@@ -95,6 +99,7 @@ pub fn interpret(
 ) -> Result<Interpreted, Misfit> {
     let mut notes = Vec::new();
     if keys_in_values.unwrap_or_else(|| history.has_keys_in_values()) {
+        agreement::keys(&history, keys_in_values.is_some())?;
         history.take_keys_out_of_values()?;
         if keys_in_values.is_none() {
             let keys = history.by_key().len();
@@ -102,14 +107,24 @@ pub fn interpret(
         }
     }
     let named = model;
-    let model = choice::choose(&history, named, options)?;
-    if named.is_none() && model.name != DEFAULT.name {
-        notes.push(Note::Model(model.name));
-    }
-    let functions = (model.specification)(options).functions();
+    let place = notes.len();
+    shapes::transactions(&mut history, named, options, &mut notes)?;
+    let shown = shapes::versions(&mut history, named)?;
+    let mut model = choice::choose(&history, shown, options)?;
+    let specification = (model.specification)(options);
+    let functions = specification.functions();
     rename(&mut history, functions, &mut notes)?;
+    missing::settle(&mut history, &*specification)?;
     history = until_empty(history, functions, &mut notes)?;
     notes.extend(types::settle(&mut history, options)?);
+    agreement::values(&history, &*specification)?;
+    if named.is_none() && model.name == DEFAULT.name {
+        model = shapes::registers(&mut history, options, &mut notes)?;
+    }
+    if named.is_none() && model.name != DEFAULT.name {
+        notes.insert(place, Note::Model(model.name));
+    }
+    missing::note_keyless(&mut history);
     notes.extend(processes(&history));
     Ok(Interpreted {
         history,
@@ -135,7 +150,7 @@ fn rename(history: &mut History, functions: &[Function], notes: &mut Vec<Note>) 
 }
 
 /// Tells operations that went on until there was nothing left as the ones that they were made of. The last of those
-/// found nothing, which is a refusal.
+/// found nothing.
 fn until_empty(
     history: History,
     functions: &[Function],
@@ -168,9 +183,14 @@ fn until_empty(
             // All that somebody put in and nobody is known to have got.
             (Outcome::Info, _) => return Some(vec![(take, EventType::Info, Value::Null); lost]),
             (Outcome::Ok | Outcome::Fail, Value::Null) | (Outcome::Fail, _) => Vec::new(),
+            (Outcome::Ok, output) if output.as_unreadable().is_some() => {
+                let mut parts = vec![(take, EventType::Info, Value::Null); lost];
+                parts.push((take, EventType::Ok, output.clone()));
+                return Some(parts);
+            }
             (Outcome::Ok, _) => return None,
         };
-        parts.push((take, EventType::Fail, Value::Null));
+        parts.push((take, operation.outcome.into(), Value::Null));
         Some(parts)
     })
 }

@@ -336,7 +336,7 @@ fn a_drain_takes_each_item() {
     use crate::FailMeaning::{Dropped, Observed};
     assert_eq!(judge_with("[2,1]", Observed), Verdict::Valid);
     assert_eq!(judge_with("[2,3]", Dropped), Verdict::Invalid, "3 never came");
-    assert_eq!(judge_with("[2]", Dropped), Verdict::Valid);
+    assert_eq!(judge_with("[2]", Dropped), Verdict::Invalid, "1 is lost");
     assert_eq!(judge_with("[2]", Observed), Verdict::Invalid, "1 is lost");
     // Of a drain that crashed nobody knows what it took.
     let crashed = history(&[

@@ -29,6 +29,7 @@ pub(super) fn choose(history: &History, options: &Options) -> Result<&'static Mo
         Some(Objects::Registers) | None => {
             let by_levels = options.engine != Engine::Search
                 && refusal(options).is_none()
+                && history.operations().all(|it| it.key.is_none())
                 && writes_once(history, options);
             if by_levels {
                 "rw-register"
@@ -54,13 +55,18 @@ fn parts(value: &Value) -> impl Iterator<Item = (&str, &Value, &Value)> {
         Value::List(parts) => &parts[..],
         _ => &[],
     };
-    parts.iter().filter_map(|part| match part {
+    parts.iter().filter_map(part)
+}
+
+/// The function, key and value of what looks like a part of a transaction.
+pub(super) fn part(part: &Value) -> Option<(&str, &Value, &Value)> {
+    match part {
         Value::List(part) => match &part[..] {
             [Value::Str(f), key, value] => Some((f.as_str(), key, value)),
             _ => None,
         },
         _ => None,
-    })
+    }
 }
 
 fn objects(history: &History) -> Result<Option<Objects>, Misfit> {

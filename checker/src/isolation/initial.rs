@@ -10,7 +10,7 @@ use crate::model::{Before, Options};
 /// As for the model `multi-register`, an initial value that is a list of `[key, value]` gives each key its own, and the others
 /// were never written.
 pub(crate) fn initial(objects: Objects, options: &Options) -> Initial {
-    let (all, mut each): (Option<Value>, BTreeMap<Value, Value>) = match &options.initial {
+    let (mut all, mut each): (Option<Value>, BTreeMap<Value, Value>) = match &options.initial {
         Value::Null => (None, BTreeMap::new()),
         value => match pairs(objects, value) {
             Some(pairs) => (Some(Value::Null), pairs.collect()),
@@ -18,6 +18,7 @@ pub(crate) fn initial(objects: Objects, options: &Options) -> Initial {
         },
     };
     if let Before::Each(named) = &options.before {
+        all.get_or_insert(Value::Null);
         each.extend(named.clone());
     }
     Initial { all, each }
@@ -51,7 +52,10 @@ mod tests {
             ["x", "y", "z"].map(|key| initial.of(&key.into()).map(Value::to_string))
         };
         let some = |text: &str| Some(text.to_owned());
-        assert_eq!(of(Objects::Registers, "null"), [None, None, some("9")]);
+        assert_eq!(
+            of(Objects::Registers, "null"),
+            [some("null"), some("null"), some("9")]
+        );
         assert_eq!(of(Objects::Registers, "0"), [some("0"), some("0"), some("9")]);
         assert_eq!(
             of(Objects::Registers, r#"[["x",1]]"#),

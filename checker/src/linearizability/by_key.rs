@@ -1,6 +1,6 @@
 //! The keys of a history, each judged by itself, in two steps: the verdict, and then what explains it.
 
-use partita_history::{History, OpId, Outcome as OpOutcome, Value};
+use partita_history::{History, OpId, Value};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 
 use super::entry::{self, Classes, Entry, Object};
@@ -12,7 +12,7 @@ use crate::model::{Before, Engine, Model, Options, Specification};
 use crate::monitor::{self, Monitor};
 use crate::severity::{self, Severity};
 use crate::verdict::{Analysis, Anomaly, KeyResult, Verdict};
-use crate::{InputError, Involved, Witness};
+use crate::{InputError, Involved, Witness, answers};
 
 /// What the explanation of a violation may spend if the time was up before it began: a fraction of a second. So the
 /// violations of easy keys are told even if a hard one took all the time.
@@ -27,6 +27,8 @@ pub(super) struct ByKey<'h> {
     options: Options,
     keys: Vec<Key<'h>>,
     judgements: Vec<Judgement>,
+    /// Why nothing could have failed, if that is so.
+    unexercised: Option<&'static str>,
     analysis: Analysis,
 }
 
@@ -102,21 +104,18 @@ pub(super) fn judge<'h>(
             entries: object.entries,
         })
         .collect();
-    let exercised = history.operations().any(|op| op.outcome == OpOutcome::Ok);
+    let unexercised = answers::unexercised(history, origins.first(0));
     let verdict = results
         .iter()
         .map(|key| key.verdict)
         .fold(Verdict::Valid, Verdict::join)
-        .join(if exercised {
-            Verdict::Valid
-        } else {
-            Verdict::NotExercised
-        });
+        .join(unexercised.map_or(Verdict::Valid, |_| Verdict::NotExercised));
     let mut judged = ByKey {
         history,
         options: options.clone(),
         keys,
         judgements,
+        unexercised,
         analysis: Analysis {
             checker: "linearizability".to_owned(),
             model: model.name.to_owned(),
@@ -148,6 +147,9 @@ impl ByKey<'_> {
     }
 
     fn reason(&self, anomalies: &[Anomaly]) -> String {
+        if let (Verdict::NotExercised, Some(why)) = (self.analysis.verdict, self.unexercised) {
+            return why.to_owned();
+        }
         let inapplicable = self
             .judgements
             .iter()

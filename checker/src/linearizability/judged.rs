@@ -1,12 +1,12 @@
 //! A check in two steps: the verdict, which is known first, and then what explains it.
 
-use partita_history::History;
+use partita_history::{History, Outcome, Value};
 
 use super::by_key::{self, ByKey};
 use crate::entire::Entire;
 use crate::model::{Engine, Model, Options};
 use crate::verdict::Analysis;
-use crate::{InputError, Witness};
+use crate::{InputError, Witness, answers};
 
 /// A history that was judged, and not yet explained.
 ///
@@ -31,7 +31,7 @@ pub struct Judged<'h>(Kind<'h>);
 
 enum Kind<'h> {
     ByKey(Box<ByKey<'h>>),
-    /// Judged as a whole, which is explained at once.
+    /// Judged as a whole, or with unreadable answers, which is explained at once.
     Entire(Box<Explained>),
 }
 
@@ -46,8 +46,43 @@ struct Explained {
 /// (for a time limit, or a cancelled run); what is then not yet known is [`Verdict::Unknown`](crate::Verdict::Unknown).
 ///
 /// # Errors
-/// When an operation makes no sense to the model.
+/// When an operation makes no sense to the model, or the results of a function [never did](InputError::is_not_understood).
 pub fn judge<'h>(
+    history: &'h History,
+    model: &Model,
+    options: &Options,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Result<Judged<'h>, InputError> {
+    // Most histories have no unreadable answer, and are gone through only once.
+    let refusal = match answers::has_undecoded(history) {
+        true => None,
+        false => match judge_understood(history, model, options, stop) {
+            Err(error) => Some(error),
+            judged => return judged,
+        },
+    };
+    let specification = (model.specification)(options);
+    let unreadable = match (
+        answers::unreadable(history.operations().enumerate(), &*specification),
+        refusal,
+    ) {
+        (Ok(found), _) if !found.is_empty() => found,
+        (Err(error), _) if error.is_not_understood() => return Err(error),
+        (_, Some(error)) | (Err(error), None) => return Err(error),
+        (Ok(_), None) => return judge_understood(history, model, options, stop),
+    };
+    let mut rest = history.clone();
+    for it in &unreadable {
+        rest.restate(it.operation, Outcome::Info, &Value::Null)
+            .expect("null has a number in every history");
+    }
+    let (mut analysis, _) = judge_understood(&rest, model, options, stop)?.explain(stop);
+    answers::add(&mut analysis, history, &unreadable, options.explained_max);
+    Ok(explained(analysis, Vec::new()))
+}
+
+/// Judges a history whose results the model can read.
+fn judge_understood<'h>(
     history: &'h History,
     model: &Model,
     options: &Options,
@@ -57,7 +92,11 @@ pub fn judge<'h>(
         let judged = by_key::judge(history, model, options, stop)?;
         return Ok(Judged(Kind::ByKey(Box::new(judged))));
     };
-    let (analysis, witnesses) = entire.analyse(history, model.name, options, stop)?;
+    let (analysis, witnesses) = entire.analyse(history, model, options, stop)?;
+    Ok(explained(analysis, witnesses))
+}
+
+fn explained(analysis: Analysis, witnesses: Vec<Witness>) -> Judged<'static> {
     let mut verdict = Analysis {
         anomalies: Vec::new(),
         ..analysis.clone()
@@ -67,11 +106,11 @@ pub fn judge<'h>(
         .iter_mut()
         .flat_map(|isolation| &mut isolation.levels);
     levels.for_each(|level| level.broken_by = None);
-    Ok(Judged(Kind::Entire(Box::new(Explained {
+    Judged(Kind::Entire(Box::new(Explained {
         verdict,
         analysis,
         witnesses,
-    }))))
+    })))
 }
 
 /// How the model judges a history as a whole, if it does and no search was asked for.

@@ -35,7 +35,6 @@ pub(crate) fn reason(
 ) -> String {
     let operations: usize = keys.iter().map(|key| key.operations).sum();
     match verdict {
-        Verdict::NotExercised => "No operation completed ok, so nothing could be judged.".to_owned(),
         Verdict::Invalid => invalid(keys, anomalies),
         Verdict::Unknown => {
             let open: Vec<_> = with(keys, Verdict::Unknown).collect();

@@ -97,6 +97,10 @@ impl Specification for AppendLog {
         class.action == READ
     }
 
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        class.action == READ || !class.result.is_null()
+    }
+
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {
         let items = list(state);
         let is_next = |offset: i64| usize::try_from(offset) == Ok(items.len());

@@ -193,6 +193,10 @@ impl Specification for Bag {
         false
     }
 
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        class.action != ENQUEUE
+    }
+
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {
         let layers = Layers::of(state);
         match class.action {

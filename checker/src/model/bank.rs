@@ -11,7 +11,7 @@
 use partita_history::{History, OpId, Operation, Outcome, Value};
 use rustc_hash::FxHashMap;
 
-use super::words::{self, Name, Quoted, Start, class, function, list, wrong};
+use super::words::{self, Name, Quoted, Start, class, function, integer, list};
 use super::{Class, Facts, Function, Model, Options, Specification, facts, functions};
 use crate::InputError;
 use crate::entire::{Entire, Found};
@@ -44,8 +44,10 @@ struct Bank {
 
 /// The accounts with their balances, by name, if that is what the value is.
 fn balances(value: &Value) -> Option<Vec<(Value, i64)>> {
-    let balance = |(account, balance): (&Value, &Value)| match balance {
-        Value::Int(balance) => Some((account.clone(), *balance)),
+    // JSON can write the names of accounts only as text.
+    let named = |account: &Value| integer(account).filter(|number| number.to_string() == account.to_string());
+    let balance = |(account, balance): (&Value, &Value)| match integer(balance)? {
+        Value::Int(balance) => Some((named(account).unwrap_or_else(|| account.clone()), balance)),
         _ => None,
     };
     let mut balances: Vec<_> = match value {
@@ -100,11 +102,7 @@ impl Specification for Bank {
             return Ok(None);
         }
         let Some(balances) = balances(operation.output) else {
-            return wrong(
-                "what `read` gives",
-                "a map from accounts to balances",
-                operation.output,
-            );
+            return Err("`read` must give each account with its balance, an integer".to_owned());
         };
         let overdrawn = balances.iter().find(|(_, balance)| *balance < 0);
         Ok(Some(match overdrawn {

@@ -79,6 +79,10 @@ impl Specification for Cell {
         access(class).produces().is_none()
     }
 
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        !matches!(access(class), Access::Write(_))
+    }
+
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {
         match access(class) {
             Access::Read(value) => (state == value).then(|| state.clone()),

@@ -148,6 +148,10 @@ impl Specification for Collection {
         matches!(class.action, PEEK | EMPTY)
     }
 
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        class.action != PUT
+    }
+
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {
         let items = list(state);
         let is_next = || self.next(items).is_some_and(|next| items[next] == class.result);

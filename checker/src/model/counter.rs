@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `increment`, `decrement` | null (by one), or the amount | null or the amount: nothing more is known; see below |
 //! | `add` | the amount, which may be negative | null or the amount; see below |
-//! | `read` | anything | the count |
+//! | `read` | anything | the count; null is 0 |
 //!
 //! An operation that also tells the count after it (increment-and-get) completes with `[amount, count]`, or, if it
 //! was invoked with null, with the count alone. Counts wrap around at 64 bits. Each key is a counter by itself.
@@ -132,6 +132,8 @@ impl Specification for Counter {
                 (Outcome::Fail | Outcome::Info, _) => Ok(None),
                 (Outcome::Ok, Some(count)) => Ok(Some(class(READ, Value::Null, count))),
                 (Outcome::Ok, None) if self.nil_reads == NilReads::Any && output.is_null() => Ok(None),
+                // A counter that is not there has counted nothing.
+                (Outcome::Ok, None) if output.is_null() => Ok(Some(class(READ, Value::Null, Value::Int(0)))),
                 (Outcome::Ok, None) => wrong("what `read` found", "an integer", output),
             };
         }
@@ -145,6 +147,10 @@ impl Specification for Counter {
 
     fn is_observer(&self, class: &Class) -> bool {
         class.action == READ
+    }
+
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        class.action == READ || !class.result.is_null()
     }
 
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {

@@ -41,7 +41,10 @@ fn plain(f: &str) -> String {
     letters.flat_map(char::to_lowercase).collect()
 }
 
-pub(super) const READ: Function = Function::new("read", &["get", "load", "fetch", "r"]);
+pub(super) const READ: Function = Function::new(
+    "read",
+    &["get", "load", "fetch", "r", "finalread", "readfinal", "readall"],
+);
 pub(super) const WRITE: Function = Function::new("write", &["put", "set", "store", "update", "w"]);
 pub(super) const CAS: Function = Function::new(
     "cas",

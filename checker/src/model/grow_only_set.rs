@@ -3,7 +3,7 @@
 //! | f | value invoked | value completed |
 //! |---|---|---|
 //! | `add` | the element | anything |
-//! | `read` | anything | the list of all elements, in any order |
+//! | `read` | anything | the list of all elements, in any order; null is the empty list |
 //!
 //! Each key is a set by itself. Initially empty, or the list that `initial` gives. An `add` of unknown outcome may
 //! have happened. A `fail` did nothing.
@@ -84,6 +84,10 @@ impl Specification for GrowOnlySet {
     }
 
     fn is_observer(&self, class: &Class) -> bool {
+        class.action == READ
+    }
+
+    fn can_be_wrong(&self, class: &Class) -> bool {
         class.action == READ
     }
 

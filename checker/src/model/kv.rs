@@ -144,6 +144,10 @@ impl Specification for KeyValue {
         class.action == READ
     }
 
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        class.action == READ
+    }
+
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {
         match class.action {
             READ => (*state == class.result).then(|| state.clone()),

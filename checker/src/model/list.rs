@@ -100,6 +100,10 @@ impl Specification for List {
         class.action == READ
     }
 
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        class.action == READ
+    }
+
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {
         match class.action {
             APPEND => {

@@ -274,6 +274,13 @@ pub trait Specification: Typed + Send + Sync {
         false
     }
 
+    /// Whether there is a state in which operations of this class are impossible: true of a read, false of a write. A
+    /// history in which no such operation ended is [not exercised](crate::Verdict::NotExercised).
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        let _ = class;
+        true
+    }
+
     /// The state after an operation; none if it is impossible in this state.
     fn step(&self, state: &Value, class: &Class) -> Option<Value>;
 

@@ -247,6 +247,10 @@ impl Specification for MultiRegister {
         list(&class.argument).iter().all(is_read)
     }
 
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        list(&class.argument).iter().any(is_read)
+    }
+
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {
         let mut state = state.clone();
         for part in list(&class.argument) {

@@ -30,13 +30,21 @@ pub enum NilReads {
 /// What was there before the first operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Before {
-    /// Every object started as [`Options::initial`] says.
+    /// Every object started as [`Options::initial`] says. If that is null, transactions may still find what nobody wrote,
+    /// as long as all agree on it; [`Before::nothing`] rules that out.
     #[default]
     Same,
     /// The objects of these keys started as these values, and all others as [`Options::initial`] says.
     Each(BTreeMap<Value, Value>),
     /// Nobody knows, as when a system was used before: each object held something, and all operations agree on what.
     Any,
+}
+
+impl Before {
+    /// It is known that no key held anything, as in a test that makes its own keys.
+    pub fn nothing() -> Before {
+        Before::Each(BTreeMap::new())
+    }
 }
 
 /// What decides whether there is a linearization.
@@ -125,8 +133,10 @@ impl Options {
             (_, value) => format!("every object starts as {value}"),
         };
         let initial = match &self.before {
-            Before::Each(each) => format!("{initial}, except for {} whose state was given", each.len()),
-            Before::Same | Before::Any => initial,
+            Before::Each(each) if !each.is_empty() => {
+                format!("{initial}, except for {} whose state was given", each.len())
+            }
+            _ => initial,
         };
         let fail = match self.fail {
             FailMeaning::Dropped => {

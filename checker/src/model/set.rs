@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `add`, `remove` | the element | whether that changed the set: 1 or 0, true or false; null or the element: not known |
 //! | `contains` | the element | 1 or 0, true or false |
-//! | `read` | anything | the list of all elements, in any order |
+//! | `read` | anything | the list of all elements, in any order; null is the empty list |
 //!
 //! Clients often repeat the element in the completion, so `add` of 1 that completes with 1 says nothing; one that
 //! completes with `[1, 1]` says, for any element, that it was not there before.
@@ -78,6 +78,7 @@ pub(super) fn classify_read(operation: &Operation, nil_reads: NilReads) -> Resul
     match (operation.outcome, operation.output) {
         (Outcome::Fail | Outcome::Info, _) => Ok(None),
         (Outcome::Ok, Value::Null) if nil_reads == NilReads::Any => Ok(None),
+        (Outcome::Ok, Value::Null) => Ok(Some(class(READ, Value::Null, Value::List(Vec::new())))),
         (Outcome::Ok, Value::List(elements)) => {
             let mut elements = elements.clone();
             elements.sort_unstable();
@@ -174,6 +175,10 @@ impl Specification for Set {
 
     fn is_observer(&self, class: &Class) -> bool {
         matches!(class.action, FOUND | ABSENT | READ)
+    }
+
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        !matches!(class.action, ADD | REMOVE)
     }
 
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {

@@ -89,7 +89,13 @@ impl Transactions {
         };
         let parse = |micro: &Value| match list(micro) {
             [Value::Str(f), key] if READS.contains(&f.as_str()) => Ok(part(READS[0], key, &Value::Null)),
-            [Value::Str(f), key, value] if READS.contains(&f.as_str()) => Ok(part(READS[0], key, value)),
+            [Value::Str(f), key, value] if READS.contains(&f.as_str()) => match value {
+                Value::Null | Value::List(_) => Ok(part(READS[0], key, value)),
+                _ if self.writes.objects == Objects::Lists => {
+                    wrong(&format!("what was read of {key}"), "a list", value)
+                }
+                _ => Ok(part(READS[0], key, value)),
+            },
             [Value::Str(f), key, value] if self.writes.names.contains(&f.as_str()) => {
                 Ok(part(write, key, value))
             }
@@ -147,6 +153,10 @@ impl Specification for Transactions {
 
     fn is_observer(&self, class: &Class) -> bool {
         list(&class.argument).iter().all(is_read)
+    }
+
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        list(&class.argument).iter().any(is_read)
     }
 
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {

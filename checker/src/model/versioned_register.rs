@@ -141,6 +141,10 @@ impl Specification for VersionedRegister {
         !matches!(class.action, WRITE | CAS)
     }
 
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        class.action != WRITE || !class.result.is_null()
+    }
+
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {
         let (Value::Int(version), value) = state.as_pair()? else {
             return None;

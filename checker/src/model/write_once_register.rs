@@ -99,6 +99,10 @@ impl Specification for WriteOnceRegister {
         class.action == READ
     }
 
+    fn can_be_wrong(&self, class: &Class) -> bool {
+        class.action == READ || !class.result.is_null()
+    }
+
     fn step(&self, state: &Value, class: &Class) -> Option<Value> {
         match class.action {
             PROPOSE if state.is_null() => Some(class.argument.clone()),

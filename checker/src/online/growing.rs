@@ -4,8 +4,7 @@
 use partita_history::{Event, History, OpEvent, Value};
 
 use super::{OnlineError, Standing, Violation};
-use crate::entire::Entire;
-use crate::model::Options;
+use crate::model::{Model, Options};
 use crate::verdict::Verdict;
 
 /// So many events are waited for before anything is judged.
@@ -18,7 +17,7 @@ const CONFIGURATIONS_MAX: u64 = 100_000;
 
 /// A history that grows.
 pub(super) struct Growing {
-    entire: &'static Entire,
+    model: Model,
     options: Options,
     history: History,
     /// The positions of its events among all events.
@@ -30,9 +29,9 @@ pub(super) struct Growing {
 }
 
 impl Growing {
-    pub(super) fn new(entire: &'static Entire, options: &Options) -> Growing {
+    pub(super) fn new(model: &Model, options: &Options) -> Growing {
         Growing {
-            entire,
+            model: *model,
             options: Options {
                 configurations_max: options.configurations_max.min(CONFIGURATIONS_MAX),
                 explained_max: options.explained_max.max(1),
@@ -57,13 +56,17 @@ impl Growing {
         if self.history.events() < self.next {
             return Ok(None);
         }
-        self.judge()?;
-        Ok(self.violation.clone())
+        match self.judge() {
+            // A later answer may be understood.
+            Err(OnlineError::Input(error)) if error.is_not_understood() => Ok(None),
+            judged => judged.map(|()| self.violation.clone()),
+        }
     }
 
     fn judge(&mut self) -> Result<(), OnlineError> {
-        let found = (self.entire.judge)(&self.history, &self.options, &|| false)?;
         let events = self.history.events();
+        self.next = events.saturating_add((events / GROWTH).max(FIRST));
+        let found = crate::check(&self.history, &self.model, &self.options, &|| false)?;
         if found.verdict == Verdict::Invalid {
             let first = found.anomalies.iter().min_by_key(|anomaly| anomaly.prefix_events);
             let prefix = first.map_or(events, |anomaly| anomaly.prefix_events);
@@ -75,10 +78,9 @@ impl Growing {
                 position: last.copied().unwrap_or_default(),
                 culprit: first.map_or(0, |anomaly| anomaly.culprit),
             });
-        } else if found.verdict == Verdict::Valid {
+        } else if found.verdict != Verdict::Unknown {
             self.judged = events;
         }
-        self.next = events.saturating_add((events / GROWTH).max(FIRST));
         Ok(())
     }
 

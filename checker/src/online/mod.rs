@@ -44,12 +44,14 @@ mod swept;
 mod zones;
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use partita_history::{EventType, Moment, OpEvent, OpId, Operation, Outcome, PairingError, Value};
 use rustc_hash::FxHashMap;
 
 use crate::InputError;
+use crate::answers::{self, Answer, Tally};
 use crate::linearizability::judged::entire;
 use crate::model::{Before, Class, Model, Options, Specification};
 use growing::Growing;
@@ -181,6 +183,9 @@ pub struct Online {
     next_position: u32,
     /// Instead of all keys, if the model judges histories as a whole.
     growing: Option<Growing>,
+    tally: Tally,
+    /// The first unreadable answer of each key that has one, and its function.
+    unreadable: BTreeMap<usize, (End, String)>,
 }
 
 impl Online {
@@ -188,9 +193,10 @@ impl Online {
     /// that may have held anything ([`Before::Any`]) are not followed: [`crate::check`] judges them.
     pub fn new(model: &Model, options: &Options) -> Online {
         let specification: Arc<dyn Specification> = Arc::from((model.specification)(options));
-        let entire = entire(model, options);
         Online {
-            growing: entire.map(|entire| Growing::new(entire, options)),
+            growing: entire(model, options).map(|_| Growing::new(model, options)),
+            tally: Tally::default(),
+            unreadable: BTreeMap::new(),
             specification,
             make: model.specification,
             options: options.clone(),
@@ -269,9 +275,23 @@ impl Online {
         self.keys.iter().map(Key::size).sum::<usize>() + self.keys.len() + self.open.len() + growing
     }
 
+    /// What is known of a key, with its unreadable answers.
+    fn known(&self, key: usize) -> Known {
+        let known = self.keys[key].known();
+        let Some((end, f)) = self.unreadable.get(&key) else {
+            return known;
+        };
+        match known {
+            Known::Violated(End { time, .. }) | Known::Unknown(time, _) if time < end.time => known,
+            _ if self.tally.blames_system(f) => Known::Violated(*end),
+            _ => Known::Unknown(end.time, "the results of a function were not understood"),
+        }
+    }
+
     fn standing(&self, key: usize) -> Standing {
+        let known = self.known(key);
         let key = &self.keys[key];
-        match key.known() {
+        match known {
             Known::Linearizable => Standing::Linearizable,
             Known::Violated(end) => Standing::Violated(Violation {
                 key: key.name.clone(),
@@ -349,47 +369,76 @@ impl Online {
                 open: open.f.clone(),
             }));
         }
-        let class = self.classify(event.process, open, outcome, Some((position, event)))?;
-        let ending = match class {
-            class if outcome == Outcome::Info => Ending::Unknown(class),
-            Some(class) => Ending::Known(class),
-            None => Ending::Nothing,
-        };
         let (key, ticket) = (open.key, open.ticket);
+        let is_violated = |this: &Online, key| matches!(this.known(key), Known::Violated(_));
+        let was_violated = is_violated(self, key);
+        let was_understood = self.unreadable.is_empty() || self.tally.blames_system(&event.f);
+        let name = self.keys[key].name.as_ref();
+        let operation = operation(event.process, name, open, outcome, Some((position, event)));
+        let answer = answers::read(&*self.specification, &operation)
+            .map_err(|message| InputError::new(open.id, &operation, message))?;
+        self.tally.count(&*self.specification, &operation, &answer);
+        let ending = match answer {
+            Answer::Understood(class) if outcome == Outcome::Info => Ending::Unknown(class),
+            Answer::Understood(Some(class)) => Ending::Known(class),
+            Answer::Understood(None) => Ending::Nothing,
+            Answer::Unreadable { class, .. } => {
+                let end = End {
+                    time: position + 1,
+                    operation: ticket.operation,
+                };
+                self.unreadable.entry(key).or_insert((end, event.f.clone()));
+                Ending::Unknown(class)
+            }
+        };
         self.open.remove(&event.process);
-        let before = self.keys[key].known();
         self.keys[key].end(ticket, position + 1, ending);
-        let violated = before == Known::Linearizable && matches!(self.keys[key].known(), Known::Violated(_));
-        Ok(violated.then_some(key))
+        if !was_violated && is_violated(self, key) {
+            return Ok(Some(key));
+        }
+        // The first answer that is understood makes violations of those before it, on any key.
+        let of_function = self.unreadable.iter().filter(|(_, (_, f))| *f == event.f);
+        let mut waiting = of_function.map(|(&key, _)| key);
+        Ok(match was_understood {
+            true => None,
+            false => waiting.find(|&key| is_violated(self, key)),
+        })
     }
 
     /// What an operation does that has not ended.
     fn pending(&self, process: u64, open: &Open) -> Result<Option<Class>, OnlineError> {
-        self.classify(process, open, Outcome::Info, None)
-    }
-
-    fn classify(
-        &self,
-        process: u64,
-        open: &Open,
-        outcome: Outcome,
-        completion: Option<(u32, &OpEvent)>,
-    ) -> Result<Option<Class>, OnlineError> {
-        let moment = |position| Moment { position, time: 0 };
-        let operation = Operation {
+        let operation = operation(
             process,
-            f: &open.f,
-            key: self.keys[open.key].name.as_ref(),
-            input: &open.input,
-            outcome,
-            output: completion.map_or(&Value::Null, |(_, event)| &event.value),
-            observed: completion.and_then(|(_, event)| event.observed.as_ref()),
-            invoked: moment(open.position),
-            completed: completion.map(|(position, _)| moment(position)),
-            node: None,
-            error: None,
-        };
+            self.keys[open.key].name.as_ref(),
+            open,
+            Outcome::Info,
+            None,
+        );
         let class = self.specification.classify(&operation);
         Ok(class.map_err(|message| InputError::new(open.id, &operation, message))?)
+    }
+}
+
+/// An operation as a model sees it.
+fn operation<'a>(
+    process: u64,
+    key: Option<&'a Value>,
+    open: &'a Open,
+    outcome: Outcome,
+    completion: Option<(u32, &'a OpEvent)>,
+) -> Operation<'a> {
+    let moment = |position| Moment { position, time: 0 };
+    Operation {
+        process,
+        f: &open.f,
+        key,
+        input: &open.input,
+        outcome,
+        output: completion.map_or(&Value::Null, |(_, event)| &event.value),
+        observed: completion.and_then(|(_, event)| event.observed.as_ref()),
+        invoked: moment(open.position),
+        completed: completion.map(|(position, _)| moment(position)),
+        node: None,
+        error: None,
     }
 }

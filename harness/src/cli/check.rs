@@ -95,6 +95,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
                 other => other,
             })?;
         meaning.options = Options {
+            initial: meaning.options.initial,
             before: meaning.options.before,
             consistency: meaning.options.consistency,
             ..options.clone()
@@ -119,7 +120,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             std::fs::write(path, in_json(&witnesses).to_string())
                 .with_context(|| format!("`{}` can't be written", path.display()))?;
         }
-        let mut notes = [&history.notes[..], &meaning.notes].concat();
+        let mut notes = [&history.notes[..], &meaning.notes, &meaning.assumed(&analysis)].concat();
         if analysis.verdict == Verdict::Invalid {
             let enough = Instant::now() + ALTERNATIVES_MAX;
             notes.extend(meaning.alternatives(&|| stop() || Instant::now() >= enough));

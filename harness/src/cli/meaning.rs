@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, anyhow, bail};
 use partita_checker::interpret::{self, Alternative, Interpreted, Misfit, Note};
-use partita_checker::{Before, InputError, Model, Options};
+use partita_checker::{Analysis, Before, InputError, Model, Options};
 use partita_history::{History, Value};
 
 use super::Failure;
@@ -12,6 +12,10 @@ use super::units;
 
 /// More processes than these are not named.
 const NAMED_MAX: usize = 20;
+/// Nor more keys of which it is assumed what they held.
+const ASSUMED_MAX: usize = 5;
+
+const FUNCTIONS: &str = "--functions THEIRS=OURS says what a function does (such as lookup=read)";
 
 /// What a history means, and what the checker is to assume of it.
 pub(super) struct Meaning {
@@ -30,30 +34,85 @@ impl Meaning {
         independent: Option<bool>,
         mut options: Options,
     ) -> Result<Meaning, Failure> {
+        let unknown = model.and_then(|model| {
+            let known = (model.specification)(&options).functions();
+            let is_known = |f: &&str| {
+                known
+                    .iter()
+                    .any(|it| it.is_called(f) || it.is_called_until_empty(f))
+            };
+            (!history.functions().iter().all(is_known)).then(|| format!("; {FUNCTIONS}"))
+        });
         let Interpreted {
             history,
             model,
             notes,
         } = interpret::interpret(history, model, independent, &options).map_err(|misfit| match misfit {
-            Misfit::Function { ref fitting, .. } => Failure::Usage(anyhow!("{misfit}{}", advice(fitting))),
+            Misfit::Function { ref fitting, .. } => Failure::Usage(anyhow!(
+                "{misfit}{}{}",
+                advice(fitting),
+                unknown.unwrap_or_default()
+            )),
             Misfit::None {
                 nearest: Some((ref name, ref why)),
                 ..
             } => Failure::Usage(anyhow!("{misfit}; `--model {name}` comes nearest, but {why}")),
             Misfit::None { .. } => Failure::Usage(anyhow!(
-                "{misfit}; see `partita list models`, and docs/checking.md for their functions"
+                "{misfit}; {FUNCTIONS}, and --model names the model (see `partita list models`)"
             )),
             other => Failure::usage(other),
         })?;
-        if let Before::Each(each) = &mut options.before {
-            by_keys_of(&history, each);
+        let mut notes = in_words(&notes);
+        if let Some(zero) = interpret::zero_value(&history, model, &options) {
+            notes.push(format!(
+                "a key that was never written is taken to read {}; `--initial` says otherwise",
+                typed(&zero)
+            ));
+            options.initial = zero;
         }
         Ok(Meaning {
-            notes: in_words(&notes),
+            notes,
+            ..Meaning::literal(history, model, options)
+        })
+    }
+
+    /// Of a history that is in our words, as that of a run is: nothing is guessed.
+    pub(super) fn literal(history: History, model: &'static Model, mut options: Options) -> Meaning {
+        if let Before::Each(each) = &mut options.before
+            && !each.is_empty()
+        {
+            by_keys_of(&history, each);
+        }
+        Meaning {
             history,
             model,
             options,
-        })
+            notes: Vec::new(),
+        }
+    }
+
+    /// What the checker of transactions had to assume, a sentence each.
+    pub(super) fn assumed(&self, analysis: &Analysis) -> Vec<String> {
+        if analysis.isolation.is_none() {
+            return Vec::new();
+        }
+        let (mut held, others): (Vec<String>, Vec<String>) = analysis
+            .assumptions
+            .iter()
+            .cloned()
+            .partition(|sentence| sentence.contains("before the first transaction"));
+        let more = held.len().saturating_sub(ASSUMED_MAX);
+        held.truncate(ASSUMED_MAX);
+        if let Some(last) = held.last_mut() {
+            if more > 0 {
+                last.push_str(&format!(
+                    " So it is with {}.",
+                    units::counted(more as u64, "more key")
+                ));
+            }
+            last.push_str(" If keys began empty, say `--initial null`: then this is a violation.");
+        }
+        [held, others].concat()
     }
 
     /// Why an operation made no sense, and what to do.
@@ -114,7 +173,7 @@ fn in_words(notes: &[Note]) -> Vec<String> {
             )),
             Note::Function { given, meant } => functions.push(format!("`{given}` for `{meant}`")),
             Note::UntilEmpty { given, meant } => words.push(format!(
-                "`{given}` is taken for a `{meant}` of each item; `--fail observed` also says that nothing was left"
+                "`{given}` is taken for a `{meant}` of each item, in any order; if it ended ok, nothing was left"
             )),
             Note::Types {
                 operations,
@@ -154,6 +213,9 @@ fn typed(value: &Value) -> String {
 pub(super) fn before(text: &str) -> anyhow::Result<(Value, Before)> {
     if text == "any" {
         return Ok((Value::Null, Before::Any));
+    }
+    if text.trim() == "null" {
+        return Ok((Value::Null, Before::nothing()));
     }
     let Some(file) = text.strip_prefix('@') else {
         // JSON if it is JSON, else the text itself.
@@ -201,6 +263,7 @@ mod tests {
         assert_eq!(before("0").unwrap(), (0.into(), Before::Same));
         assert_eq!(before("held").unwrap(), ("held".into(), Before::Same));
         assert_eq!(before("\"any\"").unwrap(), ("any".into(), Before::Same));
+        assert_eq!(before("null").unwrap(), (Value::Null, Before::nothing()));
         assert_eq!(before("any").unwrap(), (Value::Null, Before::Any));
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("before.json");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use partita_checker::transactions::Level;
-use partita_checker::{FailMeaning, Model, NilReads, Options};
+use partita_checker::{Before, FailMeaning, Model, NilReads, Options};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
 
@@ -25,7 +25,7 @@ pub(super) struct Reading {
     /// The format of the files (see `partita list formats`); `auto` detects it for each
     #[arg(long, default_value = "auto")]
     format: String,
-    /// The meaning of columns or JSON members whose names are not recognized: `process=who,f=verb,start=t0:us`
+    /// The meaning of columns or JSON members whose names are not recognized: `process=who,f=verb,start=t0:us,ignore=rev`
     #[arg(
         long,
         value_name = "OURS=THEIRS,...",
@@ -53,9 +53,9 @@ pub(super) struct Reading {
     #[arg(long, value_name = "LEVEL", value_parser = names::level)]
     consistency: Option<Level>,
     /// The initial value as JSON; `any`: unknown, but the same for all reads; `@FILE`: a value for each key, as JSON:
-    /// `{"key": value, ...}` or `[[key, value], ...]`
-    #[arg(long, default_value = "null")]
-    initial: String,
+    /// `{"key": value, ...}` or `[[key, value], ...]` [default: null; for transactions, what was read and never written]
+    #[arg(long)]
+    initial: Option<String>,
     /// What a failed operation means: `dropped`: it did not happen; `observed`: its condition was also false
     #[arg(long, default_value = "dropped", value_parser = ["dropped", "observed"])]
     fail: String,
@@ -68,6 +68,8 @@ pub(super) struct Reading {
 pub(super) struct Recorded {
     history: History,
     judged: Judged,
+    /// It is all that a run recorded.
+    is_of_run: bool,
 }
 
 impl Reading {
@@ -82,13 +84,27 @@ impl Reading {
 
     /// What the history means, and what the checker is to assume of it: what the command does not say is as it was for the
     /// verdict on the run.
-    pub(super) fn meaning(&self, Recorded { history, judged }: Recorded) -> Result<Meaning, Failure> {
-        let options = Options {
+    pub(super) fn meaning(
+        &self,
+        Recorded {
+            history,
+            judged,
+            is_of_run,
+        }: Recorded,
+    ) -> Result<Meaning, Failure> {
+        let mut options = Options {
             consistency: self.consistency.or(judged.consistency).unwrap_or_default(),
             ..self.options()?
         };
-        let model = self.model()?.or(judged.model);
-        let mut meaning = Meaning::new(history, model, self.independent, options)?;
+        if is_of_run && self.initial.is_none() {
+            options.before = Before::nothing();
+        }
+        let mut meaning = match (self.model()?, judged.model) {
+            (None, Some(model)) if is_of_run && self.independent.is_none() => {
+                Meaning::literal(history, model, options)
+            }
+            (named, own) => Meaning::new(history, named.or(own), self.independent, options)?,
+        };
         let told = judged.told(meaning.model, meaning.options.consistency);
         meaning.notes.extend(told);
         if self.consistency.is_some() && !meaning.model.has_levels() {
@@ -113,7 +129,10 @@ impl Reading {
 
     /// What the checker is to assume.
     pub(super) fn options(&self) -> Result<Options, Failure> {
-        let (initial, before) = meaning::before(&self.initial).map_err(Failure::Usage)?;
+        let (initial, before) = match &self.initial {
+            Some(text) => meaning::before(text).map_err(Failure::Usage)?,
+            None => Default::default(),
+        };
         Ok(Options {
             initial,
             before,
@@ -136,6 +155,7 @@ impl Reading {
         let foreign = |history| Recorded {
             history,
             judged: Judged::default(),
+            is_of_run: false,
         };
         let mut options = format::Options {
             cut_short: false,
@@ -164,9 +184,12 @@ impl Reading {
             ));
         }
         let history = format::read(open(&file)?, format, &options);
+        let judged = Judged::beside(&file);
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
         Ok(Recorded {
+            is_of_run: judged.model.is_some() && name.starts_with("history.jsonl"),
             history: history.with_context(|| format!("`{}`", file.display()))?,
-            judged: Judged::beside(&file),
+            judged,
         })
     }
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
+use partita_checker::transactions::AnomalyKind;
 use partita_checker::transactions::Level;
 use partita_checker::{Anomaly, Before, Model, Verdict};
 use partita_history::{Event, History, OpId, jsonl};
@@ -157,7 +158,7 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
     let Meaning {
         history,
         model,
-        options,
+        mut options,
         ..
     } = arguments.reading.meaning(history)?;
     let analysis = partita_checker::check(&history, model, &options, &|| false)
@@ -170,13 +171,26 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
             analysis.verdict
         )));
     };
+    // What the transactions that are left out wrote must not come from nowhere.
+    let is_garbage = anomaly.name == AnomalyKind::ReadFromNowhere.name();
+    if options.before == Before::nothing() && !is_garbage {
+        options.before = Before::Same;
+    }
     let only = |operations: &[OpId]| {
         history::only(&history, operations).context("the operations do not form a history")
     };
     let check = |small: &History| {
         partita_checker::check(small, model, &options, &|| false).context("the smaller history")
     };
-    let (mut small, mut events) = if analysis.isolation.is_some() {
+    let (mut small, mut events) = if anomaly.is_unreadable() {
+        // It is the system's fault only beside an answer that was understood.
+        let with = |other: OpId| only(&[other.min(anomaly.culprit), other.max(anomaly.culprit)]);
+        let f = history.operation(anomaly.culprit).f;
+        let mut others =
+            (0..history.len()).filter(|&id| id != anomaly.culprit && history.operation(id).f == f);
+        let other = others.find(|&other| with(other).is_ok_and(|(small, _)| check(&small).is_ok()));
+        with(other.context("no other answer was understood")?)?
+    } else if analysis.isolation.is_some() {
         let is_alike = |small: &History| {
             let again = partita_checker::check(small, model, &options, &|| false);
             again.is_ok_and(|again| again.anomalies.iter().any(|other| other.name == anomaly.name))

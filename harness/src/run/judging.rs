@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use partita_checker::{Analysis, Model};
+use partita_checker::{Analysis, Before, Model, Verdict};
 use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
@@ -67,6 +67,17 @@ impl Judging {
             let in_time = until(patience);
             let judged = match partita_checker::judge(&history, model, &options, &|| !in_time()) {
                 Ok(judged) => judged,
+                Err(error) if error.is_not_understood() => {
+                    let analysis = Analysis {
+                        checker: "answers".to_owned(),
+                        model: model.name.to_owned(),
+                        verdict: Verdict::NotExercised,
+                        reason: format!("nothing could be judged: {error}"),
+                        ..Analysis::default()
+                    };
+                    let _ = tell_judged.send(Ok((Arc::clone(&history), analysis.clone())));
+                    return drop(tell_explained.send(analysis));
+                }
                 Err(error) => return drop(tell_judged.send(Err(error.into()))),
             };
             drop(lap);
@@ -135,6 +146,8 @@ pub(super) fn model(setting: &Setting<'_>) -> anyhow::Result<&'static Model> {
 /// What both checkers assume, and how much the offline one may spend.
 pub(super) fn checker_options(plan: &Plan) -> partita_checker::Options {
     partita_checker::Options {
+        // A run begins with empty nodes, or with keys of its own.
+        before: Before::nothing(),
         memory_bytes_max: plan.checker_memory_bytes,
         consistency: plan.consistency.unwrap_or_default(),
         ..partita_checker::Options::default()

@@ -10,6 +10,7 @@ mod disks;
 mod documented;
 mod endings;
 mod findings;
+mod foreign;
 #[path = "../../src/formats.rs"]
 mod formats;
 mod forms;

@@ -1,0 +1,285 @@
+//! `partita check` on histories of other tools: no pass on what was not understood, and no alarm for a guess of ours.
+
+use std::path::Path;
+
+use crate::support::{partita, root, told};
+
+/// Checks a file with these options, and expects an exit code and some words.
+#[track_caller]
+fn expect(file: &Path, options: &str, code: i32, words: &str) {
+    let mut command = partita(&["check"]);
+    let output = command
+        .arg(file)
+        .args(options.split_whitespace())
+        .output()
+        .unwrap();
+    let text = told(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_eq!(
+        output.status.code(),
+        Some(code),
+        "{} {options}: {text}",
+        file.display()
+    );
+    assert!(
+        text.contains(words),
+        "{} {options}: no `{words}` in {text}",
+        file.display()
+    );
+}
+
+fn sample(name: &str) -> std::path::PathBuf {
+    root().join("checker/testdata/other-tools").join(name)
+}
+
+/// As [`expect`], of a sample in which some text is replaced.
+#[track_caller]
+fn expect_changed(name: &str, changes: &[(&str, &str)], options: &str, code: i32, words: &str) {
+    let mut text = std::fs::read_to_string(sample(name)).unwrap();
+    for (from, to) in changes {
+        assert!(text.contains(from), "{from}");
+        text = text.replace(from, to);
+    }
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join(name), text).unwrap();
+    expect(&directory.path().join(name), options, code, words);
+}
+
+#[test]
+fn what_transactions_found_at_first_is_said_or_noted() {
+    for (name, value) in [
+        ("txn-register-garbage.edn", "4040"),
+        ("txn-list-garbage.edn", "[808]"),
+    ] {
+        expect(&sample(name), "--initial null", 1, "read-from-nowhere");
+        expect(&sample(name), "", 0, &format!("taken to have been {value}"));
+    }
+}
+
+#[test]
+fn the_keys_of_a_run_began_empty() {
+    let run = tempfile::tempdir().unwrap();
+    let history = r#"{"process":0,"type":"invoke","f":"txn","value":[["r","x",null]]}
+{"process":0,"type":"ok","f":"txn","value":[["r","x",[808]]]}
+"#;
+    std::fs::write(run.path().join("history.jsonl"), history).unwrap();
+    std::fs::write(run.path().join("plan.toml"), "workload = \"txn-append\"").unwrap();
+    expect(run.path(), "", 1, "read-from-nowhere");
+    expect(run.path(), "--initial any", 0, "taken to have been [808]");
+}
+
+#[test]
+fn a_drain_empties_the_queue() {
+    expect(&sample("queue-drain-loses-item.edn"), "", 1, "nothing was left");
+    expect_changed("queue-drain-loses-item.edn", &[("[2]", "[2 3]")], "", 0, "");
+    expect(&sample("queue-any-order.edn"), "", 1, "valid with `--model bag`");
+}
+
+#[test]
+fn no_such_key_is_an_answer() {
+    for name in ["not-found-after-write.json", "not-found-after-write.csv"] {
+        expect(&sample(name), "", 1, "is an answer");
+    }
+    let table = |changes: &[_], code| expect_changed("not-found-after-write.csv", changes, "", code, "");
+    table(&[("key not found", "timeout")], 0);
+    table(&[("key not found", "leader not found")], 0);
+    table(&[("error", "status"), ("key not found", "404")], 1);
+    table(&[("error", "status"), ("key not found", "NOT_FOUND")], 1);
+    table(
+        &[("error", "found"), (",,10,12,key not found", ",7,10,12,false")],
+        1,
+    );
+    table(&[(",,10,12,key not found", ",(nil),0,2,")], 0);
+    expect_changed(
+        "set-never-read.edn",
+        &[(":timeout", "[:key-does-not-exist 7]")],
+        "",
+        1,
+        "",
+    );
+}
+
+#[test]
+fn versions_are_checked() {
+    let (winners, refused) = (
+        "versioned-put-two-winners.json",
+        "versioned-put-refused-but-seen.json",
+    );
+    expect(&sample(winners), "", 1, "versioned-register");
+    expect(
+        &sample(winners),
+        "--columns ignore=Version",
+        0,
+        "ignored `Input.Version`",
+    );
+    expect(&sample(refused), "", 1, "versioned-register");
+    expect_changed(
+        refused,
+        &[(r#""b", "Version": 1"#, r#""a", "Version": 1"#)],
+        "",
+        0,
+        "",
+    );
+    expect_changed(
+        refused,
+        &[
+            ("ErrVersion", "ErrMaybe"),
+            (r#""b", "Version": 1"#, r#""a", "Version": 1"#),
+        ],
+        "",
+        0,
+        "",
+    );
+    let etcd = "key-version-value.edn";
+    expect(&sample(etcd), "", 0, "[version value]");
+    expect_changed(etcd, &[("[2 4]", "[1 4]")], "", 1, "");
+    expect_changed(etcd, &[("[3 4]", "[5 4]")], "", 1, "");
+    expect_changed(etcd, &[("[2 ", "[90 ")], "", 254, "--model cas-register");
+    expect_changed(
+        etcd,
+        &[("[2 ", "[90 ")],
+        "--model cas-register",
+        0,
+        "versions are not checked",
+    );
+}
+
+#[test]
+fn what_may_carry_meaning_is_used_or_refused() {
+    let (table, lines) = ("value-column-unknown.csv", "value-member-unknown.jsonl");
+    for (name, option) in [(table, "--columns value=payload"), (lines, "--columns value=val")] {
+        expect(&sample(name), "", 254, option);
+        expect(&sample(name), option, 1, "stale read");
+    }
+    expect_changed(table, &[("payload", "zork")], "", 254, "--columns value=zork");
+    expect_changed(
+        table,
+        &[("payload", "value"), ("key", "path"), ("1,put,x,8", "1,put,y,8")],
+        "",
+        254,
+        "key=path",
+    );
+    let flag = "timeout-flag.json";
+    expect(&sample(flag), "", 0, "`Output.Unknown` for the flag");
+    expect_changed(
+        flag,
+        &[("Unknown", "ReplyLost")],
+        "",
+        254,
+        "unknown=Output.ReplyLost",
+    );
+    expect_changed(flag, &[("Unknown", "Zork")], "", 254, "ignore=Output.Zork");
+    expect_changed(flag, &[("Unknown", "Zork")], "--columns unknown=Zork", 0, "");
+    let renamed = [(":value", ":val")];
+    expect_changed("counter-final-read.edn", &renamed, "", 254, "value=val");
+    expect_changed("counter-final-read.edn", &renamed, "--columns value=val", 1, "");
+}
+
+#[test]
+fn a_call_and_a_completion_that_disagree_are_refused() {
+    expect(&sample("completion-on-other-key.jsonl"), "", 254, "line 2");
+    let completed = |f: &str, value: &str| format!(":ok, :process 0, :f :{f}, :value {value}");
+    for (name, f, from, to, words) in [
+        (
+            "writes-read-as-set.edn",
+            "write",
+            "[7 1]",
+            "[8 1]",
+            "different keys",
+        ),
+        (
+            "writes-read-as-set.edn",
+            "write",
+            "[7 1]",
+            "[7 5]",
+            "different arguments",
+        ),
+        (
+            "txn-list-garbage.edn",
+            "txn",
+            "[[:append 1 1]]",
+            "[[:append 2 1]]",
+            "not the same transaction",
+        ),
+    ] {
+        expect_changed(name, &[(&completed(f, from), &completed(f, to))], "", 254, words);
+    }
+}
+
+#[test]
+fn where_nothing_could_have_failed_there_is_no_pass() {
+    expect(&sample("set-never-read.edn"), "", 3, "not exercised");
+    expect(&sample("ids-all-null.edn"), "", 3, "not exercised");
+}
+
+#[test]
+fn reads_and_writes_are_not_always_of_registers() {
+    let fork = "long-fork-correct.edn";
+    expect(&sample(fork), "", 0, "rw-register");
+    expect(&sample(fork), "--consistency snapshot-isolation", 0, "");
+    expect_changed(
+        fork,
+        &[("[[:r 1 1] [:r 0 1]]", "[[:r 1 1] [:r 0 nil]]")],
+        "",
+        1,
+        "",
+    );
+    let set = "writes-read-as-set.edn";
+    expect(&sample(set), "", 0, "grow-only-set");
+    expect_changed(set, &[("#{1 2}", "#{2}")], "", 254, "--functions");
+    expect_changed(set, &[("#{1 2}", "#{2}")], "--functions write=add", 1, "");
+    let go = "go-empty-string-first.json";
+    expect(&sample(go), "", 0, r#"taken to read """#);
+    expect(&sample(go), "--initial null", 1, "");
+    expect_changed(go, &[(r#""""#, "0"), (r#""a""#, "5")], "", 0, "taken to read 0");
+}
+
+#[test]
+fn balances_are_read_as_they_can_be_written() {
+    expect(&sample("bank-correct.edn"), r#"--initial {"0":50,"1":50}"#, 0, "");
+    expect(
+        &sample("bank-correct.edn"),
+        r#"--initial {"0":50,"1":51}"#,
+        1,
+        "total changed",
+    );
+    expect(&sample("bank-null-balance.edn"), "", 1, "{0: null, 1: 100}");
+    expect_changed(
+        "bank-null-balance.edn",
+        &[("{0 0,", "{0 nil,")],
+        "",
+        254,
+        "the first answer was `{0: null",
+    );
+}
+
+#[test]
+fn functions_and_lists_are_found_or_the_way_out_is_named() {
+    expect(
+        &sample("counter-final-read.edn"),
+        "",
+        1,
+        "`final-read` for `read`",
+    );
+    for options in ["", "--model counter"] {
+        expect_changed(
+            "counter-final-read.edn",
+            &[("final-read", "tally")],
+            options,
+            254,
+            "--functions",
+        );
+    }
+    expect(
+        &sample("wrapped-operations.json"),
+        "",
+        1,
+        "those in `history`; ignored `run`",
+    );
+    expect_changed(
+        "wrapped-operations.json",
+        &[(r#""start": 30"#, r#""start": 99"#)],
+        "",
+        254,
+        "line 5",
+    );
+}
