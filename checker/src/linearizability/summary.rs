@@ -1,6 +1,6 @@
 //! What to say of a whole check.
 
-use partita_history::{History, Outcome as Ended, counted};
+use partita_history::{History, Outcome as Ended, counted, printable};
 
 use super::entry::Object;
 use super::judge::{Judgement, Outcome};
@@ -95,7 +95,7 @@ fn invalid(keys: &[KeyResult], anomalies: &[Anomaly]) -> String {
         Some(Anomaly {
             name, key: Some(key), ..
         }) if violated.len() > 1 => {
-            format!(" (the clearest: {name} on key {key})")
+            format!(" (the clearest: {name} on key {})", printable(&key.to_string()))
         }
         Some(Anomaly { name, .. }) => format!(" ({name})"),
         None => String::new(),
@@ -130,7 +130,11 @@ fn names(keys: &[&KeyResult]) -> String {
     let mut names: Vec<String> = keys
         .iter()
         .take(NAMED_MAX)
-        .filter_map(|key| key.key.as_ref().map(|key| format!("key {key}")))
+        .filter_map(|key| {
+            key.key
+                .as_ref()
+                .map(|key| format!("key {}", printable(&key.to_string())))
+        })
         .collect();
     if keys.len() > NAMED_MAX {
         names.push(format!("{} more", keys.len() - NAMED_MAX));

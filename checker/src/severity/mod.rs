@@ -70,6 +70,15 @@ pub(crate) fn measure(object: &Object<'_>, budget: Budget<'_>) -> Severity {
     }
 }
 
+/// Whether answers, however old, can't explain a register's history, although all that was read had been written.
+pub(crate) fn writes_contradict(object: &Object<'_>) -> bool {
+    Scene::new(object, &object.entries).is_some_and(|scene| {
+        let origins = origin::origins(&scene);
+        let reads = stale::stale_reads(&scene, &origins);
+        reads.from_nowhere == 0 && matches!(times(&scene, &origins, &reads).0, Extent::Boundless(_))
+    })
+}
+
 /// What was not found out in time.
 fn late() -> Extent {
     Extent::NotKnown("the time limit was reached".to_owned())

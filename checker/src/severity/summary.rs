@@ -41,7 +41,9 @@ impl Severity {
                     self.length(*length)
                 )
             }
-            Extent::Boundless(why) => format!("Stale answers can't explain this: {why}"),
+            Extent::Boundless(why) => {
+                format!("Stale answers can't explain all that happened to this object: {why}")
+            }
             Extent::NotKnown(why) => format!("The staleness is unknown: {why}"),
         };
         match &self.versions {

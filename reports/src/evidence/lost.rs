@@ -47,11 +47,13 @@ pub(super) fn lost(
         return None;
     }
     let hit = hit(fault);
+    // The checker has not found enough to call it lost.
+    let then = match anomaly.name.as_str() {
+        "stale read" => "an older value came back",
+        _ => "data that clients had read before was gone",
+    };
     Some(Evidence {
-        gist: Some(format!(
-            "{hit} {}, and data that clients had read before was gone",
-            were(fault)
-        )),
+        gist: Some(format!("{hit} {}, and {then}", were(fault))),
         sentences: vec![format!(
             "Clients last read {} at {}. Then {hit} {} at {}, and no later read returned it.",
             named(anomaly.key.as_ref(), value),

@@ -301,8 +301,9 @@ fn of_two_cuts_the_one_that_took_the_majority_away_says_since_when() {
 /// others were told something old.
 #[test]
 fn data_that_a_fault_destroyed_is_told_from_a_stale_answer() {
-    let told = |last_read: i64| {
+    let told = |name: &str, last_read: i64| {
         let (mut run, mut anomaly) = stale();
+        anomaly.name = name.into();
         let mut history = History::default();
         operation(&mut history, 1, "n1", [100, 110], "write", 9);
         for (at, value) in [(200, 9), (300, 9), (500, 7), (600, 7), (700, last_read)] {
@@ -326,7 +327,7 @@ fn data_that_a_fault_destroyed_is_told_from_a_stale_answer() {
         run.summary.checks = vec![check];
         evidence(&run, &run.summary.checks[0].anomalies[0])
     };
-    let lost = told(7);
+    let lost = told("lost write", 7);
     assert_eq!(
         lost.gist.as_deref(),
         Some("n1 was killed, and data that clients had read before was gone")
@@ -335,5 +336,9 @@ fn data_that_a_fault_destroyed_is_told_from_a_stale_answer() {
         lost.sentences[0],
         "Clients last read 9 at 0.310 s. Then n1 was killed at 0.400 s, and no later read returned it."
     );
-    assert_ne!(told(9).gist, lost.gist);
+    assert_ne!(told("lost write", 9).gist, lost.gist);
+    assert_eq!(
+        told("stale read", 7).gist.as_deref(),
+        Some("n1 was killed, and an older value came back")
+    );
 }

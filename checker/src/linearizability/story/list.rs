@@ -169,7 +169,17 @@ fn missing(teller: &Teller<'_>, origins: &Origins<'_>, entry: &Entry) -> Option<
         .filter(|(_, append)| precedes(append, entry))
         .min_by_key(|(_, append)| append.deadline)?;
     let shows = |other: &Entry| read(teller, other).is_some_and(|items| items.contains(item));
-    let (name, ending) = match teller.object.entries.iter().find(|other| shows(other)) {
+    let entries = || teller.object.entries.iter();
+    let since = || entries().filter(|other| !precedes(other, entry) && read(teller, other).is_some());
+    let seen_since = since().find(|other| shows(other));
+    let (name, ending) = match seen_since.or_else(|| entries().find(|other| shows(other))) {
+        Some(other) if seen_since.is_none() && since().count() > 1 => {
+            let seen = format!("{} saw it {}", teller.who(other), teller.when(other));
+            (
+                "lost write",
+                format!("{seen}, but no later read did: it was lost"),
+            )
+        }
         Some(other) => {
             let seen = format!("{} saw it {}", teller.who(other), teller.when(other));
             (

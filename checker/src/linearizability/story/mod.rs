@@ -10,6 +10,7 @@ pub(crate) mod decision;
 pub(crate) mod list;
 pub(crate) mod lock;
 pub(crate) mod log;
+mod loss;
 pub(crate) mod register;
 pub(crate) mod registers;
 pub(crate) mod set;

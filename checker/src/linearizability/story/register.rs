@@ -1,9 +1,8 @@
 //! Registers: what was read can't have been there.
 
-use std::collections::BTreeSet;
-
 use partita_history::{Operation, Outcome, Value};
 
+use super::loss::Loss;
 use super::{Teller, Told};
 use crate::linearizability::entry::Entry;
 use crate::linearizability::orphan::{self, Orphan};
@@ -150,7 +149,10 @@ impl Teller<'_> {
                 several.len()
             ),
         };
-        if self.is_lost(overwriter, reader, value, &newer) {
+        let loss = self.loss(overwriter, reader, value);
+        let saw_newer = |entry: &Entry| self.access(entry).and_then(Access::requires) == Some(&newer);
+        let is_seen = self.object.entries.iter().any(saw_newer);
+        if loss.is_some() && !is_seen {
             let text = format!(
                 "{} {} was acknowledged to {}, but no operation ever saw it: {} {claim}, though the acknowledgement had \
                  come {gap}; {origin}. The acknowledged write was lost.",
@@ -161,8 +163,20 @@ impl Teller<'_> {
             );
             return ("lost write", text);
         }
-        let text = format!("{at} {claim}, but {acknowledged}, {gap}{more}; {origin}: a stale read.");
-        ("stale read", text)
+        let text = format!("{at} {claim}, but {acknowledged}, {gap}{more}; {origin}");
+        let shown = match loss {
+            None => return ("stale read", format!("{text}: a stale read.")),
+            Some(Loss::BuiltOn(swap)) => format!(
+                "The compare-and-set of {} succeeded from {value} {}, as if {newer} had never been written",
+                self.who(swap),
+                self.when(swap)
+            ),
+            Some(Loss::Gone) => format!("Clients had seen {newer} before, and none ever did again"),
+        };
+        (
+            "lost write",
+            format!("{text}. {shown}: an acknowledged write was lost."),
+        )
     }
 
     /// How many further completed mutators lie wholly between these two.
@@ -178,42 +192,6 @@ impl Teller<'_> {
                 && entry.deadline.is_some_and(|deadline| deadline < reader.invoked)
         };
         self.prefix.iter().filter(between).count()
-    }
-
-    /// Whether the newer value vanished, and was not merely not yet known somewhere: nothing in the whole history
-    /// saw it, and the older one was built upon, or seen afterwards through different nodes (or clients).
-    fn is_lost(&self, overwriter: &Entry, reader: &Entry, older: &Value, newer: &Value) -> bool {
-        let requires = |entry: &Entry, value| {
-            self.access(entry)
-                .is_some_and(|access| access.requires() == Some(value))
-        };
-        if self.object.entries.iter().any(|entry| requires(entry, newer)) {
-            return false;
-        }
-        if self
-            .access(reader)
-            .is_some_and(|access| access.produces().is_some())
-        {
-            return true;
-        }
-        let after = |entry: &&Entry| {
-            overwriter
-                .deadline
-                .is_some_and(|deadline| entry.invoked > deadline)
-        };
-        let places: BTreeSet<(Option<&str>, u64)> = self
-            .object
-            .entries
-            .iter()
-            .filter(after)
-            .filter(|entry| requires(entry, older))
-            .map(|entry| self.operation(entry))
-            .map(|operation| match operation.node {
-                Some(node) => (Some(node), 0),
-                None => (None, operation.process),
-            })
-            .collect();
-        places.len() > 1
     }
 
     /// How many of `entries` may have left `value` (the initial value counts as one), and the first of them.

@@ -1,6 +1,6 @@
 //! Strings that are written and appended to: what was read is not what they can have become.
 
-use super::{Teller, Told};
+use super::{Teller, Told, precedes};
 use crate::linearizability::contradiction::text::{self, Fault};
 use crate::linearizability::words::{client_via, sentence};
 
@@ -53,13 +53,30 @@ pub(crate) fn tell(teller: &Teller<'_>) -> Option<Told> {
                     && entry.deadline.is_some()
                     && operation.output.to_string().contains(&part)
             };
-            match object.entries.iter().find(shows) {
+            let since = || object.entries.iter().filter(|other| !precedes(other, read));
+            // Once the text is written anew, no read can tell.
+            let until_written =
+                since().take_while(|other| ["read", "append"].contains(&teller.operation(other).f));
+            let reads =
+                until_written.filter(|other| teller.operation(other).f == "read" && other.deadline.is_some());
+            let seen_since = since().find(shows);
+            let is_gone = seen_since.is_none() && reads.count() > 1;
+            match seen_since.or_else(|| object.entries.iter().find(shows)) {
                 _ if appends.len() > 1 => (
                     "lost write",
                     format!(
                         "{claim}, which contains {part:?} less often than it had been appended and acknowledged ({} \
                          times); the first time, {before}.",
                         appends.len()
+                    ),
+                ),
+                Some(other) if is_gone => (
+                    "lost write",
+                    format!(
+                        "{claim}, but {before}, and nothing was written over it; {} saw it {}, but no later read did: the \
+                         acknowledged append was lost.",
+                        teller.who(other),
+                        teller.when(other)
                     ),
                 ),
                 Some(other) => (

@@ -138,6 +138,81 @@ fn lost_write_by_two_readers_or_by_building_on_the_older_value() {
     assert_eq!(told("cas-register", &lines).0, "lost write");
 }
 
+/// [`two_writes`], and then these one after another: the node, the function, the value.
+fn then(seen: bool, more: &[(&'static str, &'static str, Value)]) -> Vec<Line<'static>> {
+    let mut lines = two_writes(seen);
+    for (at, (node, f, value)) in (0..).zip(more) {
+        let argument = if *f == "read" { Value::Null } else { value.clone() };
+        lines.push((13_000 + 10 * at, 10 + at, node, Invoke, f, argument));
+        lines.push((13_005 + 10 * at, 10 + at, node, Done, f, value.clone()));
+    }
+    lines
+}
+
+#[test]
+fn data_that_was_seen_and_is_gone_is_a_lost_write() {
+    let read = |node, value| (node, "read", int(value));
+    let cas = |from, to| ("n3", "cas", Value::pair(int(from), int(to)));
+    let write = |node, value| (node, "write", int(value));
+    let (name, _, story) = told("cas-register", &then(true, &[read("n3", 7), cas(7, 8)]));
+    assert_eq!(name, "lost write");
+    assert!(
+        story.contains("client 11 (via n3) succeeded from 7 at 13.015 s, as if 9"),
+        "{story}"
+    );
+    for more in [
+        vec![read("n3", 7), read("n2", 7), write("n1", 1)],
+        // A new leader.
+        vec![read("n3", 7), read("n3", 7), write("n3", 1)],
+        // One answer proves little, but this key loses writes.
+        vec![read("n3", 7), write("n3", 1), cas(1, 2), cas(1, 3)],
+    ] {
+        let (name, _, story) = told("cas-register", &then(true, &more));
+        assert_eq!(name, "lost write", "{more:?}");
+        assert!(
+            story.contains("had seen 9 before, and none ever did again"),
+            "{story}"
+        );
+    }
+}
+
+#[test]
+fn an_old_answer_of_followers_is_a_stale_read() {
+    let read = |node, value| (node, "read", int(value));
+    let write = |value| ("n1", "write", int(value));
+    for more in [
+        // Nobody looked before 9 was overwritten.
+        vec![
+            read("n2", 7),
+            read("n3", 7),
+            write(1),
+            read("n4", 1),
+            read("n5", 1),
+        ],
+        vec![read("n2", 7), write(1), read("n1", 1), read("n3", 7)],
+        vec![read("n2", 7), read("n3", 7), read("n4", 7), read("n1", 9)],
+        vec![read("n2", 7), read("n2", 7)],
+    ] {
+        assert_eq!(told("register", &then(false, &more)).0, "stale read", "{more:?}");
+    }
+}
+
+#[test]
+fn an_append_that_was_seen_is_lost_if_it_stays_away() {
+    let name = |last: &str| {
+        let steps = [("append", "a"), ("read", "a"), ("read", ""), ("read", last)];
+        let lines = (0..).zip(steps).flat_map(|(at, (f, text))| {
+            let argument = if f == "read" { Value::Null } else { text.into() };
+            [
+                (2 * at, at, "n1", Invoke, f, argument),
+                (2 * at + 1, at, "n1", Done, f, text.into()),
+            ]
+        });
+        told("kv", &lines.collect::<Vec<_>>()).0
+    };
+    assert_eq!([name(""), name("a")], ["lost write", "stale read"]);
+}
+
 #[test]
 fn a_pass_counts_operations_as_the_history_does() {
     let mut lines = two_writes(true);
