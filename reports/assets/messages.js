@@ -5,7 +5,7 @@ function messagesView() {
   if (!picture) return null;
   return make("section", { "aria-labelledby": "messages-title" },
     make("h2", { id: "messages-title" }, "Messages"),
-    make("p", { class: "small soft" }, "The messages before the violation, or else the last ones. Time runs downwards. Green: leader; yellow: candidate; dotted: down. A broken arrow is a lost message. The list below has the full messages by number."),
+    make("p", { class: "small soft" }, "The messages before the violation, or else the last ones. Time runs downwards. Green: leader; yellow: candidate; dotted: down or paused. A broken arrow is a lost message. The list below has the full messages by number."),
     make("div", { class: "messages", tabindex: 0, role: "region", "aria-label": "Message sequence diagram" }, picture));
 }
 

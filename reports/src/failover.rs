@@ -27,9 +27,12 @@ pub fn no_failover(run: &Run) -> Option<String> {
         1 => ("once".to_owned(), ""),
         times => (format!("{times} times"), "up to "),
     };
+    let length = match longest_ns / 1_000_000 {
+        ms @ ..1_000 => format!("{ms} ms"),
+        ms => words::duration(ms),
+    };
     Some(format!(
-        "The leader, {leader}, was hit {often} and never changed, although it was away for {up_to}{}: no failover was \
-         tested. Make faults last longer than the system needs to replace it, with a longer --nemesis-interval.",
-        words::duration(longest_ns / 1_000_000)
+        "The leader, {leader}, was hit {often} and never changed, although it was away for {up_to}{length}: no failover was \
+         tested. Make faults last longer than the system needs to replace it, with a longer --nemesis-interval."
     ))
 }

@@ -5,7 +5,6 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
 use crate::load::Run;
-use crate::sequence::Diagram;
 use crate::{text, view, words};
 
 const PAGE: &str = include_str!("../assets/report.html");
@@ -55,7 +54,10 @@ pub fn html(run: &Run) -> String {
             ("data", &escape_json(&data)),
             (
                 "messages",
-                &run.messages.as_ref().map(Diagram::figure).unwrap_or_default(),
+                &run.messages
+                    .as_ref()
+                    .map(|diagram| diagram.figure(run))
+                    .unwrap_or_default(),
             ),
             (
                 "orders",

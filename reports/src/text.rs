@@ -107,12 +107,18 @@ impl Sheet {
 
     /// A name and what belongs to it, on one line or wrapped.
     fn fact(&mut self, name: &str, text: &str) {
+        self.fact_in_lines(name, [text.to_owned()]);
+    }
+
+    fn fact_in_lines(&mut self, name: &str, text: impl IntoIterator<Item = String>) {
         let mut inner = Sheet {
             out: String::new(),
             width: self.width,
             color: false,
         };
-        inner.reason(text, LABEL);
+        for line in text {
+            inner.paragraph(&line, LABEL);
+        }
         let label = format!("  {name:<14}");
         // The margin of the first line gives way to the name.
         self.out.push_str(&label);
@@ -278,7 +284,10 @@ fn checks(page: &mut Sheet, run: &Run) {
         } else {
             format!(". {}", words::full_sentence(&words::reason(&check.reason)))
         };
-        page.fact("check", &format!("{name}{reason}"));
+        page.fact_in_lines(
+            "check",
+            words::lines(&format!("{}{reason}", words::printable(&name))),
+        );
     }
 }
 

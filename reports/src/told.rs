@@ -11,6 +11,9 @@ use crate::load::Run;
 use crate::run::Metric;
 use crate::{clock, old};
 
+/// How long an answer may be on its way, in nanoseconds: about until the next question.
+const ANSWER_NS_MAX: u64 = 200_000_000;
+
 /// What all nodes said.
 pub(crate) struct Told<'a> {
     /// In order of time.
@@ -26,9 +29,14 @@ pub(crate) fn told(run: &Run) -> Told<'_> {
     if let Some(zero_us) = run.summary.time_zero_us {
         let bent = bent(run);
         for log in run.logs.iter().filter(|log| !bent.contains(log.node.as_str())) {
-            let said = log.lines.iter().filter_map(|line| change(line, zero_us));
+            let said: Vec<Metric> = log
+                .lines
+                .iter()
+                .filter_map(|line| change(line, zero_us))
+                .collect();
+            metrics.retain(|metric| metric.node != log.node || !is_overtaken(metric, &said));
             let before = metrics.len();
-            metrics.extend(said.map(|said| Metric {
+            metrics.extend(said.into_iter().map(|said| Metric {
                 node: log.node.clone(),
                 ..said
             }));
@@ -43,6 +51,15 @@ pub(crate) fn told(run: &Run) -> Told<'_> {
     }
     metrics.sort_by_key(|metric| metric.time);
     Told { metrics, logged }
+}
+
+/// Whether an answer was on its way while the node was elected, as its log tells: it did not step down again.
+fn is_overtaken(answer: &Metric, logged: &[Metric]) -> bool {
+    let is_leader = |metric: &Metric| metric.role.as_deref().is_some_and(leads);
+    let before = logged.partition_point(|said| said.time <= answer.time);
+    let is_just_elected =
+        |said: &Metric| is_leader(said) && answer.time.saturating_sub(said.time) < ANSWER_NS_MAX;
+    answer.up && !is_leader(answer) && logged[..before].last().is_some_and(is_just_elected)
 }
 
 impl Told<'_> {

@@ -5,9 +5,9 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
-use partita_history::History;
+use partita_history::{History, OpId};
 use partita_reports::run::Summary;
-use partita_reports::sequence::{Arrow, Diagram};
+use partita_reports::sequence::{Arrow, Diagram, Mark, MarkKind};
 use partita_targets::{Carried, MESSAGES};
 
 use super::directory;
@@ -25,13 +25,15 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
     let Some(zero) = summary.time_zero_us.and_then(|zero| u64::try_from(zero).ok()) else {
         return Ok(None);
     };
-    let violation = summary.checks.iter().find_map(|check| check.anomalies.first());
-    let last = violation.map(|anomaly| history.operation(anomaly.culprit));
+    let anomaly = summary.checks.iter().find_map(|check| check.anomalies.first());
+    let last = anomaly.and_then(|anomaly| history.get(anomaly.culprit));
     let last = last.or_else(|| history.operations().last());
-    let end = last.map_or(0, |operation| {
-        operation.completed.unwrap_or(operation.invoked).time / 1_000
-    });
-    let window = (zero + end).saturating_sub(WINDOW_US)..=zero + end;
+    let end = zero
+        + last.map_or(0, |operation| {
+            operation.completed.unwrap_or(operation.invoked).time / 1_000
+        });
+    // What was under way at the end may still have arrived.
+    let window = end.saturating_sub(WINDOW_US)..=end + WINDOW_US;
     let mut records = Vec::new();
     for node in &summary.nodes {
         let path = directory::node_directory(run, node).join(MESSAGES);
@@ -41,10 +43,35 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
             Err(error) => return Err(error),
         }
     }
-    let title = violation.map_or("the last messages".to_owned(), |anomaly| {
-        format!("the messages before this {} was answered", anomaly.name)
+    records.retain(|record| record.arrived || record.at_us <= end);
+    let client = |&id: &OpId| Some(format!("c{}", history.get(id)?.process));
+    let violation = anomaly.and_then(|anomaly| {
+        Some(Violation {
+            name: &anomaly.name,
+            client: client(&anomaly.culprit)?,
+            others: anomaly.operations.iter().filter_map(client).collect(),
+        })
     });
-    Ok(draw(records, zero, &summary.nodes, title))
+    Ok(draw(records, zero, &summary.nodes, violation.as_ref()))
+}
+
+/// A violation, with clients by the names under which nodes know them.
+struct Violation<'a> {
+    name: &'a str,
+    /// Who was given the answer that made it certain.
+    client: String,
+    /// Whose operations that contradicts.
+    others: Vec<String>,
+}
+
+impl Violation<'_> {
+    /// Whether a lane is a node's, a service's, or that of a client that took part. Others would only push those aside.
+    fn concerns(&self, lane: &String) -> bool {
+        let is_client = lane
+            .strip_prefix('c')
+            .is_some_and(|number| number.parse::<u64>().is_ok());
+        !is_client || *lane == self.client || self.others.contains(lane)
+    }
 }
 
 /// What each node sent and received, in order, if the target recorded it.
@@ -83,16 +110,32 @@ fn read(lines: impl BufRead, is_wanted: impl Fn(u64) -> bool, records: &mut Vec<
     Ok(())
 }
 
-fn draw(mut records: Vec<Carried>, zero: u64, nodes: &[String], title: String) -> Option<Diagram> {
+fn draw(
+    mut records: Vec<Carried>,
+    zero: u64,
+    nodes: &[String],
+    violation: Option<&Violation<'_>>,
+) -> Option<Diagram> {
     records.sort_by_key(|record| record.at_us);
     let key = |record: &Carried| (record.src.clone(), record.dest.clone(), record.id);
     let arrivals = records.iter().filter(|record| record.arrived);
     let arrivals: BTreeMap<_, _> = arrivals.map(|record| (key(record), record.at_us)).collect();
     let mut sent: Vec<_> = records.iter().filter(|record| !record.arrived).collect();
+    let mut answer = None;
+    if let Some(violation) = violation {
+        sent.retain(|record| violation.concerns(&record.src) && violation.concerns(&record.dest));
+        if let Some(at) = sent.iter().rposition(|record| record.dest == violation.client) {
+            sent.truncate(at + 1);
+            answer = Some(sent[at]);
+        }
+    }
     sent.drain(..sent.len().saturating_sub(ARROWS_MAX));
     let (from, to) = (sent.first()?.at_us, sent.last()?.at_us);
-    // Clients and services stand to the right of the nodes.
-    let mut lanes = nodes.to_vec();
+    // A page shows the first few lanes: the wrong answer goes between the first two. Other clients and services stand to the
+    // right of the nodes.
+    let mut lanes = answer.map_or(Vec::new(), |answer| vec![answer.dest.clone(), answer.src.clone()]);
+    let is_other = |node: &&String| answer.is_none_or(|answer| answer.src != **node);
+    lanes.extend(nodes.iter().filter(is_other).cloned());
     let mut lane = |name: &str| {
         lanes.iter().position(|lane| lane == name).unwrap_or_else(|| {
             lanes.push(name.to_owned());
@@ -112,11 +155,21 @@ fn draw(mut records: Vec<Carried>, zero: u64, nodes: &[String], title: String) -
         })
         .collect();
     let end = arrows.iter().filter_map(|arrow| arrow.arrived_us).max();
+    let mark = violation.zip(answer).map(|(violation, answer)| Mark {
+        lane: Some(0),
+        time_us: since_zero(arrivals.get(&key(answer)).copied().unwrap_or(answer.at_us)),
+        kind: MarkKind::Violation,
+        text: violation.name.to_owned(),
+    });
+    let title = violation.map_or("the last messages".to_owned(), |violation| {
+        format!("the messages before this {} was answered", violation.name)
+    });
     Some(Diagram {
         format: partita_reports::run::FORMAT,
         title,
         lanes,
         arrows,
+        marks: mark.into_iter().collect(),
         from_us: since_zero(from),
         to_us: end.unwrap_or_default().max(since_zero(to)),
         ..Diagram::default()
@@ -143,7 +196,7 @@ mod tests {
         let mut records = Vec::new();
         read(text.as_bytes(), |at| at >= 5_000, &mut records).unwrap();
         let nodes = ["n1", "n2"].map(str::to_owned);
-        let diagram = draw(records, 4_000, &nodes, String::new()).unwrap();
+        let diagram = draw(records, 4_000, &nodes, None).unwrap();
         assert_eq!(diagram.lanes, ["n1", "n2", "c7"]);
         let arrow = |arrow: &Arrow| {
             (
@@ -163,6 +216,41 @@ mod tests {
             ]
         );
         assert_eq!((diagram.from_us, diagram.to_us), (1_000, 1_500));
-        assert_eq!(draw(Vec::new(), 0, &nodes, String::new()), None);
+        assert_eq!(draw(Vec::new(), 0, &nodes, None), None);
+    }
+
+    #[test]
+    fn the_wrong_answer_is_marked_in_the_first_lanes() {
+        let sent = |(at_us, (src, dest)): (u64, (&str, &str))| Carried {
+            at_us,
+            arrived: false,
+            src: src.into(),
+            dest: dest.into(),
+            id: at_us,
+            word: String::new(),
+            body: String::new(),
+        };
+        let mut ways = vec![("n1", "c1"), ("c9", "n3")];
+        ways.extend([("c2", "n2"); ARROWS_MAX]);
+        ways.extend([("n3", "c9"), ("n1", "n2")]);
+        let violation = Violation {
+            name: "stale read",
+            client: "c9".into(),
+            others: vec!["c1".into()],
+        };
+        let nodes = ["n1", "n2", "n3"].map(str::to_owned);
+        let diagram = draw((0..).zip(ways).map(sent).collect(), 0, &nodes, Some(&violation)).unwrap();
+        assert_eq!(diagram.lanes, ["c9", "n3", "n1", "n2", "c1"]);
+        let arrows: Vec<_> = diagram
+            .arrows
+            .iter()
+            .map(|arrow| (arrow.from, arrow.to))
+            .collect();
+        assert_eq!(arrows, [(2, 4), (0, 1), (1, 0)]);
+        let mark = &diagram.marks[0];
+        assert_eq!(
+            (mark.lane, mark.time_us, mark.text.as_str()),
+            (Some(0), 62, "stale read")
+        );
     }
 }

@@ -75,6 +75,7 @@ fn a_leader_that_answers_reads_alone_is_found_out() {
         words.contains(&Some("read_ok")) && words.contains(&Some("append")),
         "{words:?}"
     );
+    assert_eq!(messages["marks"][0]["kind"], "violation", "{messages}");
     let arrived = messages["arrows"]
         .as_array()
         .unwrap()

@@ -9,6 +9,7 @@ mod defined;
 mod disks;
 mod documented;
 mod endings;
+mod escapes;
 mod findings;
 mod foreign;
 #[path = "../../src/formats.rs"]

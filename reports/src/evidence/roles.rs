@@ -81,10 +81,15 @@ impl<'a> Roles<'a> {
     pub(super) fn of(told: &'a Told<'_>) -> Self {
         let mut nodes: BTreeMap<&str, Vec<Heard>> = BTreeMap::new();
         for metric in &told.metrics {
-            let said = metric.role.as_ref().filter(|_| metric.up).map(|role| Said {
-                role: role.clone(),
-                term: metric.term,
-            });
+            // Where nodes have no roles, each is recorded as a `node`.
+            let said = metric
+                .role
+                .as_ref()
+                .filter(|role| metric.up && *role != "node")
+                .map(|role| Said {
+                    role: role.clone(),
+                    term: metric.term,
+                });
             if said.is_some() || !metric.up {
                 let time = metric.time;
                 nodes.entry(&metric.node).or_default().push(Heard { time, said });

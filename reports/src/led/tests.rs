@@ -140,6 +140,14 @@ fn a_leader_that_is_killed_leads_until_then_and_the_next_from_its_own_word_on() 
     assert_eq!(of(&run), exact);
 }
 
+#[test]
+fn an_answer_from_just_before_an_election_is_no_resignation() {
+    let mut run = run(|ms, node| (node == "n1" && ms > 1_000).then_some(2), |_, _| false);
+    log(&mut run, "n1", &[r#"00.997Z now {"role":"leader","term":2}"#]);
+    let led = of(&run);
+    assert_eq!((gaps(&led), led.changes.len()), (vec![], 0));
+}
+
 /// While its victims are chosen, a fault has begun, and the leader still serves.
 #[test]
 fn who_answers_a_write_still_leads() {

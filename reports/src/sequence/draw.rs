@@ -78,7 +78,11 @@ fn lanes(diagram: &Diagram, layout: &Layout, bottom: f64, out: &mut String) {
             bottom - 18.0,
             plain(name)
         );
-        let mut kind = StateKind::Down;
+        // Before its first state a node had not started. A lane without any is a client's, or nothing is known of it.
+        let mut kind = match diagram.states.iter().any(|state| state.lane == lane) {
+            true => StateKind::Down,
+            false => StateKind::Follows,
+        };
         let mut above = TOP - 12.0;
         for state in diagram.states.iter().filter(|state| state.lane == lane) {
             if let Some(&place) = layout.places.get(&state.from_us) {
@@ -126,7 +130,7 @@ fn arrows(diagram: &Diagram, layout: &Layout, out: &mut String) {
                 let _ = write!(
                     out,
                     "<line class=\"lost\" x1=\"{x1}\" y1=\"{sent:.0}\" x2=\"{end:.0}\" y2=\"{:.0}\"><title>{title}</title>\
-                     </line><text class=\"label violation\" x=\"{:.0}\" y=\"{:.0}\">×</text>",
+                     </line><text class=\"label cross\" x=\"{:.0}\" y=\"{:.0}\">×</text>",
                     sent + 6.0,
                     end - 3.0,
                     sent + 10.0

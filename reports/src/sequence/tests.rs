@@ -61,6 +61,38 @@ fn a_picture_has_what_lies_in_its_window() {
 }
 
 #[test]
+fn of_real_nodes_only_one_that_did_not_answer_is_drawn_as_down() {
+    let diagram = Diagram {
+        lanes: ["n1", "n2", "c4"].map(str::to_owned).into(),
+        states: Vec::new(),
+        ..diagram()
+    };
+    let lanes = |said: &[(u64, &str, bool)]| {
+        let says = |&(us, node, up): &(u64, &str, bool)| crate::run::Metric {
+            time: us * 1_000,
+            node: node.into(),
+            up,
+            ..Default::default()
+        };
+        let run = Run {
+            metrics: said.iter().map(says).collect(),
+            ..Run::default()
+        };
+        let svg = diagram.figure(&run);
+        ["follows", "down"].map(|class| svg.matches(&format!("<line class=\"{class}\"")).count())
+    };
+    assert_eq!(lanes(&[]), [3, 0]);
+    assert_eq!(
+        lanes(&[(1_200, "n1", true), (1_200, "n2", true), (600_000, "n2", false)]),
+        [3, 0]
+    );
+    assert_eq!(
+        lanes(&[(1_200, "n1", true), (1_200, "n2", true), (3_000, "n2", false)]),
+        [3, 1]
+    );
+}
+
+#[test]
 fn time_runs_down_and_a_silence_is_short() {
     let diagram = diagram();
     let layout = Layout::of(&diagram);

@@ -64,6 +64,29 @@ fn no_terminal_obeys_a_history() {
 }
 
 #[test]
+fn no_key_begins_a_line_or_turns_the_text() {
+    let mut sample = sample::hostile();
+    // A reason may have several lines: those of a log.
+    sample.summary.reason.clear();
+    sample
+        .summary
+        .checks
+        .iter_mut()
+        .for_each(|check| check.reason.clear());
+    let run = load(&written(&sample).directory).unwrap();
+    for shown in [text(&run, 10_000, true), markdown(&run), junit(&run)] {
+        assert!(
+            shown.contains("FORGED") && !shown.contains(['\r', '\u{9b}', '\u{202e}']),
+            "{shown:?}"
+        );
+        assert!(
+            !shown.lines().any(|line| line.trim_start().starts_with("FORGED")),
+            "{shown}"
+        );
+    }
+}
+
+#[test]
 fn xml_stays_well_formed() {
     let run = load(&written(&sample::hostile()).directory).unwrap();
     let xml = junit(&run);

@@ -241,7 +241,7 @@ pub(crate) fn harness_failure() -> Sample {
 
 /// What an attacker, or a fuzzer of values, would have a system say.
 pub(crate) const HOSTILE: &str =
-    "</script><img src=x onerror=alert(1)>&amp;\u{2028}\u{1b}[2J'\"`${1}{{script}}";
+    "</script><img src=x onerror=alert(1)>&amp;\u{2028}\u{1b}[2J\u{9b}\u{202e}\r\nFORGED'\"`${1}{{script}}";
 
 /// An invalid run whose every text is hostile.
 pub(crate) fn hostile() -> Sample {
