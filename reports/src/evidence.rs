@@ -39,6 +39,9 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
     let Some(culprit) = run.history.get(anomaly.culprit) else {
         return Evidence::default();
     };
+    if is_unreadable(anomaly) {
+        return damaged(run, &culprit);
+    }
     let said = told::told(run);
     let scene = Scene {
         run,
@@ -73,6 +76,26 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
     Evidence {
         gist: gists.into_iter().flatten().next(),
         sentences,
+    }
+}
+
+/// Whether an answer is wrong by itself, whatever the order of operations.
+pub(crate) fn is_unreadable(anomaly: &Anomaly) -> bool {
+    anomaly.name == "unreadable answer"
+}
+
+/// Roles and partitions explain no damaged bytes. What was last done to the node that gave them may, however long ago.
+fn damaged(run: &Run, culprit: &Operation) -> Evidence {
+    let last = culprit.node.and_then(|node| {
+        let fault = run.history.faults.iter().rfind(|fault| {
+            let is_hit = fault.value.links.is_empty() && fault.value.nodes.iter().any(|hit| hit == node);
+            is_hit && injected(fault) && !changes_clocks(fault) && fault.time <= ended(culprit)
+        })?;
+        Some(done_to(fault, &[node]))
+    });
+    Evidence {
+        gist: None,
+        sentences: last.into_iter().flatten().chain(planted(run)).collect(),
     }
 }
 

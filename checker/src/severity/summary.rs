@@ -46,17 +46,16 @@ impl Severity {
             }
             Extent::NotKnown(why) => format!("The staleness is unknown: {why}"),
         };
-        match &self.versions {
-            Extent::Exactly(versions) => {
-                format!("{time}, and {} behind at worst.", counted(*versions, "version"))
+        let versions = match &self.versions {
+            Extent::Exactly(versions) => counted(*versions, "version"),
+            Extent::AtLeast(versions) => format!("{} or more", counted(*versions, "version")),
+            Extent::Boundless(_) | Extent::NotKnown(_) => return format!("{time}."),
+        };
+        match self.stale_by {
+            Extent::Exactly(_) | Extent::AtLeast(_) => format!("{time}, and {versions} behind at worst."),
+            Extent::Boundless(_) | Extent::NotKnown(_) => {
+                format!("{time}. Answers were {versions} behind at worst.")
             }
-            Extent::AtLeast(versions) => {
-                format!(
-                    "{time}, and {} or more behind at worst.",
-                    counted(*versions, "version")
-                )
-            }
-            Extent::Boundless(_) | Extent::NotKnown(_) => format!("{time}."),
         }
     }
 

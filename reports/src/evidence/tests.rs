@@ -300,6 +300,20 @@ fn of_two_cuts_the_one_that_took_the_majority_away_says_since_when() {
 /// A value that all clients read until a node was killed, and none of them afterwards, is lost; if one of them still reads it, the
 /// others were told something old.
 #[test]
+fn no_partition_is_blamed_for_an_unreadable_answer() {
+    let (mut run, mut anomaly) = stale();
+    anomaly.name = "unreadable answer".into();
+    assert_eq!(evidence(&run, &anomaly), Evidence::default());
+    let fault = &mut run.history.faults[0];
+    (fault.time, fault.f) = (400 * MS, "bit-rot".into());
+    (fault.value.links, fault.value.nodes) = (Vec::new(), vec!["n3".into()]);
+    assert_eq!(
+        evidence(&run, &anomaly).sentences,
+        ["n3 was hit by bit-rot at 0.400 s."]
+    );
+}
+
+#[test]
 fn data_that_a_fault_destroyed_is_told_from_a_stale_answer() {
     let told = |name: &str, last_read: i64| {
         let (mut run, mut anomaly) = stale();

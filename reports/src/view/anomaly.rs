@@ -170,7 +170,7 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
         story: words::story(&anomaly.story),
         evidence: evidence::evidence(run, anomaly).sentences,
         moment: moment(history, anomaly.culprit),
-        confirmed: (!is_of_transactions).then_some(anomaly.confirmed),
+        confirmed: (!is_of_transactions && !evidence::is_unreadable(anomaly)).then_some(anomaly.confirmed),
         timed: history.operations().any(|operation| operation.invoked.time > 0),
         lanes: lanes(history, &core, &context),
         operations: drawn
