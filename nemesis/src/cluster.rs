@@ -169,6 +169,12 @@ impl Cluster {
         }
     }
 
+    /// The calls that a node has made and that the file system under its data does not have, such as `setxattr`.
+    pub fn refused_calls(&self, node: usize) -> Vec<&'static str> {
+        let mounted = self.hosts[node].disk().and_then(|disk| disk.mounted());
+        mounted.into_iter().flat_map(|disk| disk.refused()).collect()
+    }
+
     /// Has the clocks of the nodes ready to be bent, where they can't be once a program runs (see
     /// [`Fault::bends_clocks`](crate::fault::Fault::bends_clocks)). Before the first is started. Returns by which means
     /// they then are; `None` if there is none.

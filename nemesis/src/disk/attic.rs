@@ -34,7 +34,7 @@ pub(super) struct Attic {
 /// What has lost its name, under another. Dropped, it stays there, but counts no more.
 #[derive(Debug)]
 pub(super) struct Kept {
-    place: Place,
+    pub(super) place: Place,
     is_directory: bool,
     key: FileKey,
     names: Arc<Names>,
@@ -51,7 +51,8 @@ impl Attic {
 
     /// How many of a file's names are here.
     pub(super) fn names_of(&self, inode: &Inode) -> u64 {
-        self.names.lock().get(&inode.key).copied().unwrap_or(0)
+        let kept = self.names.lock().get(&inode.key).copied().unwrap_or(0);
+        kept + u64::from(inode.shelf.is_orphan(inode.key))
     }
 
     /// Takes a name away from a file or an empty directory.
@@ -65,9 +66,9 @@ impl Attic {
     pub(super) fn link(&self, place: &Place, inode: &Inode) -> io::Result<Kept> {
         let kept = self.kept(inode, false);
         linkat(
-            &place.directory,
+            place.directory.handle()?,
             place.name.as_os_str(),
-            &kept.place.directory,
+            kept.place.directory.handle()?,
             kept.place.name.as_os_str(),
             AtFlags::empty(),
         )?;

@@ -7,12 +7,12 @@ use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
 
 use nix::errno::Errno;
-use nix::fcntl::renameat;
-use nix::unistd::{UnlinkatFlags, Whence, lseek, unlinkat};
-use rustix::fs::{RenameFlags, renameat_with};
+use nix::unistd::{UnlinkatFlags, Whence, lseek};
+use rustix::fs::RenameFlags;
 
 use super::attic::Kept;
 use super::inode::Inode;
+use super::shelf::Name;
 
 /// The unit in which disks write: a write that the power cut short keeps whole sectors.
 pub(super) const SECTOR: u64 = 512;
@@ -42,7 +42,7 @@ impl OldData {
             start,
             end,
             old_size,
-            old: pieces(data, start, end.min(old_size))?,
+            old: pieces(&data, start, end.min(old_size))?,
             is_write,
         })
     }
@@ -170,17 +170,28 @@ impl Place {
         }
     }
 
+    fn on_shelf(&self) -> Name<'_> {
+        (self.directory.key, &self.name)
+    }
+
+    /// To a name that is free.
     pub(super) fn rename(&self, to: &Place) -> io::Result<()> {
-        Ok(renameat(
-            &self.directory,
-            self.name.as_os_str(),
-            &to.directory,
-            to.name.as_os_str(),
-        )?)
+        self.rename_with(to, RenameFlags::empty(), None)
+    }
+
+    /// A file that is replaced thereby must have a second name, `aside`.
+    pub(super) fn rename_with(
+        &self,
+        to: &Place,
+        flags: RenameFlags,
+        aside: Option<&Place>,
+    ) -> io::Result<()> {
+        let shelf = &self.directory.shelf;
+        shelf.rename(self.on_shelf(), to.on_shelf(), flags, aside.map(Place::on_shelf))
     }
 
     pub(super) fn remove(&self, flag: UnlinkatFlags) -> io::Result<()> {
-        Ok(unlinkat(&self.directory, self.name.as_os_str(), flag)?)
+        self.directory.shelf.remove(self.on_shelf(), flag)
     }
 }
 
@@ -209,7 +220,7 @@ impl OldName {
                 to.rename(&from)?;
                 kept.map_or(Ok(()), |kept| kept.give_back(&to))
             }
-            OldName::Exchanged(one, other) => exchange(&one, &other),
+            OldName::Exchanged(one, other) => one.rename_with(&other, RenameFlags::EXCHANGE, None),
         }
     }
 
@@ -219,14 +230,4 @@ impl OldName {
             kept.forget();
         }
     }
-}
-
-pub(super) fn exchange(one: &Place, other: &Place) -> io::Result<()> {
-    Ok(renameat_with(
-        &one.directory,
-        one.name.as_os_str(),
-        &other.directory,
-        other.name.as_os_str(),
-        RenameFlags::EXCHANGE,
-    )?)
 }

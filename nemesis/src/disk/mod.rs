@@ -21,7 +21,8 @@
 //!   memory pressure.
 //!
 //! While an fsync is under way the kernel lets nobody write to the same file (`fuse_fsync` holds the lock of the inode).
-//! Modes, owners and times are not rolled back. Extended attributes are refused, as on file systems without them.
+//! Modes, owners and times are not rolled back. Extended attributes, `O_TMPFILE` and ioctls are refused, as on file systems
+//! without them.
 
 mod answered;
 mod attic;
@@ -36,6 +37,7 @@ mod passthrough;
 mod pattern;
 mod rollback;
 mod rot;
+mod shelf;
 mod table;
 mod trouble;
 mod undo;

@@ -1,5 +1,6 @@
 //! A node's disk where a file system of ours can lie under it: a volume that is mounted over a directory.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd;
@@ -16,6 +17,7 @@ use super::fuse::Session;
 use super::gate::{Gate, Power};
 use super::passthrough::Passthrough;
 use super::rollback::{self, Extent, Loss};
+use super::shelf::proc_path;
 use super::table::Table;
 use super::trouble::Troubles;
 use super::volume::Volume;
@@ -68,6 +70,7 @@ pub(crate) struct Mounted {
     /// There is none before it is served.
     session: Option<Session>,
     mountpoint: PathBuf,
+    beneath: PathBuf,
     attic: PathBuf,
     /// Held by whoever undoes what is not durable.
     rolling_back: Mutex<()>,
@@ -78,9 +81,10 @@ impl Mounted {
     pub(super) fn mount(over: &Path, attic: &Path, options: Options) -> io::Result<Mounted> {
         fs::create_dir_all(over)?;
         fs::create_dir_all(attic)?;
-        // Two for each file that the kernel remembers.
         descriptors::allow_many();
         let volume = Arc::new(Volume::new(over, attic, options)?);
+        // The root's descriptor is never closed.
+        let beneath = proc_path(&*volume.root.handle()?);
         let device = open_device()?;
         let settings = format!(
             "fd={},rootmode=40000,user_id={},group_id={},default_permissions,allow_other",
@@ -103,6 +107,7 @@ impl Mounted {
             table: Arc::clone(&table),
             session: None,
             mountpoint: over.to_owned(),
+            beneath,
             attic: attic.to_owned(),
             rolling_back: Mutex::new(()),
         };
@@ -112,7 +117,7 @@ impl Mounted {
 
     /// The path of the directory beneath, for us; the mount itself may hold us up.
     pub(super) fn beneath(&self) -> PathBuf {
-        self.volume.root.proc_path()
+        self.beneath.clone()
     }
 
     fn power(&self) -> Power {
@@ -143,7 +148,10 @@ impl Mounted {
     /// undone before somebody gave it that.
     pub(crate) fn roll_back(&self, extent: Extent) -> Option<Loss> {
         let _alone = self.rolling_back.lock().unwrap_or_else(PoisonError::into_inner);
-        (self.power() != Power::On).then(|| rollback::roll_back(&self.volume, extent))
+        (self.power() != Power::On).then(|| {
+            self.table.clear();
+            rollback::roll_back(&self.volume, extent)
+        })
     }
 
     /// Undoes what is not durable and has not yet been undone, if it has no power.
@@ -176,6 +184,11 @@ impl Mounted {
     /// All that was written until now is durable.
     pub(super) fn settle(&self) {
         self.volume.settle();
+    }
+
+    /// The calls that were made and that it does not have.
+    pub(crate) fn refused(&self) -> BTreeSet<&'static str> {
+        self.volume.refused()
     }
 
     pub(super) fn gate(&self) -> &Gate {

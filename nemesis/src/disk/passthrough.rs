@@ -16,6 +16,7 @@ use nix::unistd::{Gid, Uid, Whence, fchownat, getegid, geteuid, lseek};
 use rustix::fs::RenameFlags;
 
 use super::fuse::{self, Attributes, Changes, DirectoryEntry, FileSystem, Operation, Reply, Request};
+use super::gate::Power;
 use super::inode::Inode;
 use super::inverse::Place;
 use super::table::Table;
@@ -55,7 +56,7 @@ impl Passthrough {
             Operation::SetAttr(changes) => self.set_attributes(inode, &changes),
             Operation::ReadLink => {
                 volume.admit()?;
-                let target = nix::fcntl::readlinkat(&*self.table.get(inode)?, "")?;
+                let target = nix::fcntl::readlinkat(self.table.get(inode)?.handle()?, "")?;
                 Ok(target.into_encoded_bytes())
             }
             Operation::MkNod { name, mode } => self.make(request, name, Some(mode), |directory| {
@@ -137,6 +138,10 @@ impl Passthrough {
                     whence,
                 )?))
             }
+            Operation::Unsupported(call) => {
+                volume.refuse(call);
+                Err(Errno::ENOSYS.into())
+            }
             // The first four are answered elsewhere. The kernel does without the others, or tells whoever asked.
             Operation::Write { .. }
             | Operation::Fsync { .. }
@@ -201,10 +206,11 @@ impl Passthrough {
         self.volume.admit()?;
         let inode = self.table.get(number)?;
         if let Some(mode) = changes.mode {
-            std::fs::set_permissions(inode.proc_path(), std::fs::Permissions::from_mode(mode & 0o7777))?;
+            let permissions = std::fs::Permissions::from_mode(mode & 0o7777);
+            inode.by_path(|path| std::fs::set_permissions(path, permissions))?;
         }
         if (changes.user, changes.group) != (None, None) {
-            std::os::unix::fs::chown(inode.proc_path(), changes.user, changes.group)?;
+            inode.by_path(|path| std::os::unix::fs::chown(path, changes.user, changes.group))?;
         }
         if let Some(size) = changes.size {
             self.volume.set_size(&inode, size)?;
@@ -212,13 +218,8 @@ impl Passthrough {
         let times = (changes.accessed, changes.modified);
         if times != (TimeSpec::UTIME_OMIT, TimeSpec::UTIME_OMIT) {
             let follow = UtimensatFlags::FollowSymlink;
-            utimensat(
-                nix::fcntl::AT_FDCWD,
-                &inode.proc_path(),
-                &times.0,
-                &times.1,
-                follow,
-            )?;
+            let cwd = nix::fcntl::AT_FDCWD;
+            inode.by_path(|path| Ok(utimensat(cwd, path, &times.0, &times.1, follow)?))?;
         }
         Ok(self.attributes(number, &inode)?.alone())
     }
@@ -249,10 +250,14 @@ impl Passthrough {
         });
     }
 
-    fn write(&self, inode: u64, offset: u64, data: &[u8], durable: bool, reply: Reply) {
+    fn write(&self, inode: u64, offset: u64, data: &[u8], durable: bool, of_pages: bool, reply: Reply) {
         let (inode, volume) = (self.table.get(inode), Arc::clone(&self.volume));
         let write = move |data: &[u8]| {
             let written = inode.and_then(|inode| volume.write(&inode, offset, data, durable));
+            // The kernel writes the mapped pages of a process back as it dies. They are lost with the power, but an error
+            // would outlive it, and be told to the next who syncs.
+            let is_lost = of_pages && volume.gate.power() != Power::On;
+            let written = if is_lost { Ok(()) } else { written };
             reply.send(written.map(|()| fuse::written(data.len())));
         };
         if durable && self.volume.is_slow() {
@@ -271,9 +276,14 @@ impl FileSystem for Passthrough {
 
     fn answer(&self, request: &Request<'_>, reply: Reply) {
         match request.operation {
-            Operation::Write { offset, flags, data } => {
+            Operation::Write {
+                offset,
+                flags,
+                of_pages,
+                data,
+            } => {
                 let durable = OFlag::from_bits_truncate(flags).contains(OFlag::O_DSYNC);
-                self.write(request.inode, offset, data, durable, reply);
+                self.write(request.inode, offset, data, durable, of_pages, reply);
             }
             Operation::Fsync { data_only } => self.sync(request.inode, reply, move |volume, inode| {
                 volume.sync_file(inode, data_only)
@@ -292,7 +302,7 @@ fn list(inode: &Inode) -> io::Result<Vec<DirectoryEntry>> {
             kind: SFlag::S_IFDIR.bits(),
         })
         .into();
-    for entry in std::fs::read_dir(inode.proc_path())? {
+    for entry in inode.entries()? {
         let entry = entry?;
         listing.push(DirectoryEntry {
             name: entry.file_name(),
@@ -317,11 +327,12 @@ fn kind(kind: std::fs::FileType) -> u32 {
 /// What was made belongs to who made it, and has the mode that the kernel gave it: ours was a thread with an owner and a
 /// umask of its own. `mode` is `None` for a symbolic link, which has none.
 fn hand_over(directory: &Inode, name: &OsStr, mode: Option<u32>, request: &Request<'_>) -> io::Result<()> {
+    let directory = directory.handle()?;
     let inherits = directory.metadata()?.mode() & Mode::S_ISGID.bits() != 0;
     let owner = Uid::from_raw(request.user);
     let group = (!inherits).then(|| Gid::from_raw(request.group));
     if owner != geteuid() || group.is_some_and(|group| group != getegid()) {
-        fchownat(directory, name, Some(owner), group, AtFlags::AT_SYMLINK_NOFOLLOW)?;
+        fchownat(&directory, name, Some(owner), group, AtFlags::AT_SYMLINK_NOFOLLOW)?;
     }
     if let Some(mode) = mode {
         let passed_on = if inherits && mode & SFlag::S_IFMT.bits() == SFlag::S_IFDIR.bits() {
@@ -330,7 +341,7 @@ fn hand_over(directory: &Inode, name: &OsStr, mode: Option<u32>, request: &Reque
             Mode::empty()
         };
         let mode = Mode::from_bits_truncate(mode) | passed_on;
-        fchmodat(directory, name, mode, FchmodatFlags::FollowSymlink)?;
+        fchmodat(&directory, name, mode, FchmodatFlags::FollowSymlink)?;
     }
     Ok(())
 }

@@ -121,6 +121,8 @@ fn tear(write: &OldData, choice: u64) -> Loss {
 /// A file that is changed, and the part of it that is.
 struct Touched {
     file: Arc<Inode>,
+    /// Its name before anything was undone.
+    name: String,
     start: u64,
     end: u64,
     before: io::Result<Look>,
@@ -137,6 +139,7 @@ impl Touched {
     fn new(old: &OldData) -> Touched {
         Touched {
             file: Arc::clone(&old.file),
+            name: old.file.name(),
             start: old.start,
             end: old.end,
             before: Err(io::ErrorKind::NotFound.into()),
@@ -151,7 +154,7 @@ impl Touched {
         let (mut at, end) = (self.start, self.end.min(length));
         while at < end {
             let part = (end - at).min(buffer.len() as u64) as usize;
-            let read = read_up_to(file, &mut buffer[..part], at)?;
+            let read = read_up_to(&file, &mut buffer[..part], at)?;
             if read == 0 {
                 break;
             }
@@ -166,7 +169,7 @@ impl Touched {
 
     /// How it was and how it is.
     fn told(&self) -> String {
-        let name = self.file.name();
+        let name = &self.name;
         match (&self.before, self.look()) {
             (Ok(before), Ok(after)) => format!(
                 "{name}: {} bytes, hash {:08x}, now {} bytes, hash {:08x}",

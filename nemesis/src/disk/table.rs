@@ -60,9 +60,17 @@ impl Table {
         self.lock().by_number.keys().copied().collect()
     }
 
+    /// Takes back all numbers but the root's. The kernel then takes each file for a new one, as after a boot: it has no
+    /// pages of it, and no error of an earlier write to tell the next fsync.
+    pub(super) fn clear(&self) {
+        let mut numbers = self.lock();
+        numbers.by_number.retain(|&number, _| number == ROOT);
+        numbers.by_key.retain(|_, number| *number == ROOT);
+    }
+
     /// Looks a name up, and counts that the kernel is told of it.
     pub(super) fn look_up(&self, directory: &Inode, name: &OsStr) -> io::Result<(u64, Arc<Inode>)> {
-        let found = Inode::at(std::os::fd::AsFd::as_fd(directory), name)?;
+        let found = Inode::at(directory, name)?;
         let mut numbers = self.lock();
         if let Some(&number) = numbers.by_key.get(&found.key)
             && let Some(known) = numbers.by_number.get_mut(&number)

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use super::Options;
 use super::inode::Inode;
 use super::inverse::Place;
 use super::rollback::{Extent, roll_back};
+use super::shelf::OPEN_MAX;
 use super::volume::Volume;
 
 /// Nothing is written back by age while a test runs.
@@ -45,7 +47,7 @@ impl Scene {
     fn inode(&self, path: &str) -> Arc<Inode> {
         let names = path.split('/').filter(|name| !name.is_empty());
         names.fold(Arc::clone(&self.volume.root), |directory, name| {
-            Arc::new(Inode::at(std::os::fd::AsFd::as_fd(&*directory), OsStr::new(name)).unwrap())
+            Arc::new(Inode::at(&directory, OsStr::new(name)).unwrap())
         })
     }
 
@@ -262,6 +264,104 @@ fn step(scene: &Scene, model: &mut Model, rng: &mut Random) -> String {
             "power cut".into()
         }
     }
+}
+
+/// Uses so many other files that all descriptors are closed.
+fn crowd_out(scene: &Scene) {
+    let root = &scene.volume.root;
+    let crowd = (0..=OPEN_MAX).map(|number| {
+        let name = format!("crowd-{number}");
+        std::fs::write(scene.data().join(&name), "").unwrap();
+        (Inode::at(root, OsStr::new(&name)).unwrap(), name)
+    });
+    for (_, name) in crowd.collect::<Vec<_>>() {
+        std::fs::remove_file(scene.data().join(name)).unwrap();
+    }
+}
+
+#[test]
+fn files_whose_descriptors_were_closed_are_undone_as_well() {
+    for seed in 0..3 {
+        let (scene, mut model) = (Scene::new(FOR_EVER), Model::default());
+        let mut rng = random(seed, "closed files");
+        let mut story = Vec::new();
+        for _ in 0..100 {
+            story.push(step(&scene, &mut model, &mut rng));
+            crowd_out(&scene);
+        }
+        scene.cut();
+        model.cut();
+        assert!(
+            contents(&scene.data()) == model.contents(),
+            "seed {seed}: {story:#?}"
+        );
+        assert_eq!(contents(&scene.folder.path().join("attic")), [].into());
+    }
+}
+
+#[test]
+fn a_closed_file_is_found_whatever_became_of_its_names() {
+    let scene = Scene::new(FOR_EVER);
+    let (volume, root) = (&scene.volume, &scene.volume.root);
+    let (name, none) = (OsStr::new, rustix::fs::RenameFlags::empty());
+    volume.make_directory(root, name("old"), 0o755).unwrap();
+    let names = ["old/moved", "linked", "deleted", "replaced", "left", "right"];
+    let files = names.map(|path| make(&scene, path, path.as_bytes()));
+    make(&scene, "new", b"new");
+    files
+        .iter()
+        .for_each(|file| volume.sync_file(file, true).unwrap());
+    let rename = |from, to, flags| {
+        volume
+            .rename(&scene.place(from), &scene.place(to), flags)
+            .unwrap()
+    };
+    rename("old", "folder", none);
+    rename("new", "replaced", none);
+    rename("left", "right", rustix::fs::RenameFlags::EXCHANGE);
+    volume.make_link(&files[1], root, name("second")).unwrap();
+    volume.remove(root, name("second"), false).unwrap();
+    volume.remove(root, name("deleted"), false).unwrap();
+    volume.sync_directory(root).unwrap();
+    for file in &files {
+        crowd_out(&scene);
+        volume.write(file, 0, b"not synced, and longer", false).unwrap();
+    }
+    crowd_out(&scene);
+    scene.cut();
+    for (file, content) in files.iter().zip(names) {
+        assert_eq!(volume.read(file, 0, 100).unwrap(), content.as_bytes());
+    }
+    let links = |file: &Arc<Inode>| file.metadata().unwrap().nlink() - volume.attic.names_of(file);
+    assert_eq!(files.each_ref().map(links), [1, 1, 0, 0, 1, 1]);
+    assert_eq!(files[0].path(), Some("folder/moved".into()));
+    drop(files);
+    assert_eq!(contents(&scene.folder.path().join("attic")), [].into());
+}
+
+#[test]
+fn descriptors_do_not_grow_with_the_files() {
+    let scene = Scene::new(FOR_EVER);
+    let (volume, root) = (&scene.volume, &scene.volume.root);
+    for number in 0..4 * OPEN_MAX {
+        let (folder, temporary) = (format!("d{number}"), OsStr::new("temporary"));
+        volume.make_directory(root, OsStr::new(&folder), 0o755).unwrap();
+        make(&scene, &format!("{folder}/file"), b"not synced");
+        make(&scene, "temporary", b"not synced");
+        volume.remove(root, temporary, false).unwrap();
+    }
+    volume.sync_directory(root).unwrap();
+    let folder = scene.folder.path().canonicalize().unwrap();
+    let open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
+    let open = open.filter_map(|entry| std::fs::read_link(entry.path()).ok());
+    // With the root and the attic.
+    assert_eq!(
+        open.filter(|path| path.starts_with(&folder)).count(),
+        OPEN_MAX + 2
+    );
+    assert_eq!(scene.cut().writes, 8 * OPEN_MAX);
+    let left: Vec<_> = contents(&scene.data()).into_values().flatten().collect();
+    assert_eq!(left, vec![Vec::<u8>::new(); 4 * OPEN_MAX]);
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! What the file system does: passes on, and remembers the way back.
 
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
-use std::os::fd::AsFd;
 use std::os::unix::fs::FileExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
@@ -14,14 +14,14 @@ use nix::errno::Errno;
 use nix::fcntl::{AtFlags, FallocateFlags, OFlag, fallocate, openat};
 use nix::sys::stat::{Mode, SFlag, mkdirat, mknodat};
 use nix::unistd::{linkat, symlinkat};
-use rustix::fs::{RenameFlags, renameat_with};
+use rustix::fs::RenameFlags;
 use tokio::sync::oneshot;
 
 use super::Options;
 use super::attic::{Attic, Kept};
 use super::gate::{Gate, Power};
 use super::inode::Inode;
-use super::inverse::{OldData, OldName, Place, exchange, read_up_to};
+use super::inverse::{OldData, OldName, Place, read_up_to};
 use super::trouble::{Call, Path as PathOf, Troubles};
 use super::undo::{Change, Moment, UndoLog};
 
@@ -35,6 +35,7 @@ pub(super) struct Volume {
     log: Mutex<Log>,
     pub(super) gate: Gate,
     pub(super) troubles: Troubles,
+    refused: Mutex<BTreeSet<&'static str>>,
     begun: Instant,
     is_armed: AtomicBool,
     /// To be told when the power was cut in the middle of a write.
@@ -48,14 +49,11 @@ fn errno(errno: Errno) -> io::Error {
 impl Volume {
     /// Over this directory. What has lost its name is kept in the attic, a directory on the same file system.
     pub(super) fn new(root: &Path, attic: &Path, options: Options) -> io::Result<Volume> {
-        let open = |path| -> io::Result<Arc<Inode>> {
-            let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
-            let opened: File = nix::fcntl::open(path, flags, Mode::empty())?.into();
-            Ok(Arc::new(Inode::of(opened)?))
-        };
+        let [root, attic] = Inode::roots(root, attic)?;
         Ok(Volume {
-            root: open(root)?,
-            attic: Attic::new(open(attic)?),
+            root,
+            attic: Attic::new(attic),
+            refused: Mutex::default(),
             log: Mutex::new(UndoLog::new(options)),
             gate: Gate::new(),
             troubles: Troubles::default(),
@@ -93,13 +91,19 @@ impl Volume {
 
     /// What is about to need room for this name.
     fn admit_name(&self, directory: &Inode, name: &OsStr) -> io::Result<()> {
-        self.admit_call(Call::Allocate, &|| Some(self.below(directory)?.join(name)))
+        self.admit_call(Call::Allocate, &|| Some(directory.path()?.join(name)))
     }
 
-    /// Where it is just now, below our root; `None` for what has lost its name.
-    fn below(&self, inode: &Inode) -> Option<PathBuf> {
-        let path = inode.path().ok()?;
-        Some(path.strip_prefix(self.root.path().ok()?).ok()?.to_owned())
+    /// Takes note that somebody asked for what this file system does not have.
+    pub(super) fn refuse(&self, call: &'static str) {
+        let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        refused.insert(call);
+    }
+
+    /// What was asked for in vain.
+    pub(super) fn refused(&self) -> BTreeSet<&'static str> {
+        let refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        refused.clone()
     }
 
     fn note(&self, bytes: usize, change: Change<OldData, OldName>) {
@@ -120,9 +124,9 @@ impl Volume {
     }
 
     pub(super) fn read(&self, inode: &Inode, offset: u64, size: u32) -> io::Result<Vec<u8>> {
-        self.admit_call(Call::Read, &|| self.below(inode))?;
+        self.admit_call(Call::Read, &|| inode.path())?;
         let mut bytes = vec![0; size as usize];
-        let length = read_up_to(inode.data()?, &mut bytes, offset)?;
+        let length = read_up_to(&*inode.data()?, &mut bytes, offset)?;
         bytes.truncate(length);
         Ok(bytes)
     }
@@ -135,7 +139,7 @@ impl Volume {
         bytes: &[u8],
         durable: bool,
     ) -> io::Result<()> {
-        self.admit_call(Call::Write, &|| self.below(inode))?;
+        self.admit_call(Call::Write, &|| inode.path())?;
         let armed = {
             let _change = inode.begin_change();
             let old = OldData::read(inode, offset, offset + bytes.len() as u64, true)?;
@@ -177,7 +181,7 @@ impl Volume {
     }
 
     pub(super) fn allocate(&self, inode: &Arc<Inode>, offset: u64, length: u64, mode: i32) -> io::Result<()> {
-        self.admit_call(Call::Allocate, &|| self.below(inode))?;
+        self.admit_call(Call::Allocate, &|| inode.path())?;
         let mode = FallocateFlags::from_bits(mode).ok_or_else(|| errno(Errno::EOPNOTSUPP))?;
         let moves = FallocateFlags::FALLOC_FL_COLLAPSE_RANGE | FallocateFlags::FALLOC_FL_INSERT_RANGE;
         if mode.intersects(moves) {
@@ -232,9 +236,9 @@ impl Volume {
         sync: impl FnOnce() -> io::Result<()>,
         settle: impl FnOnce(&mut Log, Moment) -> Vec<Change<OldData, OldName>>,
     ) -> io::Result<()> {
-        self.admit_call(Call::Sync, &|| self.below(inode))?;
+        self.admit_call(Call::Sync, &|| inode.path())?;
         let begun = self.log().now();
-        if self.troubles.hold_up(&self.gate, &|| self.below(inode)) {
+        if self.troubles.hold_up(&self.gate, &|| inode.path()) {
             self.admit()?;
         }
         sync()?;
@@ -256,7 +260,7 @@ impl Volume {
     pub(super) fn create(&self, directory: &Arc<Inode>, name: &OsStr, mode: u32) -> io::Result<File> {
         self.admit_name(directory, name)?;
         let flags = OFlag::O_CREAT | OFlag::O_EXCL | OFlag::O_RDWR | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
-        let made = openat(directory, name, flags, Mode::from_bits_truncate(mode))?;
+        let made = openat(directory.handle()?, name, flags, Mode::from_bits_truncate(mode))?;
         self.note_name(OldName::Free(Place::new(directory, name)));
         Ok(made.into())
     }
@@ -267,35 +271,29 @@ impl Volume {
         if !matches!(kind, SFlag::S_IFREG | SFlag::S_IFIFO | SFlag::S_IFSOCK) {
             return Err(errno(Errno::EPERM));
         }
-        mknodat(directory, name, kind, Mode::from_bits_truncate(mode), 0)?;
+        mknodat(directory.handle()?, name, kind, Mode::from_bits_truncate(mode), 0)?;
         self.note_name(OldName::Free(Place::new(directory, name)));
         Ok(())
     }
 
     pub(super) fn make_directory(&self, directory: &Arc<Inode>, name: &OsStr, mode: u32) -> io::Result<()> {
         self.admit_name(directory, name)?;
-        mkdirat(directory, name, Mode::from_bits_truncate(mode))?;
+        mkdirat(directory.handle()?, name, Mode::from_bits_truncate(mode))?;
         self.note_name(OldName::FreeOfDirectory(Place::new(directory, name)));
         Ok(())
     }
 
     pub(super) fn make_symlink(&self, directory: &Arc<Inode>, name: &OsStr, target: &Path) -> io::Result<()> {
         self.admit_name(directory, name)?;
-        symlinkat(target, directory, name)?;
+        symlinkat(target, directory.handle()?, name)?;
         self.note_name(OldName::Free(Place::new(directory, name)));
         Ok(())
     }
 
     pub(super) fn make_link(&self, inode: &Inode, directory: &Arc<Inode>, name: &OsStr) -> io::Result<()> {
         self.admit_name(directory, name)?;
-        let cwd = nix::fcntl::AT_FDCWD;
-        linkat(
-            cwd,
-            &inode.proc_path(),
-            directory,
-            name,
-            AtFlags::AT_SYMLINK_FOLLOW,
-        )?;
+        let (cwd, within) = (nix::fcntl::AT_FDCWD, directory.handle()?);
+        inode.by_path(|path| Ok(linkat(cwd, path, &within, name, AtFlags::AT_SYMLINK_FOLLOW)?))?;
         self.note_name(OldName::Free(Place::new(directory, name)));
         Ok(())
     }
@@ -303,8 +301,8 @@ impl Volume {
     pub(super) fn remove(&self, directory: &Arc<Inode>, name: &OsStr, is_directory: bool) -> io::Result<()> {
         self.admit()?;
         let place = Place::new(directory, name);
-        let inode = Inode::at(directory.as_fd(), name)?;
-        if is_directory && std::fs::read_dir(inode.proc_path())?.next().is_some() {
+        let inode = Inode::at(directory, name)?;
+        if is_directory && inode.entries()?.next().is_some() {
             return Err(errno(Errno::ENOTEMPTY));
         }
         let kept = self.attic.take(&place, &inode, is_directory)?;
@@ -315,18 +313,18 @@ impl Volume {
     pub(super) fn rename(&self, from: &Place, to: &Place, flags: RenameFlags) -> io::Result<()> {
         self.admit_name(&to.directory, &to.name)?;
         if flags == RenameFlags::EXCHANGE {
-            exchange(from, to)?;
+            from.rename_with(to, flags, None)?;
             self.note_name(OldName::Exchanged(from.clone(), to.clone()));
             return Ok(());
         }
-        let target = match Inode::at(to.directory.as_fd(), &to.name) {
+        let target = match Inode::at(&to.directory, &to.name) {
             Ok(target) => Some(target),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(error),
         };
         let kept = match target {
             Some(target) => {
-                let renamed = Inode::at(from.directory.as_fd(), &from.name)?;
+                let renamed = Inode::at(&from.directory, &from.name)?;
                 if renamed.key == target.key {
                     // Two names of one file: rename(2) does nothing.
                     return Ok(());
@@ -339,13 +337,7 @@ impl Volume {
             }
             None => None,
         };
-        let renamed = renameat_with(
-            &from.directory,
-            from.name.as_os_str(),
-            &to.directory,
-            to.name.as_os_str(),
-            flags,
-        );
+        let renamed = from.rename_with(to, flags, kept.as_ref().map(|kept| &kept.place));
         let old = OldName::Renamed(from.clone(), to.clone(), kept);
         match renamed {
             Ok(()) => self.note_name(old),
@@ -353,7 +345,7 @@ impl Volume {
                 if let OldName::Renamed(_, _, Some(kept)) = old {
                     kept.restore(to);
                 }
-                return Err(error.into());
+                return Err(error);
             }
         }
         Ok(())
@@ -362,7 +354,7 @@ impl Volume {
     /// A file gets a second name, so that its first is never free in between; a directory, which can't have two, goes.
     fn keep_overwritten(&self, place: &Place, inode: &Inode) -> io::Result<Kept> {
         if inode.metadata()?.is_dir() {
-            if std::fs::read_dir(inode.proc_path())?.next().is_some() {
+            if inode.entries()?.next().is_some() {
                 return Err(errno(Errno::ENOTEMPTY));
             }
             return self.attic.take(place, inode, true);

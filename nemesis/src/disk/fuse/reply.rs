@@ -129,7 +129,8 @@ impl Attributes {
         let narrow = |wide: u64| u32::try_from(wide).unwrap_or(u32::MAX);
         let nanoseconds = |time: i64| u32::try_from(time).unwrap_or(0);
         words
-            .u64s(&[self.inode, it.size(), it.blocks()])
+            // Programs see the number that it has beneath, as in listings: that one outlasts a power cut.
+            .u64s(&[it.ino(), it.size(), it.blocks()])
             .u64s(&[it.atime(), it.mtime(), it.ctime()].map(i64::cast_unsigned))
             .u32s(&[it.atime_nsec(), it.mtime_nsec(), it.ctime_nsec()].map(nanoseconds))
             .u32s(&[it.mode(), narrow(self.links), it.uid(), it.gid()])

@@ -65,6 +65,8 @@ pub(crate) enum Operation<'a> {
     Write {
         offset: u64,
         flags: i32,
+        /// Whether the kernel writes mapped pages back, and not a process.
+        of_pages: bool,
         data: &'a [u8],
     },
     StatFs,
@@ -97,6 +99,8 @@ pub(crate) enum Operation<'a> {
         offset: i64,
         whence: i32,
     },
+    /// One that a program asked for and is refused, by a name that its author knows.
+    Unsupported(&'static str),
     /// One that we don't know; the kernel manages without it, or tells whoever asked.
     Other,
 }
@@ -192,10 +196,12 @@ impl<'a> Operation<'a> {
             }
             16 => {
                 let (_, offset, size) = fields.range()?;
-                let [_, _, _, flags, _] = fields.u32s()?;
+                let [how, _, _, flags, _] = fields.u32s()?;
                 Operation::Write {
                     offset,
                     flags: flags.cast_signed(),
+                    // FUSE_WRITE_CACHE
+                    of_pages: how & 1 != 0,
                     data: fields.take(usize::try_from(size).ok()?)?,
                 }
             }
@@ -207,6 +213,9 @@ impl<'a> Operation<'a> {
                     data_only: fields.u32()? & 1 != 0,
                 }
             }
+            // Not those that read them: the kernel does so by itself, and so does `ls`.
+            21 => Operation::Unsupported("setxattr"),
+            24 => Operation::Unsupported("removexattr"),
             26 => {
                 let [major, minor, max_readahead, flags] = fields.u32s()?;
                 Operation::Init(Kernel {
@@ -233,6 +242,14 @@ impl<'a> Operation<'a> {
                     mode,
                 }
             }
+            39 => {
+                let [_, _, _, command] = fields.u32s()?;
+                // Many programs ask of every file whether it is a terminal, and ext4 refuses that, too.
+                match command.to_le_bytes()[1] {
+                    b'f' | b'X' => Operation::Unsupported("ioctl (as of chattr)"),
+                    _ => Operation::Other,
+                }
+            }
             42 => {
                 let [count, _] = fields.u32s()?;
                 let forgotten = (0..count).map(|_| Some((fields.u64()?, fields.u64()?)));
@@ -253,6 +270,7 @@ impl<'a> Operation<'a> {
                     whence: fields.u32()?.cast_signed(),
                 }
             }
+            51 => Operation::Unsupported("O_TMPFILE"),
             _ => Operation::Other,
         })
     }
