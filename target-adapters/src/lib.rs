@@ -25,8 +25,8 @@ use std::path::Path;
 pub use partita_target::{
     Administrator, BoxFuture, Capability, Carried, Change, Changed, Checksum, Client, ClientError,
     ClientOptions, ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES,
-    Downgrade, FaultCommands, MESSAGES, Node, Observer, Options, Program, Reads, Request, RunDefaults, Start,
-    Status, Surroundings, Target,
+    Downgrade, FaultCommands, MESSAGES, Node, Observer, Options, Program, Reads, Remark, Request,
+    RunDefaults, Start, Status, Surroundings, Target,
 };
 
 pub use etcd::joining::Joining as EtcdJoining;
@@ -51,7 +51,7 @@ static OTHERS: &[&dyn Target] = &[
     &postgres::PLAIN,
     &postgres::PATRONI,
     &postgres::PATRONI_SYNCHRONOUS,
-    &maelstrom::Maelstrom,
+    &maelstrom::TARGET,
 ];
 
 /// The target of this name.

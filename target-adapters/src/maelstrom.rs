@@ -12,21 +12,30 @@ mod log;
 mod message;
 mod observer;
 mod peers;
+mod remarks;
 mod services;
 
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use self::client::MaelstromClient;
 use self::observer::MaelstromObserver;
+use self::remarks::Remarks;
 use crate::{
-    BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Target, program,
+    BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Remark, Start, Target,
+    program,
 };
 
 /// A node of the user's own.
-pub(crate) struct Maelstrom;
+pub(crate) struct Maelstrom {
+    /// None in the instance that all clusters share.
+    remarks: Option<Arc<Remarks>>,
+}
+
+pub(crate) static TARGET: Maelstrom = Maelstrom { remarks: None };
 
 const NAME: &str = "maelstrom";
 
@@ -37,6 +46,20 @@ impl Target for Maelstrom {
 
     fn summary(&self) -> &'static str {
         "your own node that speaks Maelstrom's protocol (lin-kv) on standard input and output: --binary ./my_node"
+    }
+
+    fn for_cluster(&self) -> Option<Arc<dyn Target>> {
+        let remarks = Some(Arc::default());
+        Some(Arc::new(Maelstrom { remarks }))
+    }
+
+    fn remarks(&self) -> Vec<Remark> {
+        self.remarks.iter().flat_map(|remarks| remarks.told()).collect()
+    }
+
+    /// Maelstrom kills no node unless it is told to, so most nodes keep everything in memory.
+    fn is_durable(&self) -> bool {
+        false
     }
 
     fn has_leader(&self) -> bool {
@@ -109,6 +132,7 @@ impl Target for Maelstrom {
             node,
             name,
             options.timeout,
+            self.remarks.clone().unwrap_or_default(),
         )))
     }
 
@@ -118,6 +142,9 @@ impl Target for Maelstrom {
         source: Option<IpAddr>,
         timeout: Duration,
     ) -> Result<Box<dyn Observer>, ClientError> {
-        Ok(Box::new(MaelstromObserver::new(cluster, source, timeout)))
+        let remarks = self.remarks.clone().unwrap_or_default();
+        Ok(Box::new(MaelstromObserver::new(
+            cluster, source, timeout, &remarks,
+        )))
     }
 }

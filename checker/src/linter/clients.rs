@@ -25,11 +25,24 @@ const INDETERMINATE: &[&str] = &[
 /// What timeouts say that came before there was a connection, so that nothing was sent.
 const NOT_SENT: &[&str] = &["timed out connecting", "connect timed out", "connect timeout"];
 
+/// Errors that their protocol calls definite, whatever text comes with them: Maelstrom's, from its `doc/protocol.md`.
+const DEFINITE: &[&str] = &[
+    "temporarily-unavailable",
+    "node-not-found",
+    "not-supported",
+    "malformed-request",
+    "abort (14)",
+    "key-does-not-exist",
+    "key-already-exists",
+    "precondition-failed",
+    "txn-conflict",
+];
+
 pub(super) fn indeterminate_fail(test: &Test<'_>) -> Option<Finding> {
     let is_open = |operation: &Operation<'_>| {
         let error = operation.error.unwrap_or_default().to_lowercase();
         let says = |patterns: &[&str]| patterns.iter().any(|pattern| error.contains(pattern));
-        says(INDETERMINATE) && !says(NOT_SENT)
+        says(INDETERMINATE) && !says(NOT_SENT) && !says(DEFINITE)
     };
     let found: Vec<OpId> = test
         .operations()

@@ -152,6 +152,10 @@ fn a_fail_that_should_be_an_info() {
     assert_eq!(lines("read", "timeout"), []);
     assert_eq!(lines("write", "not leader"), []);
     assert_eq!(lines("write", "timed out connecting"), []);
+    assert_eq!(
+        lines("write", "temporarily-unavailable (11): election timeout"),
+        []
+    );
 }
 
 #[test]

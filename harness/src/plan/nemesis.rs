@@ -14,6 +14,8 @@ use super::{Options, TIME_LIMIT_MS_MAX, unknown};
 pub(super) const NONE: &str = "none";
 /// What `--nemesis` is if it is not given.
 pub(super) const DEFAULT: &str = "standard";
+/// Why that holds no kills for a target whose nodes need not be durable.
+const SPARED: &str = "these nodes need not keep files; if yours do, say --nemesis standard,kill";
 
 /// The mean time from one fault to the next in a schedule as it is drawn, in milliseconds.
 pub(crate) const DRAWN_INTERVAL_MS: u64 = 2_000;
@@ -125,7 +127,10 @@ impl Ground<'_> {
             let before = before.replace(asked.as_str());
             if let Some(set) = Set::find(asked) {
                 for fault in set.faults() {
-                    match self.lacks(fault, None) {
+                    let is_spared =
+                        set.name == DEFAULT && fault.name() == "kill" && !self.target.is_durable();
+                    let spared = is_spared.then(|| SPARED.to_owned());
+                    match spared.or_else(|| self.lacks(fault, None)) {
                         Some(why) => drop(left_out.insert(fault.name().to_owned(), why)),
                         None => kinds.push(Asked {
                             fault,
@@ -148,6 +153,7 @@ impl Ground<'_> {
                 as_listed: Some(asked.clone()),
             });
         }
+        left_out.retain(|name, _| kinds.iter().all(|asked| asked.fault.name() != name));
         if let Some((fault, why)) = left_out.iter().next()
             && kinds.is_empty()
         {
@@ -356,6 +362,15 @@ mod tests {
             nothing,
             "no fault of `clock` is possible here; clock-jump: no ptrace"
         );
+    }
+
+    #[test]
+    fn nodes_that_need_not_keep_files_are_killed_only_on_request() {
+        let plan = asked("maelstrom --time-limit 240s").unwrap();
+        assert_eq!(names(&plan), ["partition", "pause"].map(str::to_owned).into());
+        assert!(plan.left_out["kill"].contains("--nemesis standard,kill"));
+        let plan = ask("maelstrom", &["standard", "kill"], |_| None).unwrap();
+        assert!(names(&plan).contains("kill") && plan.left_out.is_empty());
     }
 
     #[test]

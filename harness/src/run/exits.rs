@@ -8,6 +8,8 @@ use partita_nemesis::{Cluster, UnexpectedExit};
 const KILLED: i32 = 9;
 /// With less free disk space than this, in bytes, nodes can't be expected to work.
 const FREE_BYTES_MIN: u64 = 1 << 20;
+/// How programs spell EOPNOTSUPP and ENOTTY, in lower case.
+const UNSUPPORTED: &[&str] = &["not supported", "notsup", "unsupported", "inappropriate ioctl"];
 
 /// Why the machine, and not the target, is to blame for nodes that ended; `None` if it isn't.
 pub(super) fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<String> {
@@ -17,6 +19,19 @@ pub(super) fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<Stri
         return Some(format!(
             "{} was killed, but not by Partita; the machine may have run out of memory",
             killed.node
+        ));
+    }
+    // Most programs manage without what our file system refuses. One that does not names the error as it ends.
+    let was_refused = |exit: &UnexpectedExit| {
+        let words = exit.last_words.to_lowercase();
+        UNSUPPORTED.iter().any(|name| words.contains(name))
+    };
+    if exits.iter().all(was_refused)
+        && let Some(refusals) = super::remarks::refusals(cluster)
+    {
+        return Some(format!(
+            "{} ended, saying that something is not supported. {refusals}",
+            first.node
         ));
     }
     let disk = nix::sys::statvfs::statvfs(directory).ok()?;

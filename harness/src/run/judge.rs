@@ -7,10 +7,11 @@ use partita_checker::{Analysis, Finding, FindingKind, Verdict};
 use partita_generator::faults::PlannedFault;
 use partita_history::{FaultOutcome, FaultPhase, History, Outcome, counted};
 use partita_reports::run::{Outcomes, Rate, Summary, count_faults};
+use partita_targets::Remark;
 use partita_workloads::Workload;
 
 use super::unread::Unread;
-use super::useless;
+use super::{remarks, useless};
 use crate::child::INTERRUPTED;
 use crate::plan::Plan;
 
@@ -38,6 +39,8 @@ pub(crate) struct Observed {
     pub(crate) lowered_rate: Option<f64>,
     /// Snapshots that nodes were seen to install, where they tell.
     pub(crate) snapshots_installed: Option<u64>,
+    /// What the target noticed about its nodes, and what their disks refused.
+    pub(crate) remarks: Vec<Remark>,
     /// Exits that nobody caused, each in words.
     pub(crate) unexpected_exits: Vec<String>,
     /// Whether nodes that have applied as much hold the same, where that can be asked.
@@ -82,7 +85,9 @@ pub(crate) fn judge(
     summary.not_exercised = not_exercised(plan, workload, history, observed);
     let has_leader = plan.target.has_leader();
     let is_defined = plan.target.definition().is_some();
-    let recovery = if is_defined && observed.unread.is_some() && useless::is_among(plan, history, observed) {
+    let recovery = if remarks::breach(&observed.remarks).is_some() {
+        remarks::recovery()
+    } else if is_defined && observed.unread.is_some() && useless::is_among(plan, history, observed) {
         useless::recovery()
     } else {
         recovery(observed, history, has_leader)
@@ -108,13 +113,17 @@ pub(crate) fn judge(
         .iter()
         .fold(exercised, |verdict, check| verdict.join(check.verdict));
     summary.exit_code = summary.verdict.exit_code();
+    remarks::record(summary, &observed.remarks);
     summary.reason = reason(summary);
 }
 
 /// Puts the explained violations in the place of those that were only judged, and adds what the linter says. The verdict
 /// stays.
 pub(crate) fn explain(summary: &mut Summary, history: &History, explained: Analysis) {
-    let findings = about_the_test(history, &explained);
+    let mut findings = about_the_test(history, &explained);
+    // Our own clients know from each system's source which errors are definite. The linter guesses by their words.
+    let is_built_in = partita_targets::find(&summary.target).is_some();
+    findings.retain(|finding| !is_built_in || finding.kind != FindingKind::IndeterminateFail);
     if !findings.is_empty() {
         let told: Vec<_> = findings
             .iter()
@@ -133,6 +142,7 @@ pub(crate) fn explain(summary: &mut Summary, history: &History, explained: Analy
         .filter(blames_clients)
         .max_by_key(|finding| finding.kind == FindingKind::IndeterminateFail)
         && summary.verdict == Verdict::Invalid
+        && !is_built_in
     {
         summary.facts.insert(DOUBT.to_owned(), finding.text.clone());
     }
@@ -333,6 +343,11 @@ fn recovery(observed: &Observed, history: &History, has_leader: bool) -> Analysi
 
 /// One sentence: that of the check that made the verdict, or what was done and survived.
 fn reason(summary: &Summary) -> String {
+    if let Some(breach) = summary.facts.get(remarks::BREACH)
+        && summary.verdict == Verdict::NotExercised
+    {
+        return breach.clone();
+    }
     let is_broken_off = summary.ended == INTERRUPTED && summary.verdict == Verdict::NotExercised;
     if !is_broken_off
         && let Some(check) = summary

@@ -38,6 +38,7 @@ mod pacing;
 pub(crate) mod phases;
 pub(crate) mod recorder;
 mod recovery;
+pub(crate) mod remarks;
 mod replicas;
 mod service;
 mod starting;

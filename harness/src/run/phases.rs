@@ -29,7 +29,7 @@ use super::recorder::Recorder;
 use super::starting::{self, Start};
 use super::times::Times;
 use super::watch::Watch;
-use super::{exits, identity, load, recovery, replicas, useless};
+use super::{exits, identity, load, recovery, remarks, replicas, useless};
 use crate::plan::Plan;
 use crate::progress::Progress;
 
@@ -129,11 +129,13 @@ async fn test(
     let announcing = tokio::spawn(async move { progress.violation(&alarm.await) });
 
     let next = load::run(setting, &stage, follower, invariants, notes).await?;
-    if notes.observed.ended == VIOLATION {
+    let remarks = || remarks::of(cluster, stage.clients.target.remarks());
+    if notes.observed.ended == VIOLATION || remarks::breach(&remarks()).is_some() {
         cluster.final_heal()?;
     } else {
         recovery::run(setting, &stage, follower, next, notes).await?;
     }
+    notes.observed.remarks = remarks();
     let violated = notes.observed.ended == VIOLATION;
 
     // The history is complete, so it is checked while we look at the nodes.

@@ -1,17 +1,18 @@
 //! The start of a cluster.
 
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
 use partita_nemesis::Cluster;
 use partita_nemesis::lab::NetworkKind;
-use partita_targets::{Node, Target};
+use partita_targets::{Node, Remark, Target};
 
-use super::exits;
 use super::operator::Starter;
 use super::phases::Setting;
 use super::watch::Watch;
+use super::{exits, remarks};
 
 /// How long one attempt to create what clients need may take, and how long to wait before the next.
 const FOUND_TIMEOUT: Duration = Duration::from_secs(2);
@@ -47,7 +48,17 @@ pub(super) async fn start(
             cluster.start(node, starter.command(node, partita_targets::Start::Member)?)?;
         }
     }
-    let given_up = || exits::told(cluster).into_iter().next();
+    let has_warned = AtomicBool::new(false);
+    let given_up = || {
+        for remark in starter.target.remarks() {
+            match remark {
+                Remark::NoStart(why) => return Some(why),
+                Remark::Note(text) if !has_warned.swap(true, Relaxed) => setting.progress.line(&text),
+                _ => {}
+            }
+        }
+        exits::told(cluster).into_iter().next()
+    };
     let founded = async {
         found(
             &*starter.target,
@@ -76,8 +87,9 @@ pub(super) async fn start(
             })
             .collect();
         bail!(
-            "{} did not start: {why}\n{}",
+            "{} did not start: {why}\n{}{}",
             setting.target.name(),
+            remarks::of_failed_start(cluster, &starter.target.remarks()),
             tails.join("\n")
         );
     }

@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use crate::defects::found;
-use crate::support::{copy_for_all, json, run, skip_unpromised, told, turn};
+use crate::support::{copy_for_all, json, root, run, skip_unpromised, skip_without, told, turn};
 
 pub(crate) fn disks_can_fail() -> bool {
     let device = std::fs::File::options().read(true).write(true).open("/dev/fuse");
@@ -39,6 +39,68 @@ fn a_power_cut_finds_unsynced_acks() {
         return;
     }
     found("unsynced-acks", "power-cut");
+}
+
+/// Cuts the power of a node that keeps its data in a mapped file, in a run that may have few descriptors. Returns the exit
+/// code, and what was printed as one line.
+fn mapped(quirk: &str) -> Option<(i32, String)> {
+    let _turn = turn();
+    let python = Command::new("python3").arg("--version").output();
+    if skip_unpromised("root and /dev/fuse", disks_can_fail()) || skip_without("python3", python.is_ok()) {
+        return None;
+    }
+    let runs = tempfile::tempdir().unwrap();
+    let output = Command::new("sh")
+        .args([
+            "-c",
+            "ulimit -n 1024 && exec \"$@\"",
+            "sh",
+            env!("CARGO_BIN_EXE_partita"),
+        ])
+        .args(
+            "run maelstrom --nodes 1 --nemesis power-cut:all --time-limit 12s --rate 100 --seed 1".split(' '),
+        )
+        .arg("--binary")
+        .arg(root().join("harness/tests/nodes/on_disk.py"))
+        .arg("--runs-dir")
+        .arg(runs.path())
+        .env("XDG_STATE_HOME", runs.path())
+        .env("QUIRK", quirk)
+        .env("PYTHONDONTWRITEBYTECODE", "1")
+        .output()
+        .unwrap();
+    let text = told(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    Some((output.status.code().unwrap(), text))
+}
+
+#[test]
+fn a_power_cut_takes_the_unsynced_pages_of_a_mapped_file_and_leaves_no_error() {
+    let Some((code, text)) = mapped("") else { return };
+    assert!(code == 0 && !text.contains("were refused"), "{text}");
+}
+
+#[test]
+fn a_node_may_have_more_files_than_we_have_descriptors() {
+    let Some((code, text)) = mapped("many-files") else {
+        return;
+    };
+    // A slow machine may do too little.
+    assert!(matches!(code, 0 | 3), "{text}");
+}
+
+#[test]
+fn calls_that_the_disk_refuses_are_named_and_not_held_against_the_node() {
+    let Some((code, text)) = mapped("tries-xattr") else {
+        return;
+    };
+    assert!(
+        code == 0 && text.contains("setxattr, which Partita's file system"),
+        "{text}"
+    );
+    let Some((code, text)) = mapped("needs-xattr") else {
+        return;
+    };
+    assert!(code == 255 && text.contains("were refused setxattr"), "{text}");
 }
 
 #[test]

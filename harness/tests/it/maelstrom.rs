@@ -1,9 +1,9 @@
-//! Nodes that speak Maelstrom's protocol: a small Raft in Python, and the same with a bug.
+//! Nodes that speak Maelstrom's protocol: a small Raft in Python, the same with a bug, and a node with beginners' mistakes.
 
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{assert_run_documented, has_netns, json, root, run, skip_without, told, turn};
+use crate::support::{assert_run_documented, has_netns, json, partita, root, run, skip_without, told, turn};
 
 fn test(runs: &Path, node: &str, more: &[&str]) -> (Option<i32>, serde_json::Value) {
     let node = root().join("harness/tests/nodes").join(node);
@@ -82,4 +82,134 @@ fn a_leader_that_answers_reads_alone_is_found_out() {
         .iter()
         .filter(|arrow| arrow["arrived_us"].is_u64());
     assert!(arrived.count() > 10, "{messages}");
+}
+
+/// Runs the node with one copy and this quirk. Returns the exit code, what was printed as one line, and the verdict's file.
+fn with_quirk(quirk: &str, more: &[&str]) -> Option<(i32, String, serde_json::Value)> {
+    let _turn = turn();
+    if skip() {
+        return None;
+    }
+    let runs = tempfile::tempdir().unwrap();
+    let mut command = partita(&["run", "maelstrom", "--rate", "100", "--seed", "1"]);
+    command.args(["--time-limit", "6s", "--operation-timeout", "3s"]);
+    command
+        .arg("--binary")
+        .arg(root().join("harness/tests/nodes/one_copy.py"));
+    command.arg("--runs-dir").arg(runs.path());
+    command.args(if more.is_empty() {
+        &["--nemesis", "none", "--nodes", "2"]
+    } else {
+        more
+    });
+    let output = command
+        .env("QUIRK", quirk)
+        .env_remove("PYTHONUNBUFFERED")
+        .output()
+        .unwrap();
+    let text = told(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    let verdict = std::fs::read(runs.path().join("latest/verdict.json")).expect(&text);
+    Some((
+        output.status.code().unwrap(),
+        text,
+        serde_json::from_slice(&verdict).unwrap(),
+    ))
+}
+
+#[test]
+fn every_request_to_a_correct_node_is_answered() {
+    let Some((code, text, verdict)) = with_quirk("", &[]) else {
+        return;
+    };
+    assert_eq!(code, 0, "{text}");
+    for f in ["read", "write", "cas"] {
+        assert_eq!(verdict["operations"][f]["info"], 0, "{text}");
+    }
+}
+
+#[test]
+fn followers_may_turn_every_client_away() {
+    let Some((code, text, _)) = with_quirk(
+        "leader-only",
+        &["--nemesis", "none", "--nodes", "3", "--concurrency", "6"],
+    ) else {
+        return;
+    };
+    assert_eq!(code, 0, "{text}");
+}
+
+#[test]
+fn a_breach_of_the_protocol_is_named_and_is_neither_a_violation_nor_a_pass() {
+    for (quirk, named) in [
+        (
+            "n0",
+            "the unknown name `n0`; the nodes are n1, n2. With --node-count, Maelstrom's nodes begin at n0",
+        ),
+        ("one-flush", "no node has answered a request in time"),
+        ("no-value", "`read_ok` needs the member `value`"),
+        ("no-id", "`in_reply_to` must be the request's `msg_id`"),
+        (
+            "no-json",
+            "n1 wrote a line to standard output that is no message: `{'src': 'n1'",
+        ),
+    ] {
+        let Some((code, text, _)) = with_quirk(quirk, &[]) else {
+            return;
+        };
+        assert!(code == 3 && text.contains(named), "{quirk}: {text}");
+        assert!(!text.contains("did not recover"), "{quirk}: {text}");
+    }
+}
+
+#[test]
+fn a_log_line_on_standard_output_is_only_mentioned() {
+    let Some((code, text, _)) = with_quirk("chatter", &[]) else {
+        return;
+    };
+    assert!(code == 0 && text.contains("no message: `still here`"), "{text}");
+}
+
+#[test]
+fn a_node_that_never_flushes_is_told_so_and_not_waited_for() {
+    let Some((code, text, _)) = with_quirk("no-flush", &[]) else {
+        return;
+    };
+    assert!(code == 255 && text.contains("flush standard output"), "{text}");
+    for seconds in [2, 10] {
+        let said = format!("read `init` {seconds} s ago and has printed nothing");
+        assert!(text.contains(&said), "{text}");
+    }
+}
+
+#[test]
+fn a_value_that_nobody_could_have_written_is_a_violation() {
+    let Some((code, text, _)) = with_quirk("damaged", &[]) else {
+        return;
+    };
+    assert!(code == 1 && text.contains('#'), "{text}");
+}
+
+#[test]
+fn a_definite_error_for_a_write_that_happened_is_the_nodes_fault() {
+    let Some((code, text, verdict)) = with_quirk("denies", &[]) else {
+        return;
+    };
+    assert!(code == 1 && !text.contains("look at the clients first"), "{text}");
+    let facts = verdict["facts"].to_string();
+    assert!(
+        facts.contains("failed but seen") && !facts.contains("should be info"),
+        "{facts}"
+    );
+    assert!(!text.contains("found no file"), "{text}");
+}
+
+#[test]
+fn a_violation_after_a_kill_of_a_node_without_files_comes_with_a_hint() {
+    let Some((code, text, _)) = with_quirk("", &["--nemesis", "kill:n1", "--nodes", "2"]) else {
+        return;
+    };
+    assert!(
+        code == 1 && text.contains("hint: node n1 was restarted and found no file"),
+        "{text}"
+    );
 }

@@ -113,6 +113,7 @@ mod client;
 mod compatibility;
 mod fault;
 mod observer;
+mod remark;
 mod target;
 
 use std::future::Future;
@@ -126,6 +127,7 @@ pub use compatibility::{Compatibility, Downgrade};
 pub use fault::{CommandFault, FaultCommands};
 pub use observer::{Checksum, Observer, Status};
 pub use partita_history::{Outcome, Value};
+pub use remark::Remark;
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, Program, RunDefaults, Start, Surroundings, Target,
 };

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::{
     Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, CommandFault, Compatibility,
-    FaultCommands, Node, Observer,
+    FaultCommands, Node, Observer, Remark,
 };
 
 /// How long a start or a recovery may take if the target does not say.
@@ -94,6 +94,11 @@ pub trait Target: Send + Sync {
         Compatibility::FORWARD
     }
 
+    /// Whether its nodes are expected to keep their data when they are killed. If not, the default faults kill none.
+    fn is_durable(&self) -> bool {
+        true
+    }
+
     /// Whether every node needs its own IP address, because it uses more ports than the two that a [`Node`] has.
     fn needs_own_addresses(&self) -> bool {
         false
@@ -169,6 +174,11 @@ pub trait Target: Send + Sync {
 
     /// What clients have sent and received since the last call, if the target records it. Recording begins with the first call.
     fn exchanges(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
+    /// What it has noticed about the nodes of its cluster so far; see [`for_cluster`](Target::for_cluster).
+    fn remarks(&self) -> Vec<Remark> {
         Vec::new()
     }
 

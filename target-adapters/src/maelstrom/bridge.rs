@@ -6,14 +6,16 @@
 //!    services <--> |        | <-- standard output <-- |      |
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
@@ -24,11 +26,21 @@ use tokio::sync::mpsc;
 use super::log::Log;
 use super::message::{Head, Hello, Message};
 use super::peers::Peers;
+use super::remarks::{Kind, Report, quoted};
+use super::services;
 
 /// How many messages may wait for the node to read them, or for the controller to be there.
 const WAITING: usize = 10_000;
-/// The client that sends the first message.
-const STARTER: &str = "c0";
+/// The client that sends `init`. The others have the numbers of their processes, none of which comes this far.
+const STARTER: &str = "c1000000000";
+/// When the user is told of a node that has not answered `init`, when it is given up (as by Maelstrom), and how often
+/// that is looked at.
+const INIT_LATE: Duration = Duration::from_secs(2);
+const INIT_LIMIT: Duration = Duration::from_secs(10);
+const INIT_STEP: Duration = Duration::from_millis(100);
+const FORGETFUL: &str = "was restarted and found no file in its directory, so it had forgotten everything. Only nodes that \
+                         store their state there (and sync it, for power cuts) survive that; test others with \
+                         --nemesis partition,pause.";
 /// What a node that is up is called in reports.
 const ROLE: &str = "node";
 
@@ -94,6 +106,7 @@ impl Arguments {
             .collect();
         let (received, from_peers) = mpsc::channel(WAITING);
         let peers = Peers::new(self.listen_peer, &others, received).await?;
+        let has_files = std::fs::read_dir(&self.data)?.next().is_some();
         let mut node = Command::new(&self.command[0])
             .args(&self.command[1..])
             .current_dir(&self.data)
@@ -102,12 +115,13 @@ impl Arguments {
             .kill_on_drop(true)
             .spawn()
             .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", self.command[0])))?;
-        let (Some(input), Some(output)) = (node.stdin.take(), node.stdout.take()) else {
+        let (Some(mut input), Some(output)) = (node.stdin.take(), node.stdout.take()) else {
             return Err(io::Error::other("the node has no standard input or output"));
         };
         let (to_services, for_services) = mpsc::channel(WAITING);
         let bridge = Arc::new(Bridge {
             id: self.id,
+            names: self.nodes.into_iter().map(|(name, _)| name).collect(),
             log: Log::open(&self.data)?,
             peers,
             to_node,
@@ -115,12 +129,18 @@ impl Arguments {
             for_services: tokio::sync::Mutex::new(for_services),
             clients: Mutex::default(),
             is_up: AtomicBool::new(false),
+            has_printed: AtomicBool::new(false),
+            reported: Mutex::default(),
         });
-        // Before anybody else's.
-        let names: Vec<_> = self.nodes.iter().map(|(name, _)| name).collect();
-        let init = json!({"type": "init", "msg_id": 1, "node_id": bridge.id, "node_ids": names});
+        if bridge.log.is_continued && !has_files {
+            bridge.report(Kind::Forgetful, FORGETFUL.into());
+        }
+        // Before anybody else's. A node that does not take it has ended, which is seen below.
+        let init = json!({"type": "init", "msg_id": 1, "node_id": bridge.id, "node_ids": bridge.names});
         let init = Message::new(STARTER, &bridge.id, &init)?.line();
-        tokio::spawn(feed(input, init, for_node));
+        let _ = input.write_all(init.as_bytes()).await;
+        tokio::spawn(Arc::clone(&bridge).await_init(input.as_fd().try_clone_to_owned()?));
+        tokio::spawn(feed(input, for_node));
         tokio::spawn(Arc::clone(&bridge).accept(listener));
         tokio::spawn(Arc::clone(&bridge).deliver(from_peers));
         // Until the node closes its output, and so to its last word.
@@ -137,18 +157,16 @@ fn eprintln(text: &str) {
     let _ = io::Write::write_all(&mut io::stderr(), format!("partita: {text}\n").as_bytes());
 }
 
-async fn feed(mut input: impl AsyncWrite + Unpin, init: String, mut lines: mpsc::Receiver<String>) {
-    let mut line = init;
-    while input.write_all(line.as_bytes()).await.is_ok() {
-        match lines.recv().await {
-            Some(next) => line = next,
-            None => return,
-        }
-    }
+async fn feed(mut input: impl AsyncWrite + Unpin, mut lines: mpsc::Receiver<String>) {
+    while let Some(line) = lines.recv().await
+        && input.write_all(line.as_bytes()).await.is_ok()
+    {}
 }
 
 struct Bridge {
     id: String,
+    /// Of all nodes.
+    names: Vec<String>,
     log: Log,
     peers: Peers,
     to_node: mpsc::Sender<String>,
@@ -158,12 +176,65 @@ struct Bridge {
     clients: Mutex<BTreeMap<String, mpsc::Sender<String>>>,
     /// Whether the node has answered `init`.
     is_up: AtomicBool,
+    /// Whether it has written anything to standard output.
+    has_printed: AtomicBool,
+    reported: Mutex<BTreeSet<Kind>>,
 }
 
 impl Bridge {
+    /// Tells the controller of the first of each kind.
+    fn report(&self, kind: Kind, text: String) {
+        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        if !reported.contains(&kind) {
+            let node = self.id.clone();
+            let line = serde_json::to_string(&Report { kind, node, text }).unwrap_or_default();
+            if self.to_services.try_send(line + "\n").is_ok() {
+                reported.insert(kind);
+            }
+        }
+    }
+
+    /// Reports it, and writes every one to the node's log.
+    fn complain(&self, kind: Kind, text: String) {
+        eprintln(&format!("{} {text}", self.id));
+        self.report(kind, text);
+    }
+
+    /// Tells of a node that does not answer `init`. The time counts from when it has read it, as some take long to start.
+    async fn await_init(self: Arc<Self>, input: OwnedFd) {
+        let mut waited = Duration::ZERO;
+        while !self.is_up.load(Ordering::Acquire) {
+            if waited >= INIT_LATE {
+                let what = match self.has_printed.load(Ordering::Relaxed) {
+                    true => "not answered `init_ok`",
+                    false => "printed nothing",
+                };
+                let kind = if waited < INIT_LIMIT {
+                    Kind::Late
+                } else {
+                    Kind::Unanswered
+                };
+                let text = format!(
+                    "read `init` {} s ago and has {what}. A node must end each message with a newline and then flush \
+                     standard output, as with print(..., flush=True) in Python.",
+                    waited.as_secs()
+                );
+                self.report(kind, text);
+            }
+            // Counted in steps, so that the time of a pause does not count.
+            tokio::time::sleep(INIT_STEP).await;
+            if rustix::io::ioctl_fionread(&input) == Ok(0) {
+                waited += INIT_STEP;
+            }
+        }
+        self.report(Kind::Up, String::new());
+    }
+
     /// Carries what the node writes.
     async fn read(&self, output: impl AsyncRead + Unpin) {
         let mut output = BufReader::new(output);
+        let has_printed = output.fill_buf().await.is_ok_and(|bytes| !bytes.is_empty());
+        self.has_printed.store(has_printed, Ordering::Relaxed);
         let mut line = Vec::new();
         while output
             .read_until(b'\n', &mut line)
@@ -175,13 +246,43 @@ impl Bridge {
                     self.log.sent(&mut message);
                     self.route(&message).await;
                 }
-                Err(error) => eprintln(&format!(
-                    "the node wrote a line to standard output that is no message ({error}): {}",
-                    String::from_utf8_lossy(&line[..line.len().min(200)]).trim_end()
-                )),
+                // The last line of a node that is killed may be cut short.
+                Err(_) if !line.ends_with(b"\n") || line.trim_ascii().is_empty() => {}
+                Err(error) => self.no_message(&String::from_utf8_lossy(&line), &error),
             }
             line.clear();
         }
+    }
+
+    fn no_message(&self, line: &str, error: &serde_json::Error) {
+        let is_meant_as_one = line.trim_start().starts_with('{') || line.contains("\"dest\"");
+        let (kind, advice) = match is_meant_as_one {
+            true => (
+                Kind::MalformedMessage,
+                format!("A message is one line of JSON with `src`, `dest` and `body` ({error})."),
+            ),
+            false => (Kind::Chatter, "Logs belong on standard error.".to_owned()),
+        };
+        let line = quoted(line);
+        self.complain(
+            kind,
+            format!("wrote a line to standard output that is no message: {line}. {advice}"),
+        );
+    }
+
+    fn unknown_receiver(&self, message: &Message) {
+        let advice = match message.dest.as_str() {
+            "n0" => "With --node-count, Maelstrom's nodes begin at n0, but here at n1: take",
+            _ => "Take",
+        };
+        let text = format!(
+            "sent {} to the unknown name {}; the nodes are {}. {advice} their names from `node_ids` of `init`, and a \
+             client's from `src`.",
+            quoted(&Head::of(message).kind),
+            quoted(&message.dest),
+            self.names.join(", "),
+        );
+        self.complain(Kind::UnknownReceiver, text);
     }
 
     async fn route(&self, message: &Message) {
@@ -189,6 +290,10 @@ impl Bridge {
         if dest == STARTER {
             if Head::of(message).kind == "init_ok" {
                 self.is_up.store(true, Ordering::Release);
+            } else if !self.is_up.load(Ordering::Acquire) {
+                let body = quoted(message.body.get());
+                let text = format!("answered `init` with {body}. Its `type` must be `init_ok`.");
+                self.complain(Kind::MalformedReply, text);
             }
         } else if dest == self.id {
             let _ = self.to_node.try_send(message.line());
@@ -201,8 +306,10 @@ impl Bridge {
             {
                 // A client of another node: a leader may answer what a follower passed on.
                 self.peers.send_all(&message.line());
-            } else {
+            } else if services::NAMES.contains(&dest) {
                 let _ = self.to_services.send(message.line()).await;
+            } else {
+                self.unknown_receiver(message);
             }
         }
     }

@@ -1,21 +1,27 @@
 //! A client of the workload `lin-kv`.
 
 use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use partita_history::Value;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
+use serde_json::Value as Json;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::errors;
-use super::message::{Head, Hello, Message};
+use super::message::{Hello, Message};
 use super::observer::line;
+use super::remarks::{Kind, Remarks, Report, quoted};
 use crate::{BoxFuture, Client, Completion, Node, Request, tcp};
 
 /// How long a client waits that found no node, before it says so.
 const TURNED_AWAY: Duration = Duration::from_millis(100);
+const SILENT: &str = "answered `init`, but no node has answered a request in time. Nodes must reply to `read`, `write` and \
+                      `cas`, and flush standard output after each message; slow ones need a longer --operation-timeout.";
 
 pub(super) struct MaelstromClient {
     cluster: Vec<Node>,
@@ -27,6 +33,7 @@ pub(super) struct MaelstromClient {
     timeout: Duration,
     last_id: i64,
     connection: Option<BufReader<TcpStream>>,
+    remarks: Arc<Remarks>,
 }
 
 #[derive(Serialize)]
@@ -43,20 +50,14 @@ struct Body<'a> {
     to: Option<&'a Value>,
 }
 
-#[derive(Debug, Deserialize)]
-struct Answer {
-    #[serde(rename = "type")]
-    kind: String,
-    #[serde(default)]
-    value: Value,
-    #[serde(default)]
-    code: i64,
-    #[serde(default)]
-    text: String,
-}
-
 impl MaelstromClient {
-    pub(super) fn new(cluster: &[Node], home: usize, name: &str, timeout: Duration) -> MaelstromClient {
+    pub(super) fn new(
+        cluster: &[Node],
+        home: usize,
+        name: &str,
+        timeout: Duration,
+        remarks: Arc<Remarks>,
+    ) -> MaelstromClient {
         let number = name.rsplit('-').next().unwrap_or(name);
         MaelstromClient {
             cluster: cluster.to_vec(),
@@ -66,6 +67,7 @@ impl MaelstromClient {
             timeout,
             last_id: 0,
             connection: None,
+            remarks,
         }
     }
 
@@ -96,11 +98,18 @@ impl MaelstromClient {
             sleep_until(deadline.min(Instant::now() + TURNED_AWAY)).await;
             return Completion::refused(request, why);
         }
-        let answer = timeout_at(deadline, self.call(&body)).await;
+        let answer = timeout_at(deadline, self.call(request, &body)).await;
         let mut completion = match answer {
-            Ok(Ok(answer)) => judge(request, &answer),
+            Ok(Ok(completion)) => completion,
             Ok(Err(error)) => Completion::unknown(request, error.to_string()),
-            Err(_) => Completion::unknown(request, "timed out"),
+            Err(_) => {
+                self.remarks.add(Report {
+                    kind: Kind::Silent,
+                    node: self.cluster[self.at].name.clone(),
+                    text: SILENT.into(),
+                });
+                Completion::unknown(request, "timed out")
+            }
         };
         completion.node = (self.at != self.home).then(|| self.cluster[self.at].name.clone());
         completion
@@ -120,14 +129,15 @@ impl MaelstromClient {
                     return Ok(());
                 }
                 Ok(Err(error)) => why = format!("{}: {error}", node.name),
-                Err(_) => return Err(format!("{}: timed out", node.name)),
+                Err(_) => return Err(format!("{}: timed out connecting", node.name)),
             }
             self.at = (self.at + 1) % self.cluster.len();
         }
         Err(why)
     }
 
-    async fn call(&mut self, body: &Body<'_>) -> io::Result<Answer> {
+    /// Sends the request, and judges the reply to it.
+    async fn call(&mut self, request: Request<'_>, body: &Body<'_>) -> io::Result<Completion> {
         let message = Message::new(&self.name, &self.cluster[self.at].name, body)?;
         // It is put back when the answer is there. After a timeout or an error, the next operation needs another.
         let mut connection = self.connection.take().ok_or(io::ErrorKind::NotConnected)?;
@@ -138,11 +148,33 @@ impl MaelstromClient {
                 return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the node ended"));
             }
             let message: Message = serde_json::from_str(&line)?;
-            if Head::of(&message).in_reply_to == Some(body.msg_id) {
-                self.connection = Some(connection);
-                return Ok(serde_json::from_str(message.body.get())?);
-            }
+            let reply: Json = serde_json::from_str(message.body.get())?;
+            let judged = match reply["in_reply_to"].as_i64() {
+                Some(id) if id == body.msg_id => judge(request, &reply),
+                // A second reply to an earlier request.
+                Some(id) if (1..body.msg_id).contains(&id) => continue,
+                // No reply at all, which Maelstrom's clients pass over, too.
+                None if !is_reply(&reply) => continue,
+                _ => Err(format!(
+                    "`in_reply_to` must be the request's `msg_id`, {}",
+                    body.msg_id
+                )),
+            };
+            self.remarks.has_reply.store(true, Relaxed);
+            self.connection = Some(connection);
+            return Ok(judged.unwrap_or_else(|wrong| self.malformed(request, &message, &wrong)));
         }
+    }
+
+    fn malformed(&self, request: Request<'_>, reply: &Message, wrong: &str) -> Completion {
+        let sender = self.cluster.iter().find(|node| node.name == reply.src);
+        let body = quoted(reply.body.get());
+        self.remarks.add(Report {
+            kind: Kind::MalformedReply,
+            node: sender.unwrap_or(&self.cluster[self.at]).name.clone(),
+            text: format!("gave a malformed reply to a {}: {body}; {wrong}.", request.f),
+        });
+        Completion::unknown(request, format!("malformed reply: {wrong}"))
     }
 }
 
@@ -169,24 +201,48 @@ fn number(key: &Value) -> Value {
     }
 }
 
-fn judge(request: Request<'_>, answer: &Answer) -> Completion {
-    if answer.kind.strip_suffix("_ok") == Some(request.f) {
-        return Completion::ok(match request.f {
-            "read" => answer.value.clone(),
-            _ => request.value.clone(),
+fn is_reply(body: &Json) -> bool {
+    let kind = body["type"].as_str();
+    kind.is_none_or(|kind| kind == "error" || kind.ends_with("_ok"))
+}
+
+/// What a reply says, or what is wrong with it.
+fn judge(request: Request<'_>, reply: &Json) -> Result<Completion, String> {
+    let kind = reply["type"].as_str().unwrap_or_default();
+    if kind.strip_suffix("_ok") == Some(request.f) {
+        return Ok(match request.f {
+            "read" => read(reply.get("value").ok_or("`read_ok` needs the member `value`")?),
+            _ => Completion::ok(request.value.clone()),
         });
     }
-    if answer.kind != "error" {
-        return Completion::unknown(request, format!("answered with `{}`", answer.kind));
+    if kind != "error" {
+        return Err(format!("its `type` must be `{}_ok` or `error`", request.f));
     }
-    let known = errors::find(answer.code);
+    let code = integer(&reply["code"]).ok_or("an `error` needs an integer as its `code`")?;
+    let known = errors::find(code);
     let name = known.map_or("an error of the node's own", |error| error.name);
-    let why = format!("{name} ({}): {}", answer.code, answer.text);
-    match (request.f, known) {
+    let why = format!("{name} ({code}): {}", reply["text"].as_str().unwrap_or_default());
+    Ok(match (request.f, known) {
         ("read", Some(error)) if error.code == errors::NO_SUCH_KEY => Completion::ok(Value::Null),
         (_, Some(error)) if error.is_definite => Completion::refused(request, why),
         _ => Completion::unknown(request, why),
+    })
+}
+
+/// Clients write nothing but integers.
+fn read(value: &Json) -> Completion {
+    match integer(value) {
+        Some(number) => Completion::ok(Value::Int(number)),
+        None if value.is_null() => Completion::ok(Value::Null),
+        None => Completion::unreadable(value.to_string()),
     }
+}
+
+/// Some languages have only one type of number, and write 3 as `3.0`.
+fn integer(value: &Json) -> Option<i64> {
+    value
+        .as_i64()
+        .or_else(|| value.as_f64()?.to_string().parse().ok())
 }
 
 impl Client for MaelstromClient {
@@ -211,7 +267,7 @@ mod tests {
                 key: None,
                 value: &value,
             };
-            judge(request, &serde_json::from_value(answer).unwrap())
+            judge(request, &answer).unwrap()
         };
         let error = |code: i64| json!({"type": "error", "code": code, "text": "no"});
         assert_eq!(
@@ -237,11 +293,34 @@ mod tests {
             );
         }
         assert_eq!(outcome("write", error(1_000)).outcome, Outcome::Info);
-        assert_eq!(
-            outcome("write", json!({"type": "read_ok"})).outcome,
-            Outcome::Info
-        );
         assert_eq!(outcome("write", json!({"type": "write_ok"})).outcome, Outcome::Ok);
+    }
+
+    #[test]
+    fn a_reply_is_understood_or_unreadable_or_malformed() {
+        let judged = |f: &str, reply: Json| {
+            let request = Request {
+                f,
+                key: None,
+                value: &Value::Null,
+            };
+            judge(request, &reply).map(|completion| completion.value)
+        };
+        let read = |value: Json| judged("read", json!({"type": "read_ok", "value": value}));
+        assert_eq!(read(json!(3.0)), Ok(Value::Int(3)));
+        assert_eq!(read(json!(null)), Ok(Value::Null));
+        assert_eq!(read(json!(3.5)), Ok(Value::unreadable(b"3.5")));
+        assert_eq!(read(json!("3")), Ok(Value::unreadable(b"\"3\"")));
+        for (f, reply, named) in [
+            ("read", json!({"type": "read_ok", "val": 3}), "`value`"),
+            ("write", json!({"type": "read_ok", "value": 3}), "`write_ok`"),
+            ("cas", json!([]), "`cas_ok`"),
+            ("cas", json!({"type": "error"}), "`code`"),
+            ("read", json!({"type": "error", "code": "20"}), "`code`"),
+        ] {
+            let wrong = judged(f, reply).unwrap_err();
+            assert!(wrong.contains(named), "{wrong}");
+        }
     }
 
     #[test]

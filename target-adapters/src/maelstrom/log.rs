@@ -16,6 +16,8 @@ pub(super) struct Log {
     file: File,
     /// Numbers go on after a restart, as they begin with the time.
     next: AtomicU64,
+    /// Whether the node has run before.
+    pub(super) is_continued: bool,
 }
 
 impl Log {
@@ -24,6 +26,7 @@ impl Log {
         let path = data.with_file_name(MESSAGES);
         let file = File::options().create(true).append(true).open(path)?;
         Ok(Log {
+            is_continued: file.metadata()?.len() > 0,
             file,
             next: AtomicU64::new(now()),
         })

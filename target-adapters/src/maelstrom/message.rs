@@ -38,7 +38,6 @@ impl Message {
 pub(super) struct Head {
     #[serde(rename = "type", default)]
     pub(super) kind: String,
-    pub(super) in_reply_to: Option<i64>,
 }
 
 impl Head {
@@ -53,7 +52,7 @@ impl Head {
 pub(super) enum Hello {
     /// A client with this name: messages to and from it follow.
     Client(String),
-    /// The controller provides the services: messages to and from them follow.
+    /// The controller provides the services: messages to and from them follow, and the bridge's reports.
     Services,
     /// The controller asks whether the node is up.
     Status,

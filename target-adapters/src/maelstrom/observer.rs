@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::message::{Hello, Message};
+use super::remarks::Remarks;
 use super::services::Services;
 use crate::{BoxFuture, Node, Observer, Status, tcp};
 
@@ -24,10 +25,15 @@ pub(super) struct MaelstromObserver {
 }
 
 impl MaelstromObserver {
-    pub(super) fn new(cluster: &[Node], source: Option<IpAddr>, timeout: Duration) -> MaelstromObserver {
+    pub(super) fn new(
+        cluster: &[Node],
+        source: Option<IpAddr>,
+        timeout: Duration,
+        remarks: &Arc<Remarks>,
+    ) -> MaelstromObserver {
         let nodes: Vec<_> = cluster.iter().map(|node| node.control).collect();
         let services = Arc::new(Mutex::new(Services::default()));
-        let serve = |&node| serve(node, source, Arc::clone(&services));
+        let serve = |&node| serve(node, source, Arc::clone(&services), Arc::clone(remarks));
         MaelstromObserver {
             _services: nodes.iter().map(serve).collect(),
             nodes,
@@ -68,11 +74,16 @@ pub(super) fn line(hello: &Hello) -> Vec<u8> {
     line
 }
 
-/// Answers the calls of one node, through all its restarts.
-async fn serve(node: SocketAddr, source: Option<IpAddr>, services: Arc<Mutex<Services>>) {
+/// Answers the calls of one node and takes its bridge's reports, through all its restarts.
+async fn serve(
+    node: SocketAddr,
+    source: Option<IpAddr>,
+    services: Arc<Mutex<Services>>,
+    remarks: Arc<Remarks>,
+) {
     loop {
         // A node that is gone says so by closing the connection. There is nothing to report: it will call again.
-        let _ = serve_once(node, source, &services).await;
+        let _ = serve_once(node, source, &services, &remarks).await;
         sleep(RETRY).await;
     }
 }
@@ -81,12 +92,16 @@ async fn serve_once(
     node: SocketAddr,
     source: Option<IpAddr>,
     services: &Mutex<Services>,
+    remarks: &Remarks,
 ) -> std::io::Result<()> {
     let (reader, mut writer) = tcp::connect(node, source).await?.into_split();
     writer.write_all(&line(&Hello::Services)).await?;
     let mut lines = BufReader::new(reader).lines();
     while let Some(line) = lines.next_line().await? {
-        let call: Message = serde_json::from_str(&line)?;
+        let Ok(call) = serde_json::from_str::<Message>(&line) else {
+            remarks.add(serde_json::from_str(&line)?);
+            continue;
+        };
         let answer = services
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

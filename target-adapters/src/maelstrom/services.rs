@@ -17,6 +17,9 @@ const OLD_STATES: usize = 32;
 /// How many replicas `lww-kv` has.
 const REPLICAS: usize = 5;
 
+/// What nodes call the services.
+pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
+
 /// All services of one cluster.
 #[derive(Default)]
 pub(super) struct Services {
@@ -53,9 +56,7 @@ impl Services {
     pub(super) fn answer(&mut self, message: &Message) -> Option<Message> {
         let request: Result<Request, _> = serde_json::from_str(message.body.get());
         let mut answer = match (&request, message.dest.as_str()) {
-            (Err(error), "lin-kv" | "seq-kv" | "lww-kv" | "lin-tso") => {
-                refusal(errors::MALFORMED, &error.to_string())
-            }
+            (Err(error), name) if NAMES.contains(&name) => refusal(errors::MALFORMED, &error.to_string()),
             (Ok(request), "lin-kv") => apply(&mut self.linearizable, request),
             (Ok(request), "seq-kv") => self.sequential.apply(&message.src, request),
             (Ok(request), "lww-kv") => self.last_write_wins.apply(request),

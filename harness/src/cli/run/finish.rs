@@ -14,10 +14,9 @@ use tokio::runtime::Runtime;
 use super::super::{print, print_painted, say, terminal, units};
 use crate::plan::quoted;
 use crate::progress::{self, Progress};
-use crate::run::judge::DOUBT;
 use crate::run::phases::Story;
 use crate::run::times::Times;
-use crate::run::{directory, holes, messages, useless};
+use crate::run::{directory, holes, messages, remarks, useless};
 
 /// The progress message while only the report is missing.
 const STILL_TO_COME: &str = "still to come: the report";
@@ -137,11 +136,9 @@ impl Ending<'_> {
         if let Some(note) = partita_reports::no_failover(&run) {
             run.summary.facts.insert("failover".to_owned(), note);
         }
-        if let Some(doubt) = run.summary.facts.get(DOUBT)
-            && !self.json
-        {
+        for (name, text) in remarks::shown(&run.summary).filter(|_| !self.json) {
             self.progress.make_room();
-            print(&format!("  {DOUBT}: {doubt}\n\n"));
+            print(&terminal::fitted(&format!("  {name}: {text}\n\n")));
         }
         for name in useless::FACTS {
             if let Some(fact) = run.summary.facts.get(name).filter(|_| !self.json) {

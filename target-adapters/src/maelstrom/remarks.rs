@@ -1,0 +1,128 @@
+//! What bridges and clients notice about the nodes of one cluster.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+use crate::Remark;
+
+/// How much of a node's output is quoted, in characters.
+const QUOTED_MAX: usize = 200;
+
+/// What was noticed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Kind {
+    /// A node has not answered `init` yet, ...
+    Late,
+    /// ... or not in time, ...
+    Unanswered,
+    /// ... or it has now.
+    Up,
+    MalformedMessage,
+    UnknownReceiver,
+    MalformedReply,
+    /// A request timed out, which only counts while nothing else explains it and none was ever answered.
+    Silent,
+    /// A line on standard output that was not meant as a message.
+    Chatter,
+    /// A node was started again and found no files.
+    Forgetful,
+}
+
+/// A line from a bridge to the controller.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Report {
+    pub(super) kind: Kind,
+    pub(super) node: String,
+    /// A sentence without its subject, which is the node.
+    pub(super) text: String,
+}
+
+/// The first report of each kind by each node.
+#[derive(Debug, Default)]
+pub(super) struct Remarks {
+    reports: Mutex<BTreeMap<Kind, BTreeMap<String, String>>>,
+    /// Whether any client has had a reply.
+    pub(super) has_reply: AtomicBool,
+}
+
+impl Remarks {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Kind, BTreeMap<String, String>>> {
+        self.reports.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn add(&self, Report { kind, node, text }: Report) {
+        let mut all = self.lock();
+        if kind == Kind::Up {
+            for over in [Kind::Late, Kind::Unanswered] {
+                all.entry(over).or_default().remove(&node);
+            }
+        }
+        all.entry(kind).or_default().entry(node).or_insert(text);
+    }
+
+    /// One of each kind: all nodes run the same program.
+    pub(super) fn told(&self) -> Vec<Remark> {
+        let all = self.lock();
+        let is_lost = [Kind::MalformedMessage, Kind::UnknownReceiver]
+            .iter()
+            .any(|kind| all.contains_key(kind));
+        let told = |(kind, nodes): (&Kind, &BTreeMap<String, String>)| {
+            let (node, text) = nodes.first_key_value()?;
+            let text = format!("node {node} {text}");
+            Some(match kind {
+                Kind::Up => return None,
+                Kind::Silent if is_lost || self.has_reply.load(Relaxed) => return None,
+                Kind::Late | Kind::Chatter => Remark::Note(text),
+                Kind::Unanswered => Remark::NoStart(text),
+                Kind::MalformedMessage | Kind::UnknownReceiver | Kind::MalformedReply | Kind::Silent => {
+                    Remark::Breach(text)
+                }
+                Kind::Forgetful => Remark::Hint(text),
+            })
+        };
+        all.iter().filter_map(told).collect()
+    }
+}
+
+/// The beginning of what a node wrote, fit for a terminal.
+pub(super) fn quoted(text: &str) -> String {
+    let mut characters = text.trim().chars();
+    let mut quoted = String::new();
+    for character in characters.by_ref().take(QUOTED_MAX) {
+        match character {
+            '"' | '\'' | '\\' => quoted.push(character),
+            _ => quoted.extend(character.escape_debug()),
+        }
+    }
+    let more = if characters.next().is_some() { "..." } else { "" };
+    format!("`{quoted}{more}`")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_node_is_forgiven_when_it_answers() {
+        let remarks = Remarks::default();
+        let add = |kind, node: &str| {
+            let (node, text) = (node.to_owned(), "is late".to_owned());
+            remarks.add(Report { kind, node, text });
+            remarks.told()
+        };
+        add(Kind::Late, "n2");
+        assert_eq!(add(Kind::Late, "n1"), [Remark::Note("node n1 is late".into())]);
+        assert_eq!(add(Kind::Up, "n1"), [Remark::Note("node n2 is late".into())]);
+        assert_eq!(add(Kind::Up, "n2"), []);
+    }
+
+    #[test]
+    fn what_a_node_wrote_stays_text() {
+        assert_eq!(quoted("{\"a\": \x1b[2J\r1}\n"), r#"`{"a": \u{1b}[2J\r1}`"#);
+        assert_eq!(quoted(&"é".repeat(300)), format!("`{}...`", "é".repeat(200)));
+    }
+}
