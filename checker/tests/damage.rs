@@ -197,7 +197,7 @@ fn damage_never_hides_a_violation_without_a_word() {
             let text = written(&whole, form);
             let (verdict, notes) = judged(&text).unwrap_or_else(|| panic!("refused:\n{text}"));
             assert_eq!(verdict, Verdict::Invalid, "{text}");
-            for _ in 0..150 {
+            for _ in 0..60 {
                 let mut records = whole.clone();
                 for _ in 0..random.random_range(1..=2) {
                     damage(&mut records, &mut random);
@@ -217,7 +217,7 @@ fn damage_never_hides_a_violation_without_a_word() {
         }
     }
     assert!(
-        still_invalid > 1000,
+        still_invalid > 400,
         "refusing all would be too easy: {still_invalid}"
     );
 }

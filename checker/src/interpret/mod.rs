@@ -117,6 +117,7 @@ pub fn interpret(
     missing::settle(&mut history, &*specification)?;
     history = until_empty(history, functions, &mut notes)?;
     notes.extend(types::settle(&mut history, options)?);
+    shapes::has_values(&history, model, options)?;
     agreement::values(&history, &*specification)?;
     if named.is_none() && model.name == DEFAULT.name {
         model = shapes::registers(&mut history, options, &mut notes)?;

@@ -6,7 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::{Misfit, Note, transactions};
 use crate::answers::shown;
 use crate::model::transaction::{TXN, is_transaction};
-use crate::model::{Before, DEFAULT, Model, Options};
+use crate::model::{ALL, Before, DEFAULT, Model, Options};
 use crate::{Verdict, check};
 
 /// So many different results of the right kind, none of which anybody wrote, show that values are encoded in some other way.
@@ -131,6 +131,22 @@ pub(super) fn versions(
     Ok(Model::by_name(name))
 }
 
+/// Refuses a history whose values were lost on the way: whatever the system did, null would be read where null was written.
+pub(super) fn has_values(history: &History, model: &Model, options: &Options) -> Result<(), Misfit> {
+    let mut changes = history
+        .operations()
+        .filter(|it| matches!(it.f, "write" | "append" | "add" | "cas"))
+        .peekable();
+    let is_empty =
+        options.initial.is_null() && (options.before == Before::Same || options.before == Before::nothing());
+    let is_ours = ALL.iter().any(|ours| ours.name == model.name);
+    if is_ours && is_empty && changes.peek().is_some() && changes.all(|it| it.input.is_null()) {
+        let why = "no write has a value: put it into `value`, or name its column, as in --columns value=NAME";
+        return Err(misfit(history, model.name, why.to_owned()));
+    }
+    Ok(())
+}
+
 /// What sort of thing a value is. The text of a number is a number.
 fn sort(value: &Value) -> &'static str {
     match value {
@@ -163,10 +179,6 @@ pub(super) fn registers(
         matches!(&options.before, Before::Each(each) if !each.is_empty()) || options.before == Before::Any;
     if written.is_empty() || results.clone().any(|result| written.contains(result)) {
         return Ok(DEFAULT);
-    }
-    if written.iter().all(|value| value.is_null()) && !is_known && options.initial.is_null() {
-        let why = "no write has a value: put it into `value`, or name its column, as in --columns value=NAME";
-        return Err(misfit(history, DEFAULT.name, why.to_owned()));
     }
     let different: FxHashSet<&Value> = results
         .clone()

@@ -80,7 +80,7 @@ fn keys_inside_values_are_found() {
     let pairs = one_by_one(&[("write", "[1,2]", "[1,2]"), ("read", "null", "[1,2]")]);
     let (verdict, _, notes) = judge_plainly(pairs.clone());
     assert_eq!((verdict, notes), (Verdict::Valid, vec![]));
-    let taken = interpret(pairs, None, Some(true), &Options::default()).unwrap();
+    let taken = interpret(pairs, Model::by_name("register"), Some(true), &Options::default()).unwrap();
     assert_eq!(taken.history.operation(0).key, Some(&1.into()));
 }
 

@@ -153,15 +153,18 @@ impl Member {
     }
 
     /// What it may be, and the column in `--columns` that is that.
-    fn meaning(&self, has_keys: bool, lacks_values: bool) -> Option<(&'static str, &'static str)> {
+    fn meaning(&self, has_keys: bool, lacking: Option<&'static str>) -> Option<(&'static str, &'static str)> {
         let is_inner_id = self.is_inner && (self.is(&["id"]) || self.is(KEYS) && has_keys);
         if self.is(HARMLESS) && !self.is(VALUES) || is_inner_id {
             None
         } else if self.is_instead_of_value
             && (self.is(VALUES) && !self.is(HARMLESS)
-                || lacks_values && !self.is_beside_value && !self.is(&["id"]))
+                || lacking.is_some() && !self.is_beside_value && !self.is(&["id"]))
         {
-            Some(("may hold the value of operations that have none", "value"))
+            Some((
+                "may hold the value of operations that have none",
+                lacking.unwrap_or("value"),
+            ))
         } else if self.is(HARMLESS) {
             None
         } else if self.is(DOUBTS) && (self.says_yes || self.says_error) {
@@ -188,7 +191,7 @@ impl Member {
         } else if self.is_inner {
             Some((
                 "is part of arguments or results, and nothing says what it means",
-                "OURS",
+                "input",
             ))
         } else {
             None
@@ -259,17 +262,20 @@ impl Unused {
         }
         let has_keys =
             history.operations().any(|it| it.key.is_some() || it.f == "txn") || history.has_keys_in_values();
-        let lacks_values = lacks_values(history);
+        let lacking = lacking(history);
         for member in self
             .members
             .iter()
             .filter(|member| !self.columns.ignores(&member.name))
         {
-            let Some((what, ours)) = member.meaning(has_keys, lacks_values) else {
+            let Some((what, ours)) = member.meaning(has_keys, lacking) else {
                 continue;
             };
             let name = &member.name;
             let to_use = match can_name(ours) {
+                true if member.is_inner && ours == "input" => {
+                    format!("--columns input={name}, or another of our columns, uses it")
+                }
                 true => format!("--columns {ours}={name} uses it"),
                 false => "put what it says into `:type` or `:value`".to_owned(),
             };
@@ -297,8 +303,8 @@ impl Unused {
     }
 }
 
-/// Whether no write has a value, or no read found one.
-fn lacks_values(history: &History) -> bool {
+/// The column that is lacking if no write has a value, or no read found one.
+fn lacking(history: &History) -> Option<&'static str> {
     let names = history.functions();
     let called = |wanted: &[&str]| -> Vec<&str> {
         let names = names.iter().copied();
@@ -310,6 +316,12 @@ fn lacks_values(history: &History) -> bool {
     );
     let mut written = history.operations().filter(|it| writes.contains(&it.f));
     let mut found = history.operations().filter(|it| reads.contains(&it.f));
-    !writes.is_empty()
-        && (written.all(|it| it.input.is_null()) || !reads.is_empty() && found.all(|it| it.output.is_null()))
+    let lacks_input = !writes.is_empty() && written.all(|it| it.input.is_null());
+    let lacks_output = !writes.is_empty() && found.all(|it| it.output.is_null());
+    match (lacks_input, lacks_output) {
+        (true, true) => Some("value"),
+        (true, false) => Some("input"),
+        (false, true) if !reads.is_empty() => Some("output"),
+        (false, _) => None,
+    }
 }

@@ -420,6 +420,8 @@ fn nothing_done_is_not_a_pass_and_nonsense_is_an_error() {
     );
     assert_eq!(
         error("kv", "read", Value::List(vec![int(1)])),
-        "event 0 (`read` by process 3): the model `kv` holds strings, and this is a list"
+        "event 0 (`read` by process 3): no result of `read` that holds a value was understood, so the client, its \
+         definition or the model does not fit the system; the first answer was `[1]` (the model `kv` holds strings, and \
+         this is a list)"
     );
 }

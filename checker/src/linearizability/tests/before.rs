@@ -268,9 +268,7 @@ fn any_beginning_is_one_that_all_agree_on() {
             let (analysis, witnesses) = check_with_witness(&history, model, &options, &|| false).unwrap();
             let expected = match (
                 from.is_empty(),
-                history
-                    .operations()
-                    .any(|it| it.outcome == crate::history::Outcome::Ok),
+                crate::answers::unexercised(&history, &*(model.specification)(&options)).is_none(),
             ) {
                 (true, _) => Verdict::Invalid,
                 (false, true) => Verdict::Valid,
