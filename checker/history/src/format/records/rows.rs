@@ -399,6 +399,10 @@ fn settle(row: &mut Row, f: &str) -> Result<(), ReadError> {
             }
             row.output = None;
         }
+        // Go leaves `""` or 0 where nothing was there to be taken.
+        (_, Some(Value::Str(_) | Value::Int(0))) if row.details.found == Some(false) => {
+            row.output = Some(Value::Null);
+        }
         _ => {}
     }
     Ok(())
