@@ -10,7 +10,8 @@ use crate::{Event, EventType, OpEvent, Operation, Outcome, PairingError, Value};
 impl History {
     /// The names of all functions that were invoked, in alphabetical order.
     pub fn functions(&self) -> Vec<&str> {
-        let mut used = vec![false; usize::from(u16::MAX)];
+        let names = self.f.iter().max().map_or(0, |&last| usize::from(last) + 1);
+        let mut used = vec![false; names];
         self.f.iter().for_each(|&f| used[usize::from(f)] = true);
         let numbers = (0..).zip(used).filter(|&(_, used)| used);
         let mut names: Vec<&str> = numbers.map(|(f, _)| self.names.text(f)).collect();

@@ -111,6 +111,10 @@ pub(crate) fn output(rng: &mut ChaCha8Rng, model: &str, f: &str, input: &Value, 
             let answer = |part: &Value, rng: &mut ChaCha8Rng| match part {
                 Value::List(words) if words[0] == "r".into() => {
                     let seen = [Value::Null, small(rng)].choose(rng).unwrap().clone();
+                    let seen = match model == "list-append" && !seen.is_null() {
+                        true => Value::List(vec![seen]),
+                        false => seen,
+                    };
                     Value::List(vec![words[0].clone(), words[1].clone(), seen])
                 }
                 part => part.clone(),
