@@ -386,9 +386,7 @@ mod tests {
                 engine,
                 ..Options::default()
             };
-            crate::check(&history, model, &options, &|| false)
-                .unwrap()
-                .verdict
+            crate::check(&history, model, &options, &|| false).unwrap().keys[0].verdict
         };
         let register = Model::by_name(own.name).unwrap();
         assert_eq!(verdict(register, Engine::Monitor), Verdict::Valid);

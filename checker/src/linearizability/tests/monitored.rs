@@ -308,7 +308,7 @@ fn a_monitor_alone_says_why_it_cannot_judge() {
     );
     for engine in [Engine::Auto, Engine::Search] {
         let analysis = judge("register", engine, 0);
-        assert_eq!(analysis.verdict, Verdict::Valid);
+        assert_eq!(analysis.keys[0].verdict, Verdict::Valid);
         assert!(analysis.keys[0].configurations > 0);
     }
 }
