@@ -143,8 +143,12 @@ impl Tally {
 
     /// Whether an unreadable result of this function is the system's fault.
     pub(crate) fn blames_system(&self, f: &str) -> bool {
-        let counts = self.0.get(f);
-        counts.is_some_and(|counts| counts.understood >= counts.acknowledged_otherwise.max(1))
+        let is_understood = |counts: &Counts| counts.understood >= counts.acknowledged_otherwise.max(1);
+        match self.0.get(f) {
+            Some(counts) => is_understood(counts),
+            // These read in order to change, and never give a value of their own: reads show that values are understood.
+            None => matches!(f, "cas" | "transfer") && self.0.get("read").is_some_and(is_understood),
+        }
     }
 }
 

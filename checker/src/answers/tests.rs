@@ -105,6 +105,20 @@ fn an_unreadable_answer_is_a_violation_once_another_was_understood() {
 }
 
 #[test]
+fn a_compare_and_set_that_meets_damage_is_a_violation_once_a_read_was_understood() {
+    let damaged = [("write", "7", "7"), ("cas", "[7,8]", DAMAGED)];
+    assert!(
+        judged("cas-register", &damaged)
+            .0
+            .unwrap_err()
+            .is_not_understood()
+    );
+    let (offline, online) = judged("cas-register", &[&damaged[..], &[("read", "null", "7")]].concat());
+    assert_eq!(offline.unwrap().verdict, Verdict::Invalid);
+    assert!(matches!(online, Standing::Violated(_)), "{online:?}");
+}
+
+#[test]
 fn so_it_is_where_histories_are_judged_as_a_whole() {
     let (append, write, read) = (r#"[["append","x",7]]"#, r#"[["w","x",7]]"#, r#"[["r","x",null]]"#);
     let inner = format!(r#"[["r","x",{DAMAGED}]]"#);
