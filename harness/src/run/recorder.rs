@@ -112,7 +112,7 @@ impl Recorder {
 
     /// How writes were served so far.
     pub(super) fn service(&self) -> Service {
-        self.lock().service
+        self.lock().service.clone()
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {

@@ -1,12 +1,14 @@
 //! Whether the system serves writes, while the run goes on. `partita_reports::tested` measures the same afterwards.
 
+use std::collections::BTreeMap;
+
 use partita_history::{EventType, OpEvent};
 
 /// From this length on, a time in which writes wait is an outage, in milliseconds.
 const OUTAGE_MS_MIN: u64 = 500;
 
 /// How writes were served so far. Times are in milliseconds since the start of the run.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Service {
     /// Writes that have not ended.
     open: u32,
@@ -18,15 +20,20 @@ pub(super) struct Service {
     serving_since: u64,
     /// All outages that have ended, together.
     past_outages: u64,
+    /// When the last read was sent to each node.
+    last_reads: BTreeMap<String, u64>,
 }
 
 impl Service {
     /// An operation began or ended.
     pub(super) fn note(&mut self, event: &OpEvent) {
+        let now = event.time / 1_000_000;
         if matches!(event.f.as_str(), "read" | "peek" | "contains") {
+            if let (EventType::Invoke, Some(node)) = (event.kind, &event.node) {
+                self.last_reads.insert(node.clone(), now);
+            }
             return;
         }
-        let now = event.time / 1_000_000;
         if event.kind == EventType::Invoke {
             self.open += 1;
             self.waiting_since.get_or_insert(now);
@@ -53,6 +60,11 @@ impl Service {
     /// All outages together, the present one included.
     pub(super) fn outages(&self, now: u64) -> u64 {
         self.past_outages + self.outage(now)
+    }
+
+    /// When the last read was sent to this node, if that is known.
+    pub(super) fn last_read(&self, node: &str) -> Option<u64> {
+        self.last_reads.get(node).copied()
     }
 
     /// Whether any write was ever answered.
@@ -88,7 +100,7 @@ mod tests {
                 time: ms * 1_000_000,
                 ..OpEvent::new(0, kind, f, Value::Null)
             });
-            service
+            service.clone()
         };
         note(0, EventType::Invoke, "write");
         assert_eq!(note(10, EventType::Ok, "write").outages(5_000), 0, "nobody asks");

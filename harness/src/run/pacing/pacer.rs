@@ -38,6 +38,9 @@ const RATE_MIN: f64 = 100.0;
 /// For how long a rate is measured, at least.
 const RATE_WINDOW: u64 = 1_000;
 
+/// For how long a read counts as just sent.
+const FRESH_READ: u64 = 50;
+
 /// With less time left than this, no fault begins.
 const SHORTEST: u64 = 100;
 
@@ -115,8 +118,18 @@ struct Begun {
     least: u64,
     state: State,
     hit: Hit,
+    /// Whether it measures an election that is not over.
+    is_measuring: bool,
     /// Whether it stays in force until another node leads.
     is_held: bool,
+}
+
+impl Begun {
+    /// Whether another node leads than the one that it deposed.
+    fn is_replaced(&self, moment: Moment<'_>) -> bool {
+        let deposed = self.hit.deposed.as_ref();
+        deposed.is_some_and(|deposed| moment.leaders.iter().any(|leader| leader != deposed))
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -208,6 +221,7 @@ impl Pacer {
                 least: 0,
                 state: State::Injecting,
                 hit: Hit::default(),
+                is_measuring: false,
                 is_held: false,
             });
             self.open.insert(position);
@@ -218,16 +232,16 @@ impl Pacer {
 
     /// A fault is in force.
     pub(super) fn injected(&mut self, position: usize, now: u64, mut hit: Hit) {
+        hit.deposed = hit.deposed.filter(|_| self.limits.measures);
         // Beside another fault, a majority may be missing.
-        hit.deposed = hit
-            .deposed
-            .filter(|_| self.open.len() == 1 && self.limits.measures);
-        let is_held = hit.deposed.is_some() && self.wants_election(position);
+        let is_measuring = hit.deposed.is_some() && self.open.len() == 1;
+        let is_held = is_measuring && self.wants_election(position);
         if is_held {
             self.held.insert(self.drawn[position].fault.clone());
         }
         let begun = &mut self.begun[position];
-        (begun.state, begun.hit, begun.is_held) = (State::InForce { since: now }, hit, is_held);
+        (begun.state, begun.hit) = (State::InForce { since: now }, hit);
+        (begun.is_measuring, begun.is_held) = (is_measuring, is_held);
     }
 
     /// A fault was healed, or skipped.
@@ -291,13 +305,11 @@ impl Pacer {
 
     fn watch_election(&mut self, position: usize, since: u64, moment: Moment<'_>) {
         let begun = &mut self.begun[position];
-        if self.open.len() > 1 {
-            begun.hit.deposed = None;
-        }
-        let is_replaced = |deposed: &mut String| moment.leaders.iter().any(|leader| leader != deposed);
-        if begun.hit.deposed.take_if(is_replaced).is_none() {
+        begun.is_measuring &= self.open.len() == 1;
+        if !(begun.is_measuring && begun.is_replaced(moment)) {
             return;
         }
+        begun.is_measuring = false;
         let election = moment.now.saturating_sub(since);
         self.measured.elections.push(election);
         if std::mem::take(&mut begun.is_held) {
@@ -321,7 +333,20 @@ impl Pacer {
             && now >= since + begun.least
             && (!self.is_within_budget(self.scaled(DRAWN_ELECTION), moment)
                 || self.lacks_operations(0, moment));
-        is_wasted || now >= since + begun.length
+        // A replaced leader may answer wrongly only for a moment after it returns, so a read should be waiting for it then,
+        // and not be about to time out.
+        let last_read = begun
+            .hit
+            .deposed
+            .as_ref()
+            .and_then(|node| moment.service.last_read(node));
+        let awaits_read = begun.is_replaced(moment) && last_read.is_some_and(|sent| now > sent + FRESH_READ);
+        let longer = if awaits_read {
+            self.scaled(DRAWN_ELECTION)
+        } else {
+            0
+        };
+        is_wasted || now >= since + begun.length + longer
     }
 
     fn is_to_begin(&self, moment: Moment<'_>) -> bool {

@@ -230,6 +230,46 @@ fn a_system_that_never_comes_back_does_not_hold_the_run() {
 }
 
 #[test]
+fn a_replaced_leader_returns_when_a_read_has_just_been_sent_to_it() {
+    let mut pacer = Pacer::new(drawn("pause:leader", 1).faults[..1].to_vec(), 1, OPEN);
+    let mut service = Service::default();
+    let healed = (0..20_000).step_by(TICK as usize).find(|&now| {
+        let mut note = |kind, f| {
+            service.note(&OpEvent {
+                time: now * 1_000_000,
+                node: Some("n1".into()),
+                ..OpEvent::new(0, kind, f, Value::Null)
+            });
+        };
+        note(EventType::Invoke, "write");
+        note(EventType::Ok, "write");
+        if now % 1_000 == 770 {
+            note(EventType::Invoke, "read");
+        }
+        let steps = pacer.steps(Moment {
+            now,
+            service: &service,
+            invoked: now,
+            leaders: &[if now < 3_500 { "n1" } else { "n2" }.to_owned()],
+            is_violated: false,
+        });
+        if steps == [Step::Inject(0)] {
+            let deposed = Some("n1".to_owned());
+            pacer.injected(
+                0,
+                now,
+                Hit {
+                    deposed,
+                    restarts: false,
+                },
+            );
+        }
+        steps == [Step::Heal(0)]
+    });
+    assert_eq!(healed.map(|now| now % 1_000), Some(770));
+}
+
+#[test]
 fn only_our_default_rate_is_lowered_and_never_below_a_hundred() {
     let rate = |rate, is_rate_open| {
         let limits = Limits {
