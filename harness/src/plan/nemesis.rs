@@ -45,7 +45,19 @@ pub(super) struct Drawn {
 /// Draws a schedule from the faults asked for: `kill` in all its shapes, `kill:leader` in one, `partition:n1>n2+n3`
 /// over these links, or a set of faults. With `--nemesis-interval` it has the same faults, closer together or further apart.
 pub(super) fn draw(options: &Options, ground: &Ground<'_>) -> anyhow::Result<Drawn> {
-    let (kinds, left_out) = ground.kinds(&options.nemesis)?;
+    let (mut kinds, left_out) = ground.kinds(&options.nemesis)?;
+    if options.nemesis_interval_ms.is_none() && !ground.target.is_ours() {
+        let has_shapes = |name: &str| {
+            options
+                .nemesis
+                .iter()
+                .any(|asked| matches!(named(asked), (fault, Some(_)) if fault == name))
+        };
+        kinds
+            .iter_mut()
+            .filter(|kind| !has_shapes(&kind.name))
+            .for_each(favour_the_leader);
+    }
     let interval = options.nemesis_interval_ms.unwrap_or(DRAWN_INTERVAL_MS);
     let after_first = options.time_limit_ms.saturating_sub(FIRST_MS) * DRAWN_INTERVAL_MS / interval;
     let load_ms = options.time_limit_ms.min(FIRST_MS) + after_first;
@@ -58,6 +70,15 @@ pub(super) fn draw(options: &Options, ground: &Ground<'_>) -> anyhow::Result<Dra
         fault.for_ms = fault.for_ms * interval / DRAWN_INTERVAL_MS;
     }
     Ok(Drawn { faults, left_out })
+}
+
+/// Repeats the shapes that hit the leader until they are half of all. At the pace of other systems few faults fit into a run,
+/// and what shows at a change of leaders is a race that one try often loses.
+fn favour_the_leader(kind: &mut FaultKind) {
+    let leaders = kind.shapes.iter().filter(|shape| faults::hits_leader(shape));
+    let leaders: Vec<String> = leaders.cloned().collect();
+    let lacking = kind.shapes.len().saturating_sub(2 * leaders.len());
+    kind.shapes.extend(leaders.into_iter().cycle().take(lacking));
 }
 
 impl Ground<'_> {
@@ -371,6 +392,28 @@ mod tests {
         assert!(plan.left_out["kill"].contains("--nemesis standard,kill"));
         let plan = ask("maelstrom", &["standard", "kill"], |_| None).unwrap();
         assert!(names(&plan).contains("kill") && plan.left_out.is_empty());
+    }
+
+    #[test]
+    fn every_other_fault_hits_the_leader_of_another_system_unless_shapes_are_named() {
+        let leaders = |line: &str| -> Vec<bool> {
+            let plan = asked(&format!("{line} --time-limit 60s")).unwrap();
+            plan.faults[..6]
+                .iter()
+                .map(|fault| fault.shape == "leader")
+                .collect()
+        };
+        assert_eq!(
+            leaders("etcd --nemesis pause"),
+            [true, false, true, false, true, false]
+        );
+        for line in [
+            "raft --nemesis pause",
+            "etcd --nemesis pause --nemesis-interval 2s",
+            "etcd --nemesis pause:leader,pause:one,pause:all",
+        ] {
+            assert_eq!(leaders(line)[..3], [true, false, false], "{line}");
+        }
     }
 
     #[test]

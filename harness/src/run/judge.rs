@@ -92,8 +92,10 @@ pub(crate) fn judge(
     } else {
         recovery(observed, history, has_leader)
     };
+    // The checker may have found the same, and says it first.
+    let answers = useless::answers(history).filter(|_| linearizability.checker != useless::ANSWERS);
     summary.checks = vec![linearizability];
-    summary.checks.extend(useless::answers(history));
+    summary.checks.extend(answers);
     summary.checks.extend(observed.invariants.clone());
     // Of a cluster that already ran we see no processes.
     let processes = plan.attach.is_empty().then(|| processes(observed));

@@ -69,7 +69,7 @@ impl Judging {
                 Ok(judged) => judged,
                 Err(error) if error.is_not_understood() => {
                     let analysis = Analysis {
-                        checker: "answers".to_owned(),
+                        checker: super::useless::ANSWERS.to_owned(),
                         model: model.name.to_owned(),
                         verdict: Verdict::NotExercised,
                         reason: format!("nothing could be judged: {error}"),
