@@ -111,8 +111,17 @@ pub(super) fn choose(
         return Ok(wanted);
     };
     let fitting = fitting(history, options);
+    // Nothing tells a counter from a set but that nothing is added twice.
+    let mut added = FxHashSet::default();
+    let is_unread_set = history.operations().all(|it| match it.f {
+        "add" => added.insert((it.key, it.input)) && (it.output.is_null() || it.output == it.input),
+        _ => it.outcome != Outcome::Ok,
+    });
+    let set = fitting
+        .iter()
+        .find(|model| is_unread_set && model.name == "grow-only-set");
     if named.is_none()
-        && let Some(best) = fitting.first()
+        && let Some(best) = set.or(fitting.first())
     {
         return Ok(best);
     }

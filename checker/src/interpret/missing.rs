@@ -1,13 +1,18 @@
 //! "No such key" is an answer, and so is the value that a language has for what was never set.
 
 use partita_history::format::is_no_such_key;
-use partita_history::{History, Operation, Outcome, PairingError, Value, counted};
+use partita_history::{EventType, History, Operation, Outcome, PairingError, Value, counted};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::model::{Before, Model, Options, Specification};
+use super::Note;
+use crate::model::{Before, DEFAULT, Function, Model, Options, Specification};
 
 /// Takes reads that ended in such an error, or returned such words, for reads of null, and says so.
-pub(super) fn settle(history: &mut History, specification: &dyn Specification) -> Result<(), PairingError> {
+pub(super) fn settle(
+    history: &mut History,
+    specification: &dyn Specification,
+    options: &Options,
+) -> Result<(), PairingError> {
     let is_nothing = |text: &str| matches!(text, "nil" | "(nil)" | "<nil>" | "None" | "null" | "NULL");
     let mut is_missing: FxHashMap<&str, bool> = FxHashMap::default();
     let mut found = Vec::new();
@@ -49,8 +54,11 @@ pub(super) fn settle(history: &mut History, specification: &dyn Specification) -
         let read = history.operation(id);
         read.outcome != Outcome::Ok || !written.contains(read.output)
     });
+    // Who says that keys begin as 0 says what a missing one stands for.
+    let is_zero = is_blank(&options.initial) && !written.contains(&options.initial);
+    let nothing = if is_zero { &options.initial } else { &Value::Null };
     for (id, _) in &found {
-        history.restate(*id, Outcome::Ok, &Value::Null)?;
+        history.restate(*id, Outcome::Ok, nothing)?;
     }
     if let Some((_, words)) = found.first() {
         history.notes.push(format!(
@@ -58,6 +66,51 @@ pub(super) fn settle(history: &mut History, specification: &dyn Specification) -
             counted(found.len() as u64, "operation")
         ));
     }
+    Ok(())
+}
+
+fn is_blank(value: &Value) -> bool {
+    matches!(value, Value::Null | Value::Int(0)) || *value == Value::from("")
+}
+
+/// Takes a delete beside writes for a write of what a missing key reads as.
+pub(super) fn deletes(
+    history: &mut History,
+    named: Option<&Model>,
+    options: &Options,
+    notes: &mut Vec<Note>,
+) -> Result<(), PairingError> {
+    const DELETE: Function = Function::new("delete", &["del", "remove"]);
+    let (deletes, others): (Vec<&str>, Vec<&str>) =
+        history.functions().into_iter().partition(|f| DELETE.is_called(f));
+    let specification = (DEFAULT.specification)(options);
+    let known = specification.functions();
+    let meant = |f: &str| Some(known.iter().find(|it| it.is_called(f))?.name);
+    if deletes.is_empty()
+        || !named.is_none_or(|model| matches!(model.name, "register" | "cas-register"))
+        || !others.iter().any(|f| meant(f) == Some("write"))
+        || others.iter().any(|f| meant(f).is_none())
+        // An argument may be a key or a condition.
+        || history.operations().any(|it| deletes.contains(&it.f) && !is_blank(it.input))
+    {
+        return Ok(());
+    }
+    super::rename(history, known, notes)?;
+    settle(history, &*specification, options)?;
+    let said = Some(options.initial.clone()).filter(is_blank);
+    let nothing = zero_value(history, DEFAULT, options).or(said).unwrap_or_default();
+    *history = history.retell_operations(|it| {
+        let key = it.key.map_or(String::new(), Value::to_string);
+        DELETE.is_called(it.f).then(|| match it.error {
+            Some(error) if is_no_such_key(error, &key) => {
+                vec![("read", Value::Null, EventType::Ok, nothing.clone())]
+            }
+            _ => vec![("write", nothing.clone(), it.outcome.into(), Value::Null)],
+        })
+    })?;
+    history
+        .notes
+        .push("a delete is taken for a write of what a missing key reads as".to_owned());
     Ok(())
 }
 

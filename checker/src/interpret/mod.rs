@@ -109,12 +109,13 @@ pub fn interpret(
     let named = model;
     let place = notes.len();
     shapes::transactions(&mut history, named, options, &mut notes)?;
+    missing::deletes(&mut history, named, options, &mut notes)?;
     let shown = shapes::versions(&mut history, named)?;
     let mut model = choice::choose(&history, shown, options)?;
     let specification = (model.specification)(options);
     let functions = specification.functions();
     rename(&mut history, functions, &mut notes)?;
-    missing::settle(&mut history, &*specification)?;
+    missing::settle(&mut history, &*specification, options)?;
     history = until_empty(history, functions, &mut notes)?;
     notes.extend(types::settle(&mut history, options)?);
     shapes::has_values(&history, model, options)?;

@@ -31,7 +31,10 @@ pub(super) const MODEL: Model = Model {
 pub(crate) const ADD: &str = "add";
 pub(crate) const READ: &str = "read";
 
-const FUNCTIONS: &[Function] = &[Function::new(ADD, &["insert", "sadd"]), functions::READ];
+const FUNCTIONS: &[Function] = &[
+    Function::new(ADD, &["insert", "sadd", "broadcast"]),
+    functions::READ,
+];
 
 struct GrowOnlySet {
     start: Start,

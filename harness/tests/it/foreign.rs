@@ -283,3 +283,112 @@ fn functions_and_lists_are_found_or_the_way_out_is_named() {
         "line 5",
     );
 }
+
+/// As [`expect`], of a table whose rows follow each other in time.
+#[track_caller]
+fn expect_table(rows: &str, options: &str, code: i32, words: &str) {
+    let row = |(n, row)| match n {
+        0 => format!("start,end,{row}\n"),
+        _ => format!("{n}0,{n}5,{row}\n"),
+    };
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("table.csv");
+    std::fs::write(&file, rows.split(' ').enumerate().map(row).collect::<String>()).unwrap();
+    expect(&file, options, code, words);
+}
+
+#[test]
+fn a_result_that_is_not_ok_hides_no_loss() {
+    let go = |rows: &str, options, code, words| {
+        expect_table(
+            &format!("op,Input.Value,Output.Value,Output.Ok {rows}"),
+            options,
+            code,
+            words,
+        );
+    };
+    let lost = "put,1,0,true get,0,1,true get,0,0,false";
+    go(lost, "", 254, "--columns found=Ok");
+    go(&lost.replacen("true", "false", 1), "", 254, "--columns found=Ok");
+    go(lost, "--columns found=Ok", 1, "");
+    go(lost, "--columns status=Ok", 0, "");
+    go("get,0,0,false put,1,0,true get,0,1,true", "", 0, "");
+    go(
+        "put,1,0,true put,2,0,false get,0,1,true get,0,0,false",
+        "",
+        0,
+        "counts as unknown",
+    );
+    go(
+        "put,1,0,false put,2,0,false get,0,1,true",
+        "",
+        1,
+        "nothing was found",
+    );
+    go(
+        "get,0,0,false put,1,0,false put,2,0,false get,0,2,true",
+        "",
+        0,
+        "",
+    );
+    go("enqueue,1,0,true dequeue,0,0,false", "", 1, "");
+    go("enqueue,1,0,true dequeue,0,1,true dequeue,0,0,false", "", 0, "");
+}
+
+#[test]
+fn an_odd_column_is_refused_only_if_it_may_matter() {
+    for name in ["hung", "client_timeout"] {
+        let rows = format!("op,value,{name} put,1,false put,2,true get,1,false");
+        expect_table(&rows, "", 254, &format!("unknown={name}"));
+        expect_table(&rows, &format!("--columns unknown={name}"), 0, "");
+    }
+    expect_table("op,value,hit put,1,false get,1,true get,1,false", "", 0, "");
+    expect_table(
+        "op,value,data_center,error_count get,,a,0 put,1,b,1 get,1,a,0",
+        "",
+        0,
+        "",
+    );
+    expect_table("op,value,rev put,1,0 put,2,0 get,2,", "", 254, "`rev`");
+    let lost = "op,value,status,message put,1,ok, get,1,ok, get,,error,NotFound";
+    expect_table(lost, "", 254, "error=message");
+    expect_table(lost, "--columns error=message", 1, "");
+    let reason = [(":error :timeout", ":reason :not-found")];
+    expect_changed("set-never-read.edn", &reason, "", 254, "`reason`");
+}
+
+#[test]
+fn a_refused_write_did_nothing_and_may_have_found_nothing() {
+    expect_table("op,value,error put,1, put,2,ErrVersion get,2,", "", 1, "");
+    expect_table("op,value,if_version,error put,1,0, put,2,1,ErrNoKey", "", 1, "");
+    expect_table("op,value,if_version,error put,2,1,ErrNoKey put,1,0,", "", 0, "");
+    expect_table("op,value,error get,,NotFound put,1, get,1,", "--initial 0", 0, "");
+    expect_table("op,value,error put,0, get,,NotFound", "--initial 0", 1, "");
+}
+
+#[test]
+fn a_delete_leaves_nothing() {
+    expect_table(
+        "op,value,error put,1, del,, get,,NotFound",
+        "",
+        0,
+        "a delete is taken",
+    );
+    expect_table("op,value,error put,1, del,, get,1,", "", 1, "");
+    expect_table("op,value,error put,1, del,,timeout get,1,", "", 0, "");
+    expect_table("op,value,error put,1, del,,NotFound", "", 1, "");
+    expect_table(
+        "op,Input.Value,Output.Value put,1,0 delete,0,0 get,0,0",
+        "",
+        0,
+        "",
+    );
+    expect_table("op,value put,1 delete,1 get,", "", 254, "--functions");
+}
+
+#[test]
+fn what_is_added_or_broadcast_is_in_a_set() {
+    expect(&sample("set-never-read.edn"), "", 3, "`grow-only-set`");
+    expect_table("op,value broadcast,1 read,[1]", "", 0, "`broadcast` for `add`");
+    expect_table("op,value broadcast,1 read,[]", "", 1, "");
+}

@@ -21,6 +21,7 @@ const FILLERS: &[&str] = &[
     "exception",
     "status",
     "code",
+    "type",
     "http",
     "rpc",
     "desc",
@@ -72,6 +73,7 @@ const PHRASES: &[&str] = &[
     "nonexistent",
     "notpresent",
     "missing",
+    "miss",
     "absent",
     "enoent",
     "nokey",
@@ -81,7 +83,7 @@ const PHRASES: &[&str] = &[
     "notfound404",
     "notfoundnotfound",
 ];
-const WITH_SUBJECT: &[&str] = &["no", "nosuch", "nofound", "unknown", "miss", "not"];
+const WITH_SUBJECT: &[&str] = &["no", "nosuch", "nofound", "unknown", "not"];
 
 /// The words of a name or a sentence, in lower case: `ErrNoKey` has three.
 pub(super) fn words(text: &str) -> Vec<String> {
@@ -113,7 +115,10 @@ pub(super) fn words(text: &str) -> Vec<String> {
 pub fn is_no_such_key(error: &str, key: &str) -> bool {
     let mut words = words(error);
     let whole = words.concat();
-    if whole == "redisnil" || CERTAIN.iter().any(|phrase| whole.contains(phrase)) {
+    if whole == "redisnil"
+        || whole.starts_with("keyerror")
+        || CERTAIN.iter().any(|phrase| whole.contains(phrase))
+    {
         return true;
     }
     let says_so = |words: &[String]| {
@@ -166,6 +171,8 @@ mod tests {
             "memcache: cache miss",
             "KeeperErrorCode = NoNode for /r/7",
             "ENOENT",
+            "KeyError: 'r/7'",
+            "{:type :not-found}",
         ] {
             assert!(is_no_such_key(error, "r/7"), "{error}");
         }

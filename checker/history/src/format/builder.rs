@@ -2,7 +2,9 @@
 
 use rustc_hash::FxHashMap;
 
-use super::unused::{Beside, Unused};
+use super::absence::is_no_such_key;
+use super::records::functions::usual;
+use super::unused::{Beside, Unused, lacks_answer};
 use super::{Columns, Functions, Options, ReadError};
 use crate::history::Record;
 use crate::{Event, EventType, FaultEvent, History, Operation, Value};
@@ -103,16 +105,22 @@ impl Builder {
 
     /// Takes note of the members of the next event that are none of ours, each with its value as text.
     pub(super) fn pass_over(&mut self, record: &Record<'_>, members: &[(String, String)]) {
-        if members.is_empty() || matches!(record.kind, EventType::Fail | EventType::Info) {
+        if members.is_empty() {
             return;
         }
+        let f = self.functions.get(record.f).unwrap_or_else(|| usual(record.f));
+        let is_failed = matches!(record.kind, EventType::Fail | EventType::Info);
         let open = self.open_operation(record.process);
         let beside = Beside {
             is_ok: record.kind == EventType::Ok,
+            is_write: f == "write",
+            is_failed_read: is_failed && f == "read" && lacks_answer(record.error),
             lacks_value: record.value.is_null() && open.is_none_or(|open| open.input.is_null()),
         };
         for (name, text) in members {
-            self.unused.add(name, false, false, text, beside);
+            if !is_failed || beside.is_failed_read && is_no_such_key(text, "") {
+                self.unused.add(name, false, false, text, beside);
+            }
         }
     }
 

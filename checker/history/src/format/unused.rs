@@ -10,7 +10,7 @@ use crate::{History, Outcome};
 const NAMES_MAX: usize = 256;
 /// How many are named in a note.
 const NOTED_MAX: usize = 10;
-/// How many characters of a value are compared.
+/// How many bytes of a value are compared.
 const COMPARED_MAX: usize = 200;
 
 /// Words in names that say who, where and when, or how large.
@@ -59,17 +59,61 @@ const HARMLESS: &[&str] = &[
     "kind",
     "test",
     "run",
+    "count",
+    "depth",
+    "wait",
+    "hash",
+    "center",
+    "api",
+    "user",
+    "stale",
+    "cached",
+    "retried",
+    "redirected",
+    "forwarded",
+    "local",
+    "slow",
+    "sampled",
+    "warmup",
+    "sync",
 ];
 const KEYS: &[&str] = &[
-    "key", "k", "path", "name", "slot", "cell", "field", "row", "resource", "entity", "doc", "document",
-    "reg", "register", "var", "variable", "location", "account", "topic", "queue", "lock", "obj", "object",
+    "key",
+    "k",
+    "path",
+    "name",
+    "slot",
+    "cell",
+    "field",
+    "row",
+    "resource",
+    "entity",
+    "doc",
+    "document",
+    "reg",
+    "register",
+    "var",
+    "variable",
+    "location",
+    "account",
+    "topic",
+    "queue",
+    "lock",
+    "obj",
+    "object",
     "item",
+    "bucket",
+    "shard",
+    "tenant",
+    "table",
+    "collection",
+    "file",
 ];
 const VALUES: &[&str] = &[
     "value", "values", "val", "v", "data", "payload", "content", "body", "item", "element", "input", "arg",
     "args", "output", "out", "result", "ret", "got",
 ];
-const VERSIONS: &[&str] = &["version", "ver", "revision", "rev", "etag", "generation"];
+const VERSIONS: &[&str] = &["version", "ver", "revision", "rev", "etag", "generation", "match"];
 const CONDITIONS: &[&str] = &["expected", "expect", "compare", "condition"];
 /// If true, the operation did not end well.
 const DOUBTS: &[&str] = &[
@@ -126,6 +170,14 @@ pub(super) struct Beside {
     pub(super) is_ok: bool,
     /// Neither an argument nor a result was found.
     pub(super) lacks_value: bool,
+    pub(super) is_write: bool,
+    /// It is a read that is taken to have had no answer.
+    pub(super) is_failed_read: bool,
+}
+
+/// Whether an operation that ended with this error, or none, has not said that its key is missing.
+pub(super) fn lacks_answer(error: Option<&str>) -> bool {
+    !error.is_some_and(|error| is_no_such_key(error, ""))
 }
 
 #[derive(Default)]
@@ -136,6 +188,8 @@ struct Member {
     /// It is part of an argument or a result, all of which a Porcupine model is given.
     is_inner: bool,
     is_noted: bool,
+    /// What its name says, which is asked for each record.
+    is_harmless: bool,
     first: Option<String>,
     varies: bool,
     /// It said something where no value was found, and where one was.
@@ -145,6 +199,12 @@ struct Member {
     says_yes: bool,
     says_no: bool,
     says_error: bool,
+    /// It was false in a write that is taken for ok; it was true in one.
+    in_writes: [bool; 2],
+    /// It was true, and is called like a doubt, whatever else is in its name: `client_timeout`.
+    is_raised: bool,
+    /// It said "no such key" of a read without an answer.
+    says_missing: bool,
 }
 
 impl Member {
@@ -155,7 +215,12 @@ impl Member {
     /// What it may be, and the column in `--columns` that is that.
     fn meaning(&self, has_keys: bool, lacking: Option<&'static str>) -> Option<(&'static str, &'static str)> {
         let is_inner_id = self.is_inner && (self.is(&["id"]) || self.is(KEYS) && has_keys);
-        if self.is(HARMLESS) && !self.is(VALUES) || is_inner_id {
+        let doubt = ("may say that the outcome of an operation is not known", "unknown");
+        if self.says_missing {
+            Some(("may say that a read found no such key", "error"))
+        } else if self.is_raised {
+            Some(doubt)
+        } else if self.is_harmless || is_inner_id {
             None
         } else if self.is_instead_of_value
             && (self.is(VALUES) && !self.is(HARMLESS)
@@ -168,10 +233,16 @@ impl Member {
         } else if self.is(HARMLESS) {
             None
         } else if self.is(DOUBTS) && (self.says_yes || self.says_error) {
-            Some(("may say that the outcome of an operation is not known", "unknown"))
+            Some(doubt)
         } else if self.is(OUTCOMES) && (self.says_no || self.says_error && !self.is(VALUES)) {
             Some(("may say that an operation did not succeed", "status"))
-        } else if !self.varies {
+        } else if self.in_writes == [true; 2] {
+            Some((
+                "sets some writes apart, and may say that their outcome is not known",
+                "unknown",
+            ))
+        // Writes that all require version 0 are what a violation looks like.
+        } else if !(self.varies || self.is(VERSIONS) && self.first.as_deref() == Some("0")) {
             None
         } else if self.is(VERSIONS) {
             Some((
@@ -218,31 +289,42 @@ impl Unused {
         let place = self.members.iter().position(|member| member.name == name);
         if place.is_none() && self.members.len() < NAMES_MAX {
             let own = name.rsplit('.').next().filter(|_| is_inner).unwrap_or(name);
-            self.members.push(Member {
+            let mut member = Member {
                 name: name.to_owned(),
                 words: words(own),
                 is_inner,
                 is_noted,
                 ..Member::default()
-            });
+            };
+            member.is_harmless = member.is(HARMLESS) && !member.is(VALUES);
+            self.members.push(member);
         } else if place.is_none() {
             return;
         }
         let place = place.unwrap_or(self.members.len() - 1);
         let member = &mut self.members[place];
-        let text: String = text.chars().take(COMPARED_MAX).collect();
-        if matches!(text.as_str(), "" | "null" | "nil" | "[]" | "{}") {
+        let text = &text[..text.floor_char_boundary(COMPARED_MAX)];
+        if matches!(text, "" | "null" | "nil" | "[]" | "{}") {
             return;
         }
-        member.varies |= *member.first.get_or_insert_with(|| text.clone()) != text;
-        if member.is(HARMLESS) && !member.is(VALUES) {
+        member.varies |= *member.first.get_or_insert_with(|| text.to_owned()) != text;
+        member.says_missing |=
+            beside.is_failed_read && is_no_such_key(text, "") && (text != "404" || member.is(OUTCOMES));
+        if let Some(flag) = text.parse::<bool>().ok().filter(|_| beside.is_ok) {
+            member.in_writes[usize::from(flag)] |= beside.is_write;
+            member.is_raised |= flag && member.is(DOUBTS);
+        }
+        if member.is_harmless {
             return;
         }
-        let said = outcome::named(&text);
-        let is_remark = said == Some(Outcome::Ok) || is_no_such_key(&text, "");
+        // Most are numbers, of which only those of HTTP say anything.
+        let is_mute = text.len() != 3 && text.bytes().all(|byte| byte.is_ascii_digit());
+        let said = if is_mute { None } else { outcome::named(text) };
+        let may_matter = said.is_some() || beside.lacks_value && !member.is_instead_of_value;
+        let is_remark = said == Some(Outcome::Ok) || may_matter && is_no_such_key(text, "");
         member.is_instead_of_value |= beside.lacks_value && !is_remark;
         member.is_beside_value |= !beside.lacks_value;
-        if beside.is_ok {
+        if beside.is_ok && (said.is_some() || text == "1") {
             match text.to_lowercase().as_str() {
                 "true" | "yes" | "1" => member.says_yes = true,
                 "false" | "no" => member.says_no = true,

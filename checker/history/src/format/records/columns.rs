@@ -485,6 +485,8 @@ pub(super) struct Assignment {
     pub(super) places: [Option<(usize, Option<Unit>)>; COLUMNS],
     /// They are not those of the first record, of which a note tells.
     pub(super) has_new_names: bool,
+    /// The user said which is the outcome.
+    pub(super) is_status_told: bool,
 }
 
 impl Assignment {
@@ -502,6 +504,7 @@ impl Assignment {
             }
         }
         let is_told = |column| told.named.iter().any(|(told, ..)| *told == column);
+        assignment.is_status_told = is_told(Column::Status);
         let mut best = [usize::MAX; COLUMNS];
         for (place, name) in names.iter().enumerate().filter(|&(place, _)| !taken[place]) {
             if let Some((column, rank, unit)) = name.meaning()

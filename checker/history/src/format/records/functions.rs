@@ -4,6 +4,9 @@ use super::super::Functions;
 
 /// The name that all of Partita uses for a function.
 pub(in crate::format) fn usual(name: &str) -> &str {
+    if matches!(name, "read" | "write" | "cas" | "append" | "txn") {
+        return name;
+    }
     let plain: String = name
         .chars()
         .filter(|character| character.is_alphanumeric())

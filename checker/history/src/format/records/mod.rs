@@ -14,6 +14,7 @@
 
 mod cell;
 pub(super) mod columns;
+mod comma_ok;
 mod etcd;
 pub(super) mod functions;
 pub(super) mod json;
@@ -35,7 +36,7 @@ use time::{Time, Unit};
 
 use super::builder::same_key;
 use super::source::Place;
-use super::unused::{Beside, Unused};
+use super::unused::{Beside, Unused, lacks_answer};
 use super::{Options, ReadError};
 use crate::{History, Outcome, Value};
 
@@ -163,14 +164,16 @@ impl<'o> Records<'o> {
     fn pass_over(&mut self, record: &Record<'_>, row: usize) {
         let row = &self.rows.rows[row];
         let is_ok = row.outcome == Outcome::Ok;
+        let f = self.usual(&self.rows.functions.names[row.f]);
         let beside = Beside {
             is_ok,
+            is_write: f == "write",
+            is_failed_read: f == "read" && !is_ok && lacks_answer(row.error.as_deref()),
             lacks_value: (is_ok || row.end.is_none())
                 && row.input.is_null()
                 && row.output.as_ref().is_none_or(Value::is_null),
         };
-        let is_idle =
-            |column| column == Column::Expected && self.usual(&self.rows.functions.names[row.f]) == "write";
+        let is_idle = |column| column == Column::Expected && beside.is_write;
         let used = columns::all().zip(record.assignment.places);
         let used: Vec<usize> = used
             .filter_map(|(column, place)| Some(place.filter(|_| !is_idle(column))?.0))
@@ -419,7 +422,7 @@ impl<'o> Records<'o> {
 
     fn remember_doubt(&mut self, record: &Record<'_>) {
         let word = record.text(Column::Status);
-        if self.doubtful.is_none() && outcome::is_doubtful(&word) {
+        if self.doubtful.is_none() && outcome::is_doubtful(&word) && !record.is_denied() {
             self.doubtful = Some((word, record.place.line));
         }
     }

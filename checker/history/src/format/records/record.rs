@@ -137,6 +137,19 @@ impl Record<'_> {
         }
     }
 
+    /// Whether its result has `Ok: false` and no error, and nobody said what that means.
+    pub(super) fn is_denied(&self) -> bool {
+        let name = self.assignment.places[Column::Status as usize].map(|(place, _)| &self.names[place]);
+        // A plain `ok` says how it went, unless the record has another place for failures.
+        let may_be_other =
+            |name: &Name| name.name != "ok" || name.is_inner() || self.assignment.has(Column::Error);
+        name.is_some_and(|name| name.name.eq_ignore_ascii_case("ok") && may_be_other(name))
+            && !self.assignment.is_status_told
+            && self.flag(Column::Status) == Some(false)
+            && self.flag(Column::Unknown) != Some(true)
+            && self.problem().is_none()
+    }
+
     /// What it says beside argument and result.
     pub(super) fn details(&self) -> Result<Details, ReadError> {
         let version = |column| match self.text(column).as_str() {
@@ -149,6 +162,7 @@ impl Record<'_> {
         let word = word.filter(|word| !self.assignment.has(Column::Status) && outcome::named(word).is_some());
         Ok(Details {
             found: self.flag(Column::Found),
+            is_denied: self.is_denied(),
             version: version(Column::Version)?,
             if_version: version(Column::IfVersion)?,
             word: word.filter(|_| self.problem().is_none() && self.flag(Column::Unknown) != Some(true)),

@@ -59,6 +59,8 @@ pub(super) struct Row {
 pub(super) struct Details {
     /// Whether a read found its key.
     pub(super) found: Option<bool>,
+    /// Its result has `Ok: false`, and nothing says why.
+    pub(super) is_denied: bool,
     /// The version that it found or made, and the one that it required.
     pub(super) version: Option<i64>,
     pub(super) if_version: Option<i64>,
@@ -120,20 +122,16 @@ impl Rows {
     pub(super) fn finish(mut self, options: &Options) -> Result<History, ReadError> {
         let mut functions = self.name_functions(options)?;
         self.take_words_for_values(&functions);
+        super::comma_ok::settle(&mut self, &functions)?;
         for row in &mut self.rows {
             settle(row, &functions[row.f])?;
         }
         self.put_versions_in_values(&mut functions)?;
-        for row in self
-            .rows
-            .iter_mut()
-            .filter(|row| row.end.is_some() && functions[row.f] == "cas")
-        {
+        for row in self.rows.iter_mut().filter(|row| row.end.is_some()) {
+            let Some(error) = &row.error else { continue };
             let key = row.key.as_ref().map_or(String::new(), Value::to_string);
-            if row
-                .error
-                .as_ref()
-                .is_some_and(|error| is_mismatch(error) || is_no_such_key(error, &key))
+            let f = functions[row.f].as_str();
+            if matches!(f, "cas" | "write") && is_mismatch(error) || f == "cas" && is_no_such_key(error, &key)
             {
                 row.outcome = Outcome::Fail;
             }
@@ -235,7 +233,7 @@ impl Rows {
                 .to_owned(),
         );
         let cas = functions.len();
-        functions.push("cas".to_owned());
+        functions.extend(["cas", "read"].map(str::to_owned));
         for row in &mut self.rows {
             let version = row.details.version.map_or(Value::Null, Value::Int);
             // Go leaves 0 where no version is told, and ZooKeeper has -1 for "any".
@@ -262,6 +260,10 @@ impl Rows {
                     row.output = Some(found.map_or(Value::Null, told));
                 }
                 ("write", None) => row.output = Some(made),
+                // All that it did was to find that. Other words for it may mean that no row had that version.
+                ("write" | "cas", Some(_)) if row.error.as_deref() == Some("ErrNoKey") => {
+                    (row.f, row.input, row.output) = (cas + 1, Value::Null, None);
+                }
                 ("write" | "cas", Some(required)) => {
                     row.f = cas;
                     row.input = Value::pair(required.into(), std::mem::take(&mut row.input));

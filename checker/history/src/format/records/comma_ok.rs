@@ -1,0 +1,81 @@
+//! `Ok: false` in a result, without an error. In Go that is "nothing there" (`value, ok := m[key]`) as often as "no reply"
+//! (`ok := Call(...)`).
+
+use rustc_hash::FxHashMap;
+
+use super::rows::{Row, Rows, When, at};
+use crate::format::ReadError;
+use crate::{Outcome, Value};
+
+/// Settles what it means, by what writes say.
+///
+/// # Errors
+/// If they don't tell, and a read may show a lost write.
+pub(super) fn settle(rows: &mut Rows, functions: &[String]) -> Result<(), ReadError> {
+    let is_denied = |row: &Row| row.details.is_denied && row.end.is_some();
+    if !rows.rows.iter().any(is_denied) {
+        return Ok(());
+    }
+    let f = |row: &Row| functions[row.f].to_lowercase();
+    let is_write = |row: &Row| matches!(f(row).as_str(), "write" | "append" | "enqueue" | "push");
+    let writes = || rows.rows.iter().filter(|row| is_write(row));
+    let denied = writes().filter(|row| is_denied(row)).count();
+    // Writes that leave it false one and all have no use for it.
+    let is_never_ok = writes().all(|row| row.outcome != Outcome::Ok);
+    let is_blank = |found: &Value| *found == Value::from("") || *found == Value::Int(0);
+    let is_ok_without_value = |row: &Row| {
+        row.outcome == Outcome::Ok && f(row) == "read" && row.output.as_ref().is_some_and(is_blank)
+    };
+    let is_unused = denied > 1 && is_never_ok && !rows.rows.iter().any(is_ok_without_value);
+    if denied == 0 || denied == 1 && is_never_ok {
+        refuse_losses(&rows.rows, functions)?;
+    }
+    let mut is_used = false;
+    for row in rows.rows.iter_mut().filter(|row| is_denied(row)) {
+        row.outcome = match f(row).as_str() {
+            "dequeue" | "pop" if denied == 0 => Outcome::Ok,
+            "read" | "dequeue" | "pop" | "delete" if is_unused => Outcome::Ok,
+            "cas" if is_unused => Outcome::Fail,
+            _ if is_unused && is_write(row) => Outcome::Ok,
+            _ => continue,
+        };
+        is_used = true;
+        if row.output.as_ref().is_none_or(is_blank) {
+            row.details.found.get_or_insert(false);
+        }
+    }
+    let note = match is_used {
+        true => {
+            "outcomes: `Ok` is false where nothing was found; if it says that a call failed, use --columns status=Ok"
+        }
+        false => {
+            "outcomes: `false` counts as unknown, because the operation may have happened; if it says that nothing was \
+             found, use --columns found=Ok"
+        }
+    };
+    rows.notes.push(note.to_owned());
+    Ok(())
+}
+
+/// Before a key is known to have a value, both meanings come to the same.
+fn refuse_losses(rows: &[Row], functions: &[String]) -> Result<(), ReadError> {
+    let mut filled: FxHashMap<&Option<Value>, When> = FxHashMap::default();
+    for row in rows.iter().filter(|row| row.outcome == Outcome::Ok) {
+        if let Some(end) = row.end {
+            let first = filled.entry(&row.key).or_insert(end);
+            *first = end.min(*first);
+        }
+    }
+    let may_show_loss = |row: &&Row| {
+        row.details.is_denied
+            && row.details.found.is_none()
+            && functions[row.f] == "read"
+            && row.end.is_some()
+            && filled.get(&row.key).is_some_and(|since| *since < row.start)
+    };
+    let message = "`Ok` is false for a read of a key that had a value, which may show a lost write: --columns found=Ok says \
+                   that the key was not there, --columns status=Ok that the read failed";
+    rows.iter()
+        .find(may_show_loss)
+        .map_or(Ok(()), |row| Err(at(row.line, message)))
+}
