@@ -322,12 +322,25 @@ fn a_result_that_is_not_ok_hides_no_loss() {
     go(
         "put,1,0,false put,2,0,false get,0,1,true",
         "",
+        254,
+        "false for all writes",
+    );
+    go(
+        "put,1,0,false put,2,0,false get,0,1,false",
+        "",
         1,
         "nothing was found",
     );
     go(
-        "get,0,0,false put,1,0,false put,2,0,false get,0,2,true",
+        "get,0,0,false put,1,0,false put,2,0,false get,0,2,false",
         "",
+        0,
+        "",
+    );
+    go("put,1,0,false put,2,0,false get,0,0,false", "", 3, "");
+    go(
+        r#"put,1,0,true cas,"[5,6]",,false get,0,1,true"#,
+        "--columns found=Ok",
         0,
         "",
     );

@@ -20,14 +20,21 @@ pub(super) fn settle(rows: &mut Rows, functions: &[String]) -> Result<(), ReadEr
     let is_write = |row: &Row| matches!(f(row).as_str(), "write" | "append" | "enqueue" | "push");
     let writes = || rows.rows.iter().filter(|row| is_write(row));
     let denied = writes().filter(|row| is_denied(row)).count();
-    // Writes that leave it false one and all have no use for it.
     let is_never_ok = writes().all(|row| row.outcome != Outcome::Ok);
-    let is_blank = |found: &Value| *found == Value::from("") || *found == Value::Int(0);
-    let is_ok_without_value = |row: &Row| {
-        row.outcome == Outcome::Ok && f(row) == "read" && row.output.as_ref().is_some_and(is_blank)
-    };
-    let is_unused = denied > 1 && is_never_ok && !rows.rows.iter().any(is_ok_without_value);
-    if denied == 0 || denied == 1 && is_never_ok {
+    let is_blank = |found: &Value| found.is_null() || *found == Value::from("") || *found == Value::Int(0);
+    let has_found = |row: &Row| f(row) == "read" && row.output.as_ref().is_some_and(|found| !is_blank(found));
+    // A read that is not ok and has found a value was no failed call.
+    let is_unused = is_never_ok && rows.rows.iter().any(|row| is_denied(row) && has_found(row));
+    if !is_unused
+        && denied > 1
+        && is_never_ok
+        && let Some(read) = rows.rows.iter().find(|row| has_found(row))
+    {
+        let message = "`Ok` is false for all writes, and yet a read found a value: --columns found=Ok says that it only tells \
+                       whether something was found, --columns status=Ok that the writes failed";
+        return Err(at(read.line, message));
+    }
+    if !is_unused && (denied == 0 || is_never_ok) {
         refuse_losses(&rows.rows, functions)?;
     }
     let mut is_used = false;

@@ -163,6 +163,8 @@ impl Record<'_> {
         Ok(Details {
             found: self.flag(Column::Found),
             is_denied: self.is_denied(),
+            is_found_ok: self.assignment.places[Column::Found as usize]
+                .is_some_and(|(place, _)| self.names[place].name.eq_ignore_ascii_case("ok")),
             version: version(Column::Version)?,
             if_version: version(Column::IfVersion)?,
             word: word.filter(|_| self.problem().is_none() && self.flag(Column::Unknown) != Some(true)),

@@ -61,6 +61,8 @@ pub(super) struct Details {
     pub(super) found: Option<bool>,
     /// Its result has `Ok: false`, and nothing says why.
     pub(super) is_denied: bool,
+    /// `found` is from `Ok`, which also tells whether a compare-and-set found what it wanted.
+    pub(super) is_found_ok: bool,
     /// The version that it found or made, and the one that it required.
     pub(super) version: Option<i64>,
     pub(super) if_version: Option<i64>,
@@ -376,6 +378,11 @@ fn settle(row: &mut Row, f: &str) -> Result<(), ReadError> {
                 },
             );
             row.input = Value::Null;
+        }
+        ("cas", _)
+            if row.details.is_found_ok && row.details.found == Some(false) && row.outcome == Outcome::Ok =>
+        {
+            (row.outcome, row.output) = (Outcome::Fail, None);
         }
         // It was done, and the answer was no.
         ("cas" | "acquire" | "lock" | "trylock" | "try-lock" | "tryLock", Some(output))
