@@ -96,7 +96,8 @@ impl Clients {
     }
 }
 
-/// Plays process `first + number`, and after each unknown outcome the one that is `concurrency` later.
+/// Plays process `first + number`, and after each unknown outcome the one that is `concurrency` later. In the final
+/// reads it also plays one for each further node that it turns to.
 async fn worker(
     clients: Clients,
     number: u32,
@@ -107,22 +108,30 @@ async fn worker(
     let concurrency = u64::from(clients.concurrency);
     let mut home = number as usize % cluster.len();
     let seat = number / u32::try_from(cluster.len())?;
-    let mut process = first + u64::from(number);
-    let mut idle = clients.started.take(process);
+    let mut next = first + u64::from(number);
+    // The processes that can go on, by their node: a new client may have to start or to log in first.
+    let mut idle: BTreeMap<usize, (u64, Box<dyn partita_targets::Client>)> = BTreeMap::new();
     loop {
         if *stop.borrow() {
-            return Ok(process + concurrency);
+            return Ok(next);
         }
-        let mut client = match idle.take() {
-            Some(client) => client,
-            None => create(
-                &clients.target,
-                cluster,
-                home,
-                &clients.prefix,
-                process,
-                clients.options,
-            )?,
+        let (process, mut client) = match idle.remove(&home) {
+            Some(idle) => idle,
+            None => {
+                let process = next;
+                next += concurrency;
+                let new = || {
+                    create(
+                        &clients.target,
+                        cluster,
+                        home,
+                        &clients.prefix,
+                        process,
+                        clients.options,
+                    )
+                };
+                (process, clients.started.take(process).map_or_else(new, Ok)?)
+            }
         };
         let turn = async {
             client.ready().await;
@@ -130,13 +139,13 @@ async fn worker(
         };
         tokio::select! {
             biased;
-            _ = stop.wait_for(|&stop| stop) => return Ok(process + concurrency),
+            _ = stop.wait_for(|&stop| stop) => return Ok(next),
             () = turn => {}
         }
         let node = client.asks_its_own_node().then_some(cluster[home].name.as_str());
         let invoked = operations.invoke(Client { process, seat }, node);
         let Some(op) = invoked.context(CANNOT_RECORD)? else {
-            return Ok(process + concurrency);
+            return Ok(next);
         };
         let group = Value::Str(clients.prefix.clone());
         let key = match &op.key {
@@ -157,15 +166,12 @@ async fn worker(
         let moves_on = (unknown || is_refused) && operations.are_final();
         let recorded = operations.complete(process, op, node, completion);
         recorded.context(CANNOT_RECORD)?;
+        // Otherwise the operation may still take effect, so no other may be performed in the name of this process.
+        if !unknown {
+            idle.insert(home, (process, client));
+        }
         if moves_on {
             home = (home + 1) % cluster.len();
-        }
-        if unknown || moves_on {
-            // The operation may still take effect, so no other may be performed in the name of this process. And a process
-            // keeps its node.
-            process += concurrency;
-        } else {
-            idle = Some(client);
         }
     }
 }

@@ -216,6 +216,8 @@ fn a_plan_with_a_fault_after_its_end_is_neither_run_nor_replayed() {
         "kill:one",
         "--time-limit",
         "3s",
+        "--nemesis-interval",
+        "2s",
         "--seed",
         "3",
     ];

@@ -22,8 +22,8 @@ const HEALTHY_RATE_SHARE_MIN: f64 = 0.4;
 // These are times as drawn: they are scaled like the faults.
 /// How long clients succeed between faults that don't overlap, at least.
 const SERVED: u64 = 250;
-/// The outage that a fault is expected to cause, and after which nothing more is expected of one.
-const USUAL_OUTAGE: u64 = 1_500;
+/// After so long an outage, nothing more is expected of the faults that cause it.
+const LONG_OUTAGE: u64 = 1_500;
 /// Outages may use up in advance what this much time allows, so that early faults are as hard as later ones.
 const CREDIT: u64 = 8_000;
 /// How long a new leader works before the old one returns, if a fault is held for an election.
@@ -40,6 +40,9 @@ const RATE_WINDOW: u64 = 1_000;
 
 /// For how long a read counts as just sent.
 const FRESH_READ: u64 = 50;
+
+/// A fault that is no later than this counts as on time, so that a run that nothing held up records the drawn times.
+const ON_TIME: u64 = 50;
 
 /// With less time left than this, no fault begins.
 const SHORTEST: u64 = 100;
@@ -216,7 +219,11 @@ impl Pacer {
             }
             self.due = self.next_due();
             self.begun.push(Begun {
-                at: moment.now,
+                at: if moment.now.abs_diff(self.due) <= ON_TIME {
+                    self.due
+                } else {
+                    moment.now
+                },
                 length: self.scaled(self.drawn[position].for_ms),
                 least: 0,
                 state: State::Injecting,
@@ -329,7 +336,7 @@ impl Pacer {
         }
         // Whatever the drawn length, a system that does not answer can't answer wrongly.
         let is_wasted = moment.service.has_begun()
-            && moment.service.outage(now).min(now.saturating_sub(since)) >= self.scaled(USUAL_OUTAGE)
+            && moment.service.outage(now).min(now.saturating_sub(since)) >= self.scaled(LONG_OUTAGE)
             && now >= since + begun.least
             && (!self.is_within_budget(self.scaled(DRAWN_ELECTION), moment)
                 || self.lacks_operations(0, moment));
@@ -375,7 +382,7 @@ impl Pacer {
             };
             let is_served = moment.service.served(self.calm_since, now) >= least;
             return self.is_given_up(moment)
-                || is_served && self.can_afford(self.scaled(USUAL_OUTAGE), moment);
+                || is_served && (position == 0 || self.can_afford(self.scaled(DRAWN_ELECTION), moment));
         }
         // It overlaps the faults that are in force only if it was drawn so, and as far into them.
         let mut in_force = open().filter(|(_, begun)| !matches!(begun.state, State::Healing { .. }));
