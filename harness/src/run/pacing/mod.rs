@@ -256,7 +256,7 @@ fn deposed(value: &FaultValue, nodes: usize) -> Option<String> {
 fn in_words(measured: &Measured) -> Option<String> {
     let told = [
         median(&measured.elections).map(|time| format!("an election took {}", seconds(time))),
-        (measured.no_election).map(|time| format!("no other node led within {}", seconds(time))),
+        (measured.no_election).map(|time| format!("once no other node led within {}", seconds(time))),
         median(&measured.restarts).map(|time| format!("a restart took {}", seconds(time))),
         measured.rate.map(lowered),
     ];

@@ -28,6 +28,8 @@ const LONG_OUTAGE: u64 = 1_500;
 const CREDIT: u64 = 8_000;
 /// How long a new leader works before the old one returns, if a fault is held for an election.
 const NEW_LEADER: u64 = 1_500;
+/// How long a fault is held for an election, once one was measured.
+const NEXT_ELECTION: u64 = 4_000;
 /// How long a system without faults is waited for, beside the time of a restart. Then faults go on without it.
 const PATIENCE: u64 = 10_000;
 
@@ -306,7 +308,7 @@ impl Pacer {
         let is_fast = median(&self.measured.elections).is_some_and(|election| election <= DRAWN_ELECTION);
         self.limits.measures
             && !is_fast
-            && self.measured.no_election.is_none()
+            && (self.measured.no_election.is_none() || !self.measured.elections.is_empty())
             && !self.held.contains(&self.drawn[position].fault)
     }
 
@@ -332,7 +334,11 @@ impl Pacer {
             return true;
         }
         if begun.is_held && moment.service.has_begun() {
-            return now >= since + begun.length.max(self.limits.longest / 3);
+            let patience = match self.measured.elections.is_empty() {
+                true => self.limits.longest / 3,
+                false => self.scaled(NEXT_ELECTION).min(self.limits.longest / 3),
+            };
+            return now >= since + begun.length.max(patience);
         }
         // Whatever the drawn length, a system that does not answer can't answer wrongly.
         let is_wasted = moment.service.has_begun()
