@@ -103,6 +103,7 @@ const KEYS: &[&str] = &[
     "object",
     "item",
     "bucket",
+    "partition",
     "shard",
     "tenant",
     "table",
