@@ -310,12 +310,12 @@ fn total(verdict: Verdict, judged: &[Judged<'_>]) -> String {
     )
 }
 
-/// What `--witness` writes (reports/FORMATS.md).
+/// What `--witness` writes (docs/FORMATS.md).
 fn in_json(witnesses: &[Witness]) -> serde_json::Value {
     serde_json::json!({ "format": partita_reports::run::FORMAT, "witnesses": witnesses })
 }
 
-/// The one object that `--json` prints (reports/FORMATS.md).
+/// The one object that `--json` prints (docs/FORMATS.md).
 fn json(verdict: Verdict, judged: &[Judged<'_>]) -> String {
     let files: Vec<_> = judged
         .iter()

@@ -71,7 +71,7 @@ impl Failure {
         format!("{error:#}")
     }
 
-    /// The one object that `--json` prints in place of a result (reports/FORMATS.md).
+    /// The one object that `--json` prints in place of a result (docs/FORMATS.md).
     pub(super) fn json(&self) -> serde_json::Value {
         let message = self.message();
         let verdict = match self {

@@ -22,7 +22,7 @@ pub(super) struct Arguments {
     /// Only this list; or the definition of a system, such as ./mykv.toml, to see what can be tested
     #[arg(value_parser = Kinds)]
     kind: Option<String>,
-    /// Print JSON (reports/FORMATS.md)
+    /// Print JSON (docs/FORMATS.md)
     #[arg(long)]
     json: bool,
 }
@@ -145,7 +145,7 @@ fn text(only: Option<&str>, columns: Option<usize>) -> String {
     out
 }
 
-/// For a program (reports/FORMATS.md).
+/// For a program (docs/FORMATS.md).
 fn json(only: Option<&str>) -> serde_json::Value {
     let kinds = listed(only).into_iter().map(|(kind, rows)| {
         let rows = rows.into_iter().map(|(name, summary)| {

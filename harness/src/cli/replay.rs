@@ -115,7 +115,7 @@ struct Counts {
     same_anomaly: u64,
 }
 
-/// For a program (reports/FORMATS.md).
+/// For a program (docs/FORMATS.md).
 fn json(original: Option<&Original>, counts: &Counts, runs: &[Outcome]) -> serde_json::Value {
     let worst = runs
         .iter()

@@ -257,7 +257,7 @@ fn announce(plan: &Plan, summary: &Summary, directory: &Path) {
     ));
 }
 
-/// The one object that `--json` prints (reports/FORMATS.md).
+/// The one object that `--json` prints (docs/FORMATS.md).
 fn json(summary: &Summary, directory: &Path) -> serde_json::Value {
     let anomalies: Vec<_> = summary.checks.iter().flat_map(|check| &check.anomalies).collect();
     let checks = summary.checks.iter().map(|check| {

@@ -23,7 +23,7 @@ pub(super) struct Arguments {
     reading: Reading,
 }
 
-/// What `--witness` writes (reports/FORMATS.md), as far as it is of interest.
+/// What `--witness` writes (docs/FORMATS.md), as far as it is of interest.
 #[derive(Deserialize)]
 struct Witnesses {
     witnesses: Vec<Witness>,

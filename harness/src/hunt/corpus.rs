@@ -1,4 +1,4 @@
-//! What a hunt has learned: `corpus.json` (reports/FORMATS.md).
+//! What a hunt has learned: `corpus.json` (docs/FORMATS.md).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -87,7 +87,7 @@ pub(crate) fn json(output: &Output) -> serde_json::Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", told(output)))
 }
 
-/// Holds what a run printed, and the files that it wrote, against reports/FORMATS.md.
+/// Holds what a run printed, and the files that it wrote, against docs/FORMATS.md.
 pub(crate) fn assert_run_documented(told: &serde_json::Value) {
     let directory = Path::new(told["run_dir"].as_str().unwrap());
     let read = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();

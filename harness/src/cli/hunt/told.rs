@@ -248,7 +248,7 @@ fn roles(ended: &Ended<'_>) -> String {
     text + "\n"
 }
 
-/// For programs (reports/FORMATS.md).
+/// For programs (docs/FORMATS.md).
 pub(super) fn json(ended: &Ended<'_>) -> serde_json::Value {
     let corpus = ended.corpus;
     let estimate = Estimate::of(corpus);

@@ -40,7 +40,7 @@ pub(in crate::cli) fn save(scenario: &Scenario, file: &Path) -> Result<(), Failu
     write(file, &format!("{:#}\n", json(scenario)?))
 }
 
-/// A scenario in its file (reports/FORMATS.md).
+/// A scenario in its file (docs/FORMATS.md).
 pub(super) fn json(scenario: &Scenario) -> anyhow::Result<serde_json::Value> {
     let mut json = serde_json::to_value(scenario).context("a scenario as JSON")?;
     json["format"] = partita_reports::run::FORMAT.into();
