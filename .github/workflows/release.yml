@@ -13,30 +13,37 @@ permissions:
 
 jobs:
   build:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
           persist-credentials: false
-      - name: Tools
+      - name: Rust
+        run: |
+          rustup update stable --no-self-update
+          rustup default stable
+      - name: Tools for Linux
+        if: runner.os == 'Linux'
         run: |
           sudo apt-get update -qq
           sudo apt-get install -y -qq --no-install-recommends musl-tools
-          rustup update stable --no-self-update
-          rustup default stable
-          rustup target add x86_64-unknown-linux-musl
+          rustup target add "$(uname -m)-unknown-linux-musl"
           cargo install --locked cargo-deb
-      - name: Static binary, Debian package, checksums
+      - name: Binary, and on Linux the Debian package and the image
         run: ci/release
       - name: The tag names this version
         if: github.ref_type == 'tag'
-        run: test -e "dist/partita-${GITHUB_REF_NAME#v}-x86_64-unknown-linux-musl.tar.gz"
+        run: ls dist/partita-"${GITHUB_REF_NAME#v}"-*.tar.gz
       - name: It installs from its packages and from Git
+        if: runner.os == 'Linux'
         run: ci/install-test
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
-          name: release
+          name: ${{ matrix.runner }}
           path: dist
           if-no-files-found: error
 
@@ -49,8 +56,13 @@ jobs:
     steps:
       - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
-          name: release
           path: dist
+          merge-multiple: true
+      - name: Checksums
+        working-directory: dist
+        run: |
+          sums=$(sha256sum -- *)
+          tee SHA256SUMS <<<"$sums"
       - name: Publish
         env:
           GH_TOKEN: ${{ github.token }}
