@@ -48,19 +48,7 @@ pub(crate) mod tests {
             .chain([packaged.into()])
             .chain(std::env::split_paths(&search).map(|folder| folder.join(name)))
             .find(|path| path.is_file());
-        if found.is_none() {
-            let needs = format!("{name} (apt-get install {package})");
-            assert!(
-                std::env::var_os("PARTITA_REQUIRE_TOOLS").is_none(),
-                "this machine was to have {needs}"
-            );
-            let test = std::thread::current().name().unwrap_or_default().to_owned();
-            // Written around the test harness, which hides what passing tests print.
-            let _ = io::Write::write_all(
-                &mut io::stderr(),
-                format!("\nSKIPPED {test}: needs {needs}\n").as_bytes(),
-            );
-        }
+        partita_skip::skip_without(&format!("{name} (apt-get install {package})"), found.is_some());
         found
     }
 

@@ -3,23 +3,18 @@
 mod support;
 
 use std::io::{BufRead, BufReader, Read, repeat};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use partita_history::format::{self, ALL, Format, LINE_BYTES_MAX, Options, detect, edn, find};
 use partita_history::{Event, EventType, History, Moment, OpEvent, Operation, Outcome, Value, jsonl};
 use proptest::prelude::*;
 use support::gzip;
 
-/// Where the public corpora are: beside the clone, or where `PARTITA_CORPORA` says.
+/// The folder of public corpora that `PARTITA_CORPORA` names. Without one, the test skips.
 fn corpora() -> Option<PathBuf> {
-    let named = std::env::var_os("PARTITA_CORPORA").map(PathBuf::from);
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .ancestors()
-        .map(|ancestor| ancestor.join("shared/corpora"));
-    named
-        .into_iter()
-        .chain(beside)
-        .find(|path| path.join("verdicts.tsv").is_file())
+    let folder = std::env::var_os("PARTITA_CORPORA").map(PathBuf::from);
+    partita_skip::skip_optional("public corpora in PARTITA_CORPORA", folder.is_some());
+    folder
 }
 
 /// What must be the same in all forms of a history: not the times, and not how an error is worded.
@@ -70,10 +65,8 @@ fn events(history: &History) -> Vec<Event> {
 }
 
 #[test]
-#[expect(clippy::print_stderr, reason = "a skipped test must say so")]
 fn every_form_of_a_recorded_history_is_the_same_history() {
     let Some(corpora) = corpora() else {
-        eprintln!("SKIPPED: no shared/corpora beside the clone, and PARTITA_CORPORA is not set");
         return;
     };
     let mut compared = 0;
@@ -137,10 +130,8 @@ fn every_form_of_a_recorded_history_is_the_same_history() {
 }
 
 #[test]
-#[expect(clippy::print_stderr, reason = "a skipped test must say so")]
 fn key_value_logs_in_porcupines_form_are_the_same_history() {
     let Some(corpora) = corpora() else {
-        eprintln!("SKIPPED: no shared/corpora beside the clone, and PARTITA_CORPORA is not set");
         return;
     };
     for name in ["c01-ok", "c01-bad", "c10-ok", "c10-bad"] {

@@ -133,6 +133,7 @@ fn a_system_is_tried_before_it_is_tested() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn etcd_by_a_definition_is_found_to_be_what_the_built_in_target_finds() {
     let _turn = turn();
     let etcd = Command::new("etcd").arg("--version").output();

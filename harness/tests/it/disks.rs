@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use crate::defects::found;
-use crate::support::{copy_for_all, json, root, run, skip_unpromised, skip_without, told, turn};
+use crate::support::{copy_for_all, json, root, run, skip_optional, skip_without, told, turn};
 
 pub(crate) fn disks_can_fail() -> bool {
     let device = std::fs::File::options().read(true).write(true).open("/dev/fuse");
@@ -14,7 +14,7 @@ pub(crate) fn disks_can_fail() -> bool {
 #[test]
 fn a_sound_server_keeps_its_promises_through_power_cuts() {
     let _turn = turn();
-    if skip_unpromised("root and /dev/fuse", disks_can_fail()) {
+    if skip_optional("root and /dev/fuse", disks_can_fail()) {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
@@ -35,7 +35,7 @@ fn a_sound_server_keeps_its_promises_through_power_cuts() {
 
 #[test]
 fn a_power_cut_finds_unsynced_acks() {
-    if skip_unpromised("root and /dev/fuse", disks_can_fail()) {
+    if skip_optional("root and /dev/fuse", disks_can_fail()) {
         return;
     }
     found("unsynced-acks", "power-cut");
@@ -46,7 +46,7 @@ fn a_power_cut_finds_unsynced_acks() {
 fn mapped(quirk: &str) -> Option<(i32, String)> {
     let _turn = turn();
     let python = Command::new("python3").arg("--version").output();
-    if skip_unpromised("root and /dev/fuse", disks_can_fail()) || skip_without("python3", python.is_ok()) {
+    if skip_optional("root and /dev/fuse", disks_can_fail()) || skip_without("python3", python.is_ok()) {
         return None;
     }
     let runs = tempfile::tempdir().unwrap();
@@ -109,7 +109,7 @@ fn what_this_machine_cannot_do_is_refused_before_the_run() {
     let only_root =
         std::fs::metadata("/dev/fuse").is_ok_and(|device| device.permissions().mode() & 0o006 == 0);
     let here = nix::unistd::geteuid().is_root() && setpriv && only_root;
-    if skip_unpromised("root, setpriv, and a /dev/fuse that is root's alone", here) {
+    if skip_optional("root, setpriv, and a /dev/fuse that is root's alone", here) {
         return;
     }
     let home = tempfile::tempdir().unwrap();

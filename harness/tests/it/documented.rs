@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::support::{has_netns, root, skip_unpromised, skip_without, told, turn};
+use crate::support::{has_netns, root, skip_optional, skip_without, told, turn};
 
 /// Commands that aren't run here, by a part of their text, and why.
 const NOT_RUN: &[(&str, &str)] = &[
@@ -237,7 +237,7 @@ fn failures(path: &Path, programs: &Path) -> Vec<String> {
                 skip_without(&format!("a program for `{command}`: {text}"), false);
             }
             _ if text.contains("network namespaces") && !has_netns() => {
-                skip_unpromised("network namespaces", false);
+                skip_optional("network namespaces", false);
             }
             _ => failures.push(format!("{}: `{short}`: {text}", path.display())),
         }
@@ -246,6 +246,7 @@ fn failures(path: &Path, programs: &Path) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn commands_in_the_docs_work_as_they_stand() {
     let programs = tempfile::tempdir().unwrap();
     symlink(env!("CARGO_BIN_EXE_partita"), programs.path().join("partita")).unwrap();

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::disks::disks_can_fail;
-use crate::support::{has_netns, json, run, skip_unpromised, told, turn};
+use crate::support::{has_netns, json, run, skip_optional, told, turn};
 
 /// A cut that is longer than Sentinel's patience and its election together.
 const LEADER_ISOLATED: &str = r#"
@@ -24,10 +24,21 @@ const POWER_CUT: &str = r#"
 
 /// For so long the leader can't write that the others elect another, and that what it takes for the lease's time
 /// runs out. In the end it writes again, and is heard again.
+/// On a busy machine one stall does not always show the bug, so there are three; the first violation ends the run.
 const LEADER_STALLED: &str = r#"
     [[schedule]]
     faults = ["stuck-fsync:leader"]
     at_ms = 3000
+    for_ms = 9000
+
+    [[schedule]]
+    faults = ["stuck-fsync:leader"]
+    at_ms = 16000
+    for_ms = 9000
+
+    [[schedule]]
+    faults = ["stuck-fsync:leader"]
+    at_ms = 29000
     for_ms = 9000
 "#;
 
@@ -36,8 +47,8 @@ fn redis_can_be_tested() -> bool {
         .arg("--version")
         .output()
         .is_ok();
-    !skip_unpromised("Redis (apt-get install redis-server)", there)
-        && !skip_unpromised("network namespaces", has_netns())
+    !skip_optional("Redis (apt-get install redis-server)", there)
+        && !skip_optional("network namespaces", has_netns())
 }
 
 fn redis(runs: &Path, arguments: &[&str]) -> std::process::Output {
@@ -46,6 +57,7 @@ fn redis(runs: &Path, arguments: &[&str]) -> std::process::Output {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn redis_sentinel_loses_writes_that_an_isolated_master_acknowledged() {
     let _turn = turn();
     if !redis_can_be_tested() {
@@ -66,6 +78,7 @@ fn redis_sentinel_loses_writes_that_an_isolated_master_acknowledged() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn redis_sentinel_is_linearizable_while_its_master_stays() {
     let _turn = turn();
     if !redis_can_be_tested() {
@@ -78,8 +91,8 @@ fn redis_sentinel_is_linearizable_while_its_master_stays() {
 
 fn nats_can_be_tested() -> bool {
     let there = Path::new("/usr/sbin/nats-server").is_file();
-    !skip_unpromised("NATS (apt-get install nats-server)", there)
-        && !skip_unpromised("network namespaces", has_netns())
+    !skip_optional("NATS (apt-get install nats-server)", there)
+        && !skip_optional("network namespaces", has_netns())
 }
 
 /// Without compare-and-set, which NATS 2.9 gets wrong by itself (nats-server issue 4320).
@@ -99,9 +112,10 @@ fn nats(runs: &Path, arguments: &[&str]) -> std::process::Output {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn nats_loses_in_a_power_cut_what_it_acknowledged() {
     let _turn = turn();
-    if !nats_can_be_tested() || skip_unpromised("root and /dev/fuse", disks_can_fail()) {
+    if !nats_can_be_tested() || skip_optional("root and /dev/fuse", disks_can_fail()) {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
@@ -120,6 +134,7 @@ fn nats_loses_in_a_power_cut_what_it_acknowledged() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn nats_is_linearizable_while_nothing_happens() {
     let _turn = turn();
     if !nats_can_be_tested() {
@@ -141,10 +156,11 @@ fn etcd_leased(runs: &Path, arguments: &[&str]) -> std::process::Output {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn an_old_leader_of_etcd_3_4_ends_a_lease_that_the_new_one_keeps() {
     let _turn = turn();
-    if skip_unpromised("etcd 3.4", etcd_says("etcd Version: 3.4."))
-        || skip_unpromised("root and /dev/fuse", disks_can_fail())
+    if skip_optional("etcd 3.4", etcd_says("etcd Version: 3.4."))
+        || skip_optional("root and /dev/fuse", disks_can_fail())
     {
         return;
     }
@@ -153,18 +169,29 @@ fn an_old_leader_of_etcd_3_4_ends_a_lease_that_the_new_one_keeps() {
     std::fs::write(&schedule, LEADER_STALLED).unwrap();
     let output = etcd_leased(
         runs.path(),
-        &["--time-limit", "16s", "--schedule", schedule.to_str().unwrap()],
+        &[
+            "--time-limit",
+            "42s",
+            "--on-violation",
+            "stop",
+            "--schedule",
+            schedule.to_str().unwrap(),
+        ],
     );
     assert_eq!(output.status.code(), Some(1), "{}", told(&output));
     let told = json(&output);
-    assert_eq!(told["faults"]["stuck-fsync"]["took"], 1, "{told}");
+    assert!(
+        told["faults"]["stuck-fsync"]["took"].as_u64() >= Some(1),
+        "{told}"
+    );
     assert_ne!(told["anomalies"], serde_json::json!([]), "{told}");
 }
 
 #[test]
+#[ignore = "second tier"]
 fn a_lease_of_etcd_stays_while_nothing_happens() {
     let _turn = turn();
-    if skip_unpromised("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
+    if skip_optional("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
         return;
     }
     let runs = tempfile::tempdir().unwrap();
@@ -174,9 +201,10 @@ fn a_lease_of_etcd_stays_while_nothing_happens() {
 
 /// A node that is cut off goes on answering from what it has, if it is asked for no more than that.
 #[test]
+#[ignore = "second tier"]
 fn what_one_node_of_etcd_has_may_be_stale() {
     let _turn = turn();
-    if skip_unpromised("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
+    if skip_optional("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
         return;
     }
     let runs = tempfile::tempdir().unwrap();

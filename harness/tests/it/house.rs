@@ -8,6 +8,7 @@ use crate::support::{partita, root};
 
 /// Every crate, its folder, and the crates of ours that it may use. The harness may use all.
 const HOUSE: &[(&str, &str, &[&str])] = &[
+    ("partita-skip", "harness/tests/skip", &[]),
     ("partita-history", "checker/history", &[]),
     (
         "partita-checker",

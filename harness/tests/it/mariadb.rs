@@ -3,14 +3,15 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::support::{has_netns, json, run, skip_unpromised, told, turn};
+use crate::support::{has_netns, json, run, skip_optional, told, turn};
 
 fn can_be_tested() -> bool {
     let there = Path::new("/usr/sbin/mariadbd").is_file();
-    !skip_unpromised("MariaDB (apt-get install mariadb-server)", there)
+    !skip_optional("MariaDB (apt-get install mariadb-server)", there)
 }
 
 #[test]
+#[ignore = "second tier"]
 fn one_server_is_strict_serializable_though_it_is_killed() {
     let _turn = turn();
     if !can_be_tested() {
@@ -45,9 +46,10 @@ fn one_server_is_strict_serializable_though_it_is_killed() {
 
 /// Two transfers from one account, of which each writes what it has computed from the same balance.
 #[test]
+#[ignore = "second tier"]
 fn galera_loses_money_unless_transactions_are_isolated() {
     let _turn = turn();
-    if !can_be_tested() || skip_unpromised("network namespaces", has_netns()) {
+    if !can_be_tested() || skip_optional("network namespaces", has_netns()) {
         return;
     }
     let runs = tempfile::tempdir().unwrap();

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{json, partita, run, skip_unpromised, skip_without, told, turn};
+use crate::support::{json, partita, run, skip_optional, skip_without, told, turn};
 
 /// Does what a sample says of its bug: a line becomes what is called its cure.
 fn cure(folder: &Path) {
@@ -68,14 +68,14 @@ fn the_sample_in_python_has_the_bug_that_it_tells_of() {
 
 #[test]
 fn the_sample_in_go_has_the_bug_that_it_tells_of() {
-    if !skip_unpromised("go", has("go", "version")) {
+    if !skip_optional("go", has("go", "version")) {
         check("go", "150");
     }
 }
 
 #[test]
 fn the_sample_for_node_has_the_bug_that_it_tells_of() {
-    if !skip_unpromised("node", has("node", "--version")) {
+    if !skip_optional("node", has("node", "--version")) {
         check("node", "150");
     }
 }

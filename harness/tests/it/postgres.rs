@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::support::{free_port, has_netns, json, partita, run, skip_unpromised, told, turn};
+use crate::support::{free_port, has_netns, json, partita, run, skip_optional, told, turn};
 
 /// The folder of the newest installed release's programs.
 fn programs() -> Option<PathBuf> {
@@ -17,7 +17,7 @@ fn programs() -> Option<PathBuf> {
 }
 
 fn can_be_tested() -> bool {
-    !skip_unpromised("PostgreSQL (apt-get install postgresql)", programs().is_some())
+    !skip_optional("PostgreSQL (apt-get install postgresql)", programs().is_some())
 }
 
 fn transactions(runs: &Path, arguments: &[&str]) -> Output {
@@ -34,6 +34,7 @@ fn transactions(runs: &Path, arguments: &[&str]) -> Output {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn serializable_transactions_are_so_though_the_server_is_killed() {
     let _turn = turn();
     if !can_be_tested() {
@@ -49,6 +50,7 @@ fn serializable_transactions_are_so_though_the_server_is_killed() {
 
 /// Its snapshots are of one state each, so nothing weaker than write skew may be seen.
 #[test]
+#[ignore = "second tier"]
 fn repeatable_read_allows_write_skew_and_nothing_else() {
     let _turn = turn();
     if !can_be_tested() {
@@ -140,6 +142,7 @@ impl Drop for Server {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn a_server_that_already_runs_is_tested_as_the_environment_says() {
     let _turn = turn();
     if !can_be_tested() {
@@ -201,6 +204,7 @@ fn with_slow_logins(port: u16) -> u16 {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn an_ordinary_role_with_a_password_is_enough_though_logins_are_slow() {
     let _turn = turn();
     if !can_be_tested() {
@@ -230,13 +234,14 @@ fn an_ordinary_role_with_a_password_is_enough_though_logins_are_slow() {
 fn patroni() -> Option<String> {
     let version = Command::new("patroni").arg("--version").output();
     let skip = !can_be_tested()
-        || skip_unpromised("Patroni (apt-get install patroni)", version.is_ok())
-        || skip_unpromised("network namespaces", has_netns());
+        || skip_optional("Patroni (apt-get install patroni)", version.is_ok())
+        || skip_optional("network namespaces", has_netns());
     (!skip).then(|| String::from_utf8(version.unwrap().stdout).unwrap())
 }
 
 /// Before that no replica could take over, so a fault would test no failover.
 #[test]
+#[ignore = "second tier"]
 fn clients_begin_once_patroni_has_chosen_the_synchronous_replica() {
     let _turn = turn();
     if patroni().is_none() {
@@ -269,6 +274,7 @@ fn until_failover(version: &str) -> u32 {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn patroni_loses_commits_that_an_isolated_primary_acknowledged() {
     let _turn = turn();
     let Some(version) = patroni() else { return };

@@ -182,6 +182,7 @@ fn etcd_survives_partitions_and_kills() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn etcd_survives_changes_of_members_and_of_the_leader_and_compactions() {
     let _turn = turn();
     let there = std::process::Command::new("etcd")
@@ -232,6 +233,7 @@ fn etcd_survives_changes_of_members_and_of_the_leader_and_compactions() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn zookeeper_is_a_target() {
     let _turn = turn();
     let there = ["/usr/share/java/zookeeper.jar", "/usr/bin/java"];

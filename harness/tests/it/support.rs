@@ -5,6 +5,7 @@ use std::process::{Command, Output};
 use std::sync::{Condvar, Mutex};
 use std::time::{Duration, Instant};
 
+pub(crate) use partita_skip::{skip_optional, skip_without};
 use tokio::net::TcpSocket;
 
 use crate::formats::assert_documented;
@@ -26,9 +27,8 @@ pub(crate) fn partita(arguments: &[&str]) -> Command {
 /// Clusters that run.
 static RUNNING: Mutex<usize> = Mutex::new(0);
 static OVER: Condvar = Condvar::new();
-/// Two cores can't bear many at once, and what is tested here is not how little time a cluster can do with. Most of what
-/// one does is to wait.
-const AT_A_TIME: usize = 2;
+/// A cluster mostly waits: five keep two cores busy.
+const AT_A_TIME: usize = 5;
 
 /// Held by every test that runs a cluster.
 pub(crate) struct Turn(());
@@ -127,37 +127,6 @@ pub(crate) fn told(output: &Output) -> String {
         text(&output.stdout),
         text(&output.stderr)
     )
-}
-
-/// Whether a test that needs `what`, which CI does not promise, must be skipped: something of the kernel, which no
-/// package can bring, or a system that CI does not install. Says so.
-pub(crate) fn skip_unpromised(what: &str, there: bool) -> bool {
-    if !there {
-        say_skipped(what);
-    }
-    !there
-}
-
-/// Whether a test that needs `what` must be skipped. Says so; fails instead where CI promised that it is there.
-pub(crate) fn skip_without(what: &str, there: bool) -> bool {
-    if there {
-        return false;
-    }
-    assert!(
-        std::env::var_os("PARTITA_REQUIRE_TOOLS").is_none(),
-        "this machine was to have {what}"
-    );
-    say_skipped(what);
-    true
-}
-
-fn say_skipped(what: &str) {
-    let name = std::thread::current().name().unwrap_or_default().to_owned();
-    // Written around the test harness, which hides what passing tests print.
-    let _ = std::io::Write::write_all(
-        &mut std::io::stderr(),
-        format!("\nSKIPPED {name}: needs {what}\n").as_bytes(),
-    );
 }
 
 /// Whether `partita doctor` says that namespaces, and cuts between them, can be had.

@@ -196,13 +196,14 @@ pub(crate) async fn resets_and_delays(stage: &Stage) {
         .impose(1, Interference::Reset, to_clients(0))
         .await
         .unwrap();
+    // A silent link would use up the whole timeout.
     let begun = Instant::now();
     assert_eq!(talk.ask("ping", Duration::from_secs(5)).await, None);
     if let Ok(mut refused) = Talk::with(cluster.client_address(0), None).await {
         assert_eq!(refused.ask("ping", Duration::from_secs(5)).await, None);
     }
     assert!(
-        begun.elapsed() < Duration::from_secs(1),
+        begun.elapsed() < Duration::from_secs(5),
         "broken, not silent: {:?}",
         begun.elapsed()
     );

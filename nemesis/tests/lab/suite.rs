@@ -99,13 +99,17 @@ const ALONE: &[(&str, Test)] = &[
     ),
 ];
 
-const AT_A_TIME: usize = 3;
+const AT_A_TIME: usize = 7;
 
 /// How a reason to skip begins that no package can remedy.
 const KERNEL: &str = "this kernel does not allow it: ";
 
 /// Runs those tests whose names contain one of the arguments, or all.
 pub(crate) fn run(args: &[String]) {
+    // None of them is of the second tier.
+    if args.iter().any(|arg| arg == "--ignored") {
+        return;
+    }
     // The numbers belong to options of the usual test runner, such as `--test-threads 1`.
     let is_filter = |arg: &&String| !arg.starts_with('-') && arg.parse::<u32>().is_err();
     let filters: Vec<&String> = args.iter().filter(is_filter).collect();
@@ -137,9 +141,7 @@ fn passes(name: &str, test: Test) -> bool {
     let seconds = begun.elapsed().as_secs();
     match result {
         Ok(Ok(())) => println!("test {name} ... ok ({seconds} s)"),
-        Ok(Err(reason)) if !required || reason.starts_with(KERNEL) => {
-            println!("\n*** SKIPPED: {name}: {reason} ***\n");
-        }
+        Ok(Err(reason)) if !required || reason.starts_with(KERNEL) => partita_skip::skip(name, &reason),
         Ok(Err(reason)) => {
             println!("test {name} ... FAILED: it must not be skipped here: {reason}");
             return false;

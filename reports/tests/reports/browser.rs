@@ -15,20 +15,12 @@ const BROWSERS: [&str; 4] = [
     "google-chrome-stable",
 ];
 
-/// A Chromium that is here; none is said loudly, and is a failure where tools are required.
+/// An installed Chromium. Without one, the test skips.
 pub(crate) fn browser() -> Option<&'static str> {
     let found = BROWSERS
         .into_iter()
         .find(|name| Command::new(name).arg("--version").output().is_ok());
-    if found.is_none() {
-        let skipped =
-            "SKIPPED: no Chromium was found, so the page was not opened (Debian: apt install chromium)";
-        assert!(std::env::var_os("PARTITA_REQUIRE_TOOLS").is_none(), "{skipped}");
-        #[expect(clippy::print_stderr, reason = "a test that skips has to say so")]
-        {
-            eprintln!("{skipped}");
-        }
-    }
+    partita_skip::skip_without("Chromium (apt-get install chromium)", found.is_some());
     found
 }
 

@@ -23,7 +23,7 @@ fn hands() -> Option<PathBuf> {
         ran.is_ok_and(|output| output.status.success())
     };
     let missing = if !run("node", &["--version"]) {
-        "node"
+        "Node.js (apt-get install nodejs npm)"
     } else if !folder.join("node_modules/playwright-core").is_dir()
         && !run("npm", &["ci", "--ignore-scripts", "--no-audit", "--no-fund"])
     {
@@ -31,13 +31,7 @@ fn hands() -> Option<PathBuf> {
     } else {
         return Some(folder);
     };
-    let skipped =
-        format!("SKIPPED: {missing} was not found, so nobody used the page (Debian: apt install nodejs npm)");
-    assert!(std::env::var_os("PARTITA_REQUIRE_TOOLS").is_none(), "{skipped}");
-    #[expect(clippy::print_stderr, reason = "a test that skips has to say so")]
-    {
-        eprintln!("{skipped}");
-    }
+    partita_skip::skip_without(missing, false);
     None
 }
 

@@ -15,16 +15,11 @@ const NOTHING_DONE: [&str; 2] = [
     "knossos/cas-register-good-mongodb-v0-ack-rollback-10",
 ];
 
-/// Where the public corpora are: beside the clone, or where `PARTITA_CORPORA` says.
+/// The folder of public corpora that `PARTITA_CORPORA` names. Without one, the test skips.
 fn corpora() -> Option<PathBuf> {
-    let named = std::env::var_os("PARTITA_CORPORA").map(PathBuf::from);
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .ancestors()
-        .map(|ancestor| ancestor.join("shared/corpora"));
-    named
-        .into_iter()
-        .chain(beside)
-        .find(|path| path.join("verdicts.tsv").is_file())
+    let folder = std::env::var_os("PARTITA_CORPORA").map(PathBuf::from);
+    partita_skip::skip_optional("public corpora in PARTITA_CORPORA", folder.is_some());
+    folder
 }
 
 fn read(path: &Path) -> History {
@@ -63,10 +58,8 @@ fn parse(line: &str) -> (&'static Model, Options) {
 }
 
 #[test]
-#[expect(clippy::print_stderr, reason = "a skipped test must say so")]
 fn the_public_corpora_get_their_verdicts() {
     let Some(corpora) = corpora() else {
-        eprintln!("SKIPPED: no shared/corpora beside the clone, and PARTITA_CORPORA is not set");
         return;
     };
     let verdicts = fs::read_to_string(corpora.join("verdicts.tsv")).unwrap();
