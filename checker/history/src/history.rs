@@ -1,11 +1,11 @@
 //! Events paired into operations.
 
 mod call;
-mod keys;
+mod independent_keys;
+mod interner;
 mod operation;
 mod pairing_error;
 mod rewrite;
-mod table;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,7 +18,7 @@ pub use call::Call;
 pub use operation::{Moment, Operation, Outcome};
 pub use pairing_error::PairingError;
 
-use table::{ABSENT, NULL, Table};
+use interner::{ABSENT, Interner, NULL};
 
 /// The number of an operation, in the order of their invocations, from 0.
 pub type OpId = usize;
@@ -91,8 +91,8 @@ pub struct History {
     process_names: BTreeMap<u64, String>,
     /// What the columns know by number.
     processes: Vec<u64>,
-    names: Table,
-    values: Table,
+    names: Interner,
+    values: Interner,
     // The columns, each with one entry an operation.
     process: Vec<u32>,
     f: Vec<u16>,

@@ -13,14 +13,15 @@
 //! Outcomes are the field's: `ok` means that the operation happened, `fail` that it certainly did not, and
 //! `info` that nobody can know: it may take effect at any later time, or never.
 
+mod display;
 pub mod event;
 pub mod format;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 pub mod history;
 pub mod value;
-mod words;
 
+pub use display::{clock, counted, duration, is_printable, printable};
 pub use event::{
     ClockChange, DirectedLink, Event, EventType, FaultEffect, FaultEvent, FaultOutcome, FaultPhase,
     FaultValue, OpEvent,
@@ -28,4 +29,3 @@ pub use event::{
 pub use format::{ReadError, jsonl};
 pub use history::{Call, Dialect, History, Moment, OpId, Operation, Outcome, PairingError};
 pub use value::Value;
-pub use words::{clock, counted, duration, is_printable, printable};

@@ -13,7 +13,7 @@ use anyhow::Context;
 use partita_checker::{Analysis, Verdict};
 use partita_history::counted;
 use partita_protocols::ProtocolKind;
-use partita_replica::steps::Reader;
+use partita_replica::input_log::Reader;
 use partita_simulator::Violation;
 use tokio::sync::watch;
 

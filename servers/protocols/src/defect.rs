@@ -7,7 +7,7 @@
 use std::fmt;
 
 use crate::facts::Serves;
-use crate::kind::ProtocolKind;
+use crate::registry::ProtocolKind;
 use crate::store;
 
 /// A deliberate bug.

@@ -1,7 +1,7 @@
 //! What must hold of a protocol after every step, one property a file in the protocol's folder `invariants`.
 //!
 //! Properties are what the papers prove. They are checked from outside, by whoever runs all nodes at once: the simulator,
-//! in virtual time or on the [steps](crate::steps) of real processes.
+//! in virtual time or on the [steps](crate::input_log) of real processes.
 
 use crate::config::NodeId;
 use crate::protocol::{Effect, Protocol, Status};

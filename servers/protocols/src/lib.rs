@@ -8,11 +8,11 @@
 //! - [`protocol`]: the seam, [`Protocol`]: its inputs and its effects. A disk write is an effect and its
 //!   completion an input, so that a promise visibly waits for its fsync.
 //! - [`config`]: what every core is told when it starts: who the members are, and how long is long.
-//! - [`kind`]: which protocols there are. [`facts`]: what others must know about each, such as whether it has leaders.
+//! - [`registry`]: which protocols there are. [`facts`]: what others must know about each, such as whether it has leaders.
 //! - [`invariant`]: properties that must hold after every step. Each protocol has its own, from its paper.
-//! - [`steps`]: all that a core was given, so that somebody else can repeat what it did.
-//! - [`durable`], [`transfer`]: what all protocols need: promises that wait for the disk, and snapshots sent
-//!   in chunks. `budget`: how long a log may become.
+//! - [`input_log`]: all that a core was given, so that somebody else can repeat what it did.
+//! - [`durable`], [`snapshot_transfer`]: what all protocols need: promises that wait for the disk, and snapshots sent
+//!   in chunks. `compaction`: how long a log may become.
 //! - [`raft`], [`multi_paxos`], [`viewstamped`], [`zab`]: the protocols, a folder each; all serve the same store.
 //! - [`paxos`]: single-decree Paxos, once for each key: registers that are written once.
 //! - [`store`]: the replicated state machine: registers, and the client sessions that make retries safe.
@@ -21,35 +21,36 @@
 //! - [`codec`]: the compact binary form of messages, records and commands, with limits when decoding. [`coded!`] gives it to a struct
 //!   of your own.
 
-mod budget;
 pub mod codec;
+mod compaction;
 pub mod config;
 pub mod defect;
+mod deprecated;
 pub mod durable;
 pub mod facts;
-mod fields;
+pub mod input_log;
 pub mod invariant;
-pub mod kind;
 pub mod multi_paxos;
 pub mod paxos;
 pub mod protocol;
 pub mod raft;
-pub mod steps;
+pub mod registry;
+pub mod snapshot_transfer;
 pub mod store;
-pub mod transfer;
 pub mod viewstamped;
 pub mod zab;
 
 pub use codec::{Decode, DecodeError, Encode};
 pub use config::{Config, ConfigError, NodeId};
 pub use defect::Defect;
+pub use deprecated::*;
 pub use facts::{Facts, Serves};
 pub use invariant::{Invariant, Observed};
-pub use kind::{ProtocolKind, ProtocolVisitor, UnknownProtocol};
 pub use protocol::{
     Administration, Command, Effect, Input, OnDisk, Proposal, Protocol, Query, RecordSource, Records,
     RecoverError, RequestId, Role, Status, WriteId,
 };
+pub use registry::{ProtocolKind, ProtocolVisitor, UnknownProtocol};
 
 /// The one source of randomness. Named, because its stream must not change between versions.
 pub use rand_chacha::ChaCha12Rng as Random;

@@ -15,10 +15,10 @@ use partita_protocols::{
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tracing::info;
 
-use crate::blocks::Blocks;
+use crate::applied_checksums::Blocks;
 use crate::event::{ClientRequest, Event, Outcome, Request, SharedView, Standing, View};
-use crate::silence::Silence;
-use crate::steps;
+use crate::input_log;
+use crate::leader_silence::Silence;
 use crate::ticks::Ticks;
 use crate::transport::Link;
 use crate::wal::{Wal, Write};
@@ -59,7 +59,7 @@ pub(crate) struct Driver<P: Protocol> {
     proposed_bytes: usize,
     reads: Vec<Query>,
     ticks: Ticks,
-    steps: Option<steps::Writer<P::Message>>,
+    steps: Option<input_log::Writer<P::Message>>,
 }
 
 impl<P: Protocol<Message: Send> + 'static> Driver<P> {
@@ -114,7 +114,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
     }
 
     /// The same, with its steps recorded.
-    pub(crate) fn with_steps(self, steps: Option<steps::Writer<P::Message>>) -> Self {
+    pub(crate) fn with_steps(self, steps: Option<input_log::Writer<P::Message>>) -> Self {
         Driver { steps, ..self }
     }
 

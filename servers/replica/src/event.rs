@@ -10,7 +10,7 @@ use partita_protocols::{Administration, Command, NodeId, Status, WriteId};
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::blocks::Block;
+use crate::applied_checksums::Block;
 use crate::wal::Counters;
 
 /// What happens to the driver.

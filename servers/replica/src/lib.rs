@@ -6,7 +6,7 @@
 //! - `event`: what it is told, and what it tells. `ticks`: when ticks are due.
 //! - `wal`: the write-ahead log and the snapshot: checksums, group commit by a thread of its own, recovery.
 //! - `recovery`: from what the disk holds to a core that goes on. [`offline`]: the same without a node.
-//! - [`steps`]: on request, a record of all that the core is given.
+//! - [`input_log`]: on request, a record of all that the core is given.
 //! - [`fuzzing`]: any bytes at whatever takes bytes from outside.
 //! - `transport`: framed TCP between peers.
 //! - `api`: HTTP and JSON for clients.
@@ -16,19 +16,21 @@
 //! told). Only steps that are recorded are written at once, and never synced.
 
 mod api;
-mod blocks;
+mod applied_checksums;
+mod deprecated;
 mod driver;
 mod event;
 pub mod fuzzing;
+pub mod input_log;
+mod leader_silence;
 pub mod offline;
 mod options;
 mod recovery;
 mod run;
-mod silence;
-pub mod steps;
 mod ticks;
 mod transport;
 mod wal;
 
+pub use deprecated::*;
 pub use options::NodeOptions;
 pub use run::run;

@@ -53,7 +53,7 @@ pub struct NodeOptions {
     pub connections_max: usize,
     /// How long a client's request may wait before it is answered as unknown (504).
     pub request_timeout: Duration,
-    /// The file in which it records its [steps](crate::steps), if any.
+    /// The file in which it records its [steps](crate::input_log), if any.
     pub steps: Option<PathBuf>,
 }
 

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use anyhow::Context as _;
-use partita_protocols::steps::Start;
+use partita_protocols::input_log::Start;
 use partita_protocols::{Config, Effect, OnDisk, Protocol, Random, RecordSource as _, Records};
 
-use crate::{steps, wal};
+use crate::{input_log, wal};
 
 /// A core, and the log that it goes on with.
 pub(crate) struct Recovered<P: Protocol> {
@@ -15,7 +15,7 @@ pub(crate) struct Recovered<P: Protocol> {
     pub(crate) effects: Vec<Effect<P::Message>>,
     pub(crate) log: wal::Opened,
     /// Where its steps are recorded, if they are.
-    pub(crate) steps: Option<steps::Writer<P::Message>>,
+    pub(crate) steps: Option<input_log::Writer<P::Message>>,
 }
 
 /// Recovers from the log in this directory, and makes it if there is none.
@@ -60,8 +60,8 @@ pub(crate) fn recover_recorded<P: Protocol>(
     let mut effects = Vec::new();
     let disk = OnDisk::new(start.snapshot.as_deref(), &start.records);
     let core = P::recover(config, disk, random, &mut effects)?;
-    let steps =
-        steps::Writer::open(file, start).with_context(|| format!("failed to write {}", file.display()))?;
+    let steps = input_log::Writer::open(file, start)
+        .with_context(|| format!("failed to write {}", file.display()))?;
     Ok(Recovered {
         core,
         effects,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use partita_protocols::steps::Steps;
+use partita_protocols::input_log::Steps;
 use partita_protocols::{
     Decode as _, DecodeError, NodeId, OnDisk, Protocol, ProtocolKind, ProtocolVisitor, Random,
 };
@@ -95,8 +95,8 @@ impl<P: Protocol> Repeat for Copies<P> {
 
 #[cfg(test)]
 mod tests {
+    use partita_protocols::input_log::Start;
     use partita_protocols::multi_paxos::{Ballot, Message};
-    use partita_protocols::steps::Start;
     use partita_protocols::{Config, Encode as _, Input, WriteId};
 
     use super::*;

@@ -2,9 +2,9 @@
 
 use rustc_hash::FxHashMap;
 
-use super::absence::is_no_such_key;
-use super::records::functions::usual;
-use super::unused::{Beside, Unused, lacks_answer};
+use super::missing_key::is_no_such_key;
+use super::records::function_names::usual;
+use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Columns, Functions, Options, ReadError};
 use crate::history::Record;
 use crate::{Event, EventType, FaultEvent, History, Operation, Value};
@@ -67,7 +67,7 @@ pub(super) struct Builder {
     functions: Functions,
     last_index: Option<u64>,
     pub(super) columns: Columns,
-    unused: Unused,
+    unused: UnknownFields,
 }
 
 impl Builder {
@@ -79,7 +79,7 @@ impl Builder {
             functions: options.functions.clone(),
             last_index: None,
             columns: options.columns.clone(),
-            unused: Unused::new(&options.columns),
+            unused: UnknownFields::new(&options.columns),
         }
     }
 
@@ -111,7 +111,7 @@ impl Builder {
         let f = self.functions.get(record.f).unwrap_or_else(|| usual(record.f));
         let is_failed = matches!(record.kind, EventType::Fail | EventType::Info);
         let open = self.open_operation(record.process);
-        let beside = Beside {
+        let beside = RecordContext {
             is_ok: record.kind == EventType::Ok,
             is_write: f == "write",
             is_failed_read: is_failed && f == "read" && lacks_answer(record.error),

@@ -3,9 +3,9 @@
 use std::io::BufRead;
 
 use super::builder::Builder;
-use super::elements::{Elements, without_comments};
+use super::byte_reader::ByteReader;
 use super::json::Reader;
-use super::source::Source;
+use super::json_objects::{JsonObjects, without_comments};
 use super::{Format, Options, ReadError, records};
 use crate::History;
 
@@ -26,16 +26,16 @@ fn sniff(first_bytes: &[u8]) -> bool {
 
 fn read(input: &mut dyn BufRead, options: &Options) -> Result<History, ReadError> {
     let mut input = input;
-    read_elements(Elements::of_array(Source::new(&mut input))?, options)
+    read_elements(JsonObjects::of_array(ByteReader::new(&mut input))?, options)
 }
 
 /// Reads events that are JSON objects one after the other, indented or not.
 pub(super) fn read_objects(input: &mut dyn BufRead, options: &Options) -> Result<History, ReadError> {
     let mut input = input;
-    read_elements(Elements::new(Source::new(&mut input)), options)
+    read_elements(JsonObjects::new(ByteReader::new(&mut input)), options)
 }
 
-fn read_elements(mut elements: Elements<'_>, options: &Options) -> Result<History, ReadError> {
+fn read_elements(mut elements: JsonObjects<'_>, options: &Options) -> Result<History, ReadError> {
     let mut builder = Builder::new(options);
     let mut reader = Reader::default();
     let mut element = Vec::new();

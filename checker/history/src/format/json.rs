@@ -1,10 +1,10 @@
 //! One event as a JSON object, read without a detour: text and values go into buffers that are used again.
 
-mod parts;
-mod scan;
-mod slot;
+mod fast_path;
+mod field_visitors;
 #[cfg(test)]
 mod tests;
+mod value_buffer;
 
 use std::fmt;
 
@@ -12,11 +12,11 @@ use serde::Deserialize;
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use parts::{KindSeed, OptionalText, ProcessSeed, Text, Whole, Words};
-use slot::Slot;
+use field_visitors::{KindSeed, OptionalText, ProcessSeed, Text, Whole, Words};
+use value_buffer::Slot;
 
 use super::builder::{Builder, TRANSACTION, is_transaction};
-use super::source::Mistake;
+use super::byte_reader::RelativeError;
 use crate::history::Record;
 use crate::{EventType, FaultEvent, FaultValue, Value};
 
@@ -131,9 +131,9 @@ enum Kind {
 
 impl Reader {
     /// Reads one event from one JSON object.
-    pub(super) fn parse(&mut self, text: &[u8]) -> Result<Parsed<'_>, Mistake> {
+    pub(super) fn parse(&mut self, text: &[u8]) -> Result<Parsed<'_>, RelativeError> {
         self.fields.others.clear();
-        if scan::scan(text, &mut self.fields).is_none() {
+        if fast_path::scan(text, &mut self.fields).is_none() {
             self.fields.read(text).map_err(mistake)?;
         }
         let Fields { seen, index, .. } = self.fields;
@@ -237,17 +237,17 @@ struct FaultLine {
     value: FaultValue,
 }
 
-fn somewhere(message: String) -> Mistake {
-    Mistake {
+fn somewhere(message: String) -> RelativeError {
+    RelativeError {
         line: 1,
         column: None,
         message,
     }
 }
 
-pub(super) fn mistake(error: serde_json::Error) -> Mistake {
+pub(super) fn mistake(error: serde_json::Error) -> RelativeError {
     let full = error.to_string();
-    Mistake {
+    RelativeError {
         line: error.line().max(1) as u64,
         column: Some(error.column() as u64).filter(|&column| column > 0),
         message: full.split(" at line ").next().unwrap_or_default().to_owned(),

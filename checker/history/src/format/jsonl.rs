@@ -14,9 +14,9 @@ use std::io::{self, BufRead, Write};
 use serde::Serialize;
 
 use super::builder::Builder;
-use super::elements::{is_comment, without_comments};
+use super::byte_reader::Location;
 use super::json::Reader;
-use super::source::Place;
+use super::json_objects::{is_comment, without_comments};
 use super::{Format, Options, jepsen_json, records};
 use crate::{Event, FaultValue, History};
 
@@ -99,7 +99,7 @@ fn read_with(mut input: impl BufRead, options: &Options) -> Result<History, Read
         let parsed = match reader.parse(text) {
             Err(_) if options.cut_short && torn => return builder.finish(),
             parsed => parsed.map_err(|mistake| {
-                let place = Place {
+                let place = Location {
                     line: number,
                     column: indent as u64 + 1,
                 };

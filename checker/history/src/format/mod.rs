@@ -9,33 +9,33 @@
 //! [`LINE_BYTES_MAX`] long; decompressing takes at most 128 MiB (frames that ask for more are refused); a history of
 //! more than 2^32 - 1 events is an error.
 
-mod absence;
 mod builder;
+mod byte_reader;
 mod date;
 pub mod edn;
-mod elements;
 mod encoding;
 mod error;
-mod functions;
+mod function_map;
 mod jepsen_json;
+mod jepsen_log;
+mod jepsen_text;
 mod json;
+mod json_objects;
+mod json_wrapper;
 pub mod jsonl;
-mod log;
-mod pasted;
+mod line_prefixes;
+mod missing_key;
 mod porcupine_kv;
 mod records;
-mod source;
-mod text;
-mod unused;
-mod wrapped;
+mod unknown_fields;
 mod zstd;
 
 use std::io::{BufRead, BufReader, Cursor, Read};
 
-pub use absence::is_no_such_key;
 pub use error::ReadError;
 use flate2::bufread::MultiGzDecoder;
-pub use functions::Functions;
+pub use function_map::Functions;
+pub use missing_key::is_no_such_key;
 pub use records::columns::Columns;
 
 use crate::History;
@@ -109,10 +109,10 @@ pub const ALL: &[Format] = &[
     jepsen_json::FORMAT,
     porcupine_kv::FORMAT,
     edn::FORMAT,
-    text::PORCUPINE_ETCD,
-    text::JEPSEN_TXT,
+    jepsen_text::PORCUPINE_ETCD,
+    jepsen_text::JEPSEN_TXT,
     records::json::FORMAT,
-    records::table::FORMAT,
+    records::csv::FORMAT,
 ];
 
 /// The format of that name.
@@ -157,8 +157,8 @@ fn read_plain(
     options: &Options,
 ) -> Result<History, ReadError> {
     let mut text = text_of(input, format)?;
-    if wrapped::sniff(&text.first_bytes, options) {
-        return wrapped::read(&mut text.input, options);
+    if json_wrapper::sniff(&text.first_bytes, options) {
+        return json_wrapper::read(&mut text.input, options);
     }
     let format = format
         .or_else(|| text.detected(options))
@@ -193,8 +193,8 @@ impl<'o> Together<'o> {
             Some(name) if name == records::json::FORMAT.name => {
                 records::json::read(&mut text.input, self.options, &mut self.records)
             }
-            Some(name) if name == records::table::FORMAT.name => {
-                records::table::read(&mut text.input, self.options, &mut self.records)
+            Some(name) if name == records::csv::FORMAT.name => {
+                records::csv::read(&mut text.input, self.options, &mut self.records)
             }
             _ => Err(fail(
                 "expected operations with the times of their call and return".to_owned(),
@@ -248,7 +248,7 @@ impl<'a> Text<'a> {
             let format = if is_json {
                 &records::json::FORMAT
             } else {
-                &records::table::FORMAT
+                &records::csv::FORMAT
             };
             return find(format.name);
         }
@@ -282,12 +282,14 @@ fn text_of<'a>(input: impl BufRead + 'a, format: Option<&Format>) -> Result<Text
         None => detect(text).is_some(),
     };
     // A code fence is never part of a history, though a table may have lines above it.
-    let may_be = |prefix: &pasted::Prefix| *prefix == pasted::Prefix::Fences || !is_known(&text.first_bytes);
-    let prefix = pasted::find(&text.first_bytes)
+    let may_be = |prefix: &line_prefixes::Prefix| {
+        *prefix == line_prefixes::Prefix::Fences || !is_known(&text.first_bytes)
+    };
+    let prefix = line_prefixes::find(&text.first_bytes)
         .into_iter()
         .filter(may_be)
         .find(|prefix| {
-            let bare = std::io::read_to_string(prefix.blanked(pasted::whole_lines(&text.first_bytes)));
+            let bare = std::io::read_to_string(prefix.blanked(line_prefixes::whole_lines(&text.first_bytes)));
             bare.is_ok_and(|bare| is_known(bare.as_bytes()))
         });
     if let Some(prefix) = prefix {

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::ballot::Ballot;
 use super::candidate::PhaseOne;
-use super::change::Change;
 use super::defects;
-use super::handover::Handover;
+use super::leader_transfer::Handover;
 use super::learner::{BATCH_BYTES_MAX, BATCH_SLOTS_MAX};
 use super::log::Vote;
+use super::membership_change::Change;
 use super::message::Message;
 use super::node::{Effects, MultiPaxos, Promise, Role};
 use super::read::Reads;

@@ -9,7 +9,7 @@ use super::record::Record;
 use super::value::Value;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
-use crate::transfer::Arriving;
+use crate::snapshot_transfer::Arriving;
 
 /// The most slots in one message.
 pub(super) const BATCH_SLOTS_MAX: usize = 1024;

@@ -4,7 +4,7 @@ use super::ballot::Ballot;
 use super::log::Vote;
 use super::value::Value;
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_optional, put_unsigned};
-use crate::transfer::Chunk;
+use crate::snapshot_transfer::Chunk;
 
 /// The most slots in one message or record that is decoded.
 const SLOTS_MAX: usize = 1 << 20;

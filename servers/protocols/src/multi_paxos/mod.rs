@@ -24,8 +24,8 @@
 //! | `node.rs` | the state of a node, and one step of it | |
 //! | `read.rs` | reads without a slot, by quorum or by lease | Chandra et al. 5.2 |
 //! | `snapshot.rs` | cutting the log, and sending what is gone | Chandra et al. 5.5 |
-//! | `configuration.rs`, `change.rs` | who the members are, slot by slot, and how they change | Lamport, end of section 3 |
-//! | `handover.rs` | the leader lets another node lead | |
+//! | `configuration.rs`, `membership_change.rs` | who the members are, slot by slot, and how they change | Lamport, end of section 3 |
+//! | `leader_transfer.rs` | the leader lets another node lead | |
 //! | `log.rs`, `record.rs` | the slots, in memory and on disk | |
 //! | `invariants/` | the properties of the papers, as checks that the simulator makes after every step | Lamport 2.2 |
 //!
@@ -45,14 +45,14 @@
 mod acceptor;
 mod ballot;
 mod candidate;
-mod change;
 mod configuration;
 mod defects;
-mod handover;
 pub mod invariants;
 mod leader;
+mod leader_transfer;
 mod learner;
 mod log;
+mod membership_change;
 mod message;
 mod node;
 mod read;

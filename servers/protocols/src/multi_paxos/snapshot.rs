@@ -9,11 +9,11 @@ use super::defects;
 use super::message::Message;
 use super::node::{Effects, MultiPaxos, Role};
 use super::record::Record;
-use crate::budget::RECORD_BYTES_MAX;
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
+use crate::compaction::RECORD_BYTES_MAX;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId, WriteId};
-use crate::transfer::{Arrived, Chunk, chunk};
+use crate::snapshot_transfer::{Arrived, Chunk, chunk};
 
 /// The most slots in one record of a log that was cut.
 const RECORD_SLOTS_MAX: usize = 1024;
@@ -47,7 +47,7 @@ struct Snapshot {
 
 /// What a snapshot holds.
 #[derive(Debug, PartialEq, Eq)]
-struct Contents {
+pub(super) struct Contents {
     /// The last slot that was applied.
     index: u64,
     /// Of the slots after it, also those that are not in force yet: they come from slots that are gone.

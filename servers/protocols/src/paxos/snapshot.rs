@@ -47,7 +47,7 @@ impl Paxos {
     }
 }
 
-fn encode(reserved: u64, acceptor: &Acceptor, decisions: &BTreeMap<Key, Command>) -> Vec<u8> {
+pub(super) fn encode(reserved: u64, acceptor: &Acceptor, decisions: &BTreeMap<Key, Command>) -> Vec<u8> {
     let mut out = Vec::new();
     put_unsigned(&mut out, reserved);
     put_optional(&mut out, acceptor.floor, |out, floor| floor.encode(out));

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use rand::RngExt;
 
-use super::change::Change;
 use super::defects;
 use super::disk::Promise;
-use super::handover::Handover;
 use super::leader::Leadership;
+use super::leader_transfer::Handover;
 use super::log::{Payload, Position};
+use super::membership_change::Change;
 use super::message::Body;
 use super::node::{Effects, Raft, Role};
 use crate::config::NodeId;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::change::Change;
 use super::defects;
-use super::handover::Handover;
+use super::leader_transfer::Handover;
 use super::log::{Entry, Log, Payload, Position};
+use super::membership_change::Change;
 use super::message::{Body, Message};
 use super::node::{Effects, Raft, Role};
 use super::progress::{Progress, Source};

@@ -2,7 +2,7 @@
 
 use super::log::{Entry, Position};
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
-use crate::transfer::Chunk;
+use crate::snapshot_transfer::Chunk;
 
 /// The most entries in one message or record that is decoded.
 pub(super) const ENTRIES_MAX: usize = 1 << 20;

@@ -25,8 +25,8 @@
 //! | `progress.rs` | the pipeline: what each peer is sent, and when | thesis 10.2.1, 10.2.2 |
 //! | `read.rs` | reads without a log entry, by read index or by lease | thesis 6.4 |
 //! | `snapshot.rs` | cutting the log, and sending a snapshot to those who are behind | paper 7, thesis 5 |
-//! | `membership.rs`, `change.rs` | changing the members: learners, joint consensus | paper 6, thesis 4.2, 4.3 |
-//! | `handover.rs` | transferring leadership | thesis 3.10 |
+//! | `membership.rs`, `membership_change.rs` | changing the members: learners, joint consensus | paper 6, thesis 4.2, 4.3 |
+//! | `leader_transfer.rs` | transferring leadership | thesis 3.10 |
 //! | `invariants/` | the properties that the paper proves, as checks that the simulator makes after every step | figure 3 |
 //!
 //! # Three rules that hold everywhere
@@ -45,17 +45,17 @@
 //!
 //! Client sessions (section 8: a retried command takes effect once) are part of the store, which other protocols serve, too.
 
-mod change;
 mod commit;
 mod defects;
 mod disk;
 mod election;
 mod follower;
-mod handover;
 pub mod invariants;
 mod leader;
+mod leader_transfer;
 mod log;
 mod membership;
+mod membership_change;
 mod message;
 mod node;
 mod progress;

@@ -14,7 +14,7 @@ use super::node::Effects;
 use super::snapshot::Snapshot;
 use crate::config::NodeId;
 use crate::protocol::Effect;
-use crate::transfer::{Chunk, chunk};
+use crate::snapshot_transfer::{Chunk, chunk};
 
 /// The most messages with entries under way to one peer.
 const STREAM_MESSAGES_MAX: usize = 64;

@@ -14,11 +14,11 @@ use super::membership::{Membership, Memberships};
 use super::message::Body;
 use super::node::{Effects, Raft};
 use super::record::Record;
-use crate::budget::RECORD_BYTES_MAX;
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes};
+use crate::compaction::RECORD_BYTES_MAX;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId, WriteId};
-use crate::transfer::{Arrived, Arriving, Chunk};
+use crate::snapshot_transfer::{Arrived, Arriving, Chunk};
 
 /// The longest that a node may put off a snapshot beyond its time, as part of what is between two.
 const PUT_OFF_PART: u64 = 4;

@@ -23,6 +23,8 @@
 
 mod answer;
 mod command;
+mod cow_map;
+mod display;
 mod lock;
 mod object;
 mod operation;
@@ -30,10 +32,8 @@ mod queue;
 mod register;
 mod session;
 mod set;
-mod shards;
 mod snapshot;
 mod state;
-mod text;
 mod transaction;
 mod value;
 
@@ -42,12 +42,12 @@ mod tests;
 
 pub use answer::{Answer, Refusal};
 pub use command::{Command, SessionSequence};
+pub use display::text;
 pub use lock::Hold;
 pub use object::Kind;
 pub use operation::Operation;
 pub use snapshot::Snapshot;
 pub(crate) use state::DEFECTS;
 pub use state::{RETRIES_APPLY_TWICE, SESSIONS_LOST_IN_SNAPSHOT, Store};
-pub use text::text;
 pub use transaction::{Access, Part};
 pub use value::Value;

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use super::answer::Answer;
 use super::command::{NAME_BYTES_MAX, SessionSequence};
-use super::shards::Shards;
+use super::cow_map::CowMap;
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
 
 /// How many sessions are remembered.
@@ -40,7 +40,7 @@ pub(super) struct Sessions {
 /// What there is to remember.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Remembered {
-    sessions: Shards<Session>,
+    sessions: CowMap<Session>,
     any_expired: bool,
 }
 

@@ -4,9 +4,9 @@
 //! first.
 
 use super::command::NAME_BYTES_MAX;
+use super::cow_map::CowMap;
 use super::object::Object;
 use super::session::{Remembered, Sessions};
-use super::shards::Shards;
 use super::state::{Objects, SESSIONS_LOST_IN_SNAPSHOT, Store};
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
 use crate::defect::Defect;
@@ -15,7 +15,7 @@ use crate::defect::Defect;
 /// encoded on another thread.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
-    pub(super) objects: Shards<Object>,
+    pub(super) objects: CowMap<Object>,
     pub(super) sessions: Remembered,
     pub(super) defect: Option<&'static Defect>,
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::answer::{Answer, Refusal};
 use super::command::Command;
+use super::cow_map::CowMap;
 use super::lock::Lock;
 use super::object::{Counter, Object, Typed};
 use super::operation::Operation;
@@ -11,7 +12,6 @@ use super::queue::Queue;
 use super::register::Register;
 use super::session::Sessions;
 use super::set::Set;
-use super::shards::Shards;
 use super::snapshot::Snapshot;
 use super::transaction;
 use super::value::Value;
@@ -57,7 +57,7 @@ pub struct Store {
 
 /// Objects by key.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Objects(Shards<Object>);
+pub(super) struct Objects(CowMap<Object>);
 
 impl Objects {
     /// The object of this key; none if it was never changed. Refused if it is of another type.

@@ -3,7 +3,7 @@
 use super::log::{Entry, Position, entries, outline, put_entries, put_outline};
 use super::view::{Group, View};
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_optional, put_unsigned};
-use crate::transfer::Chunk;
+use crate::snapshot_transfer::Chunk;
 
 /// A message. Each carries its sender's view and epoch, by which stale ones are known (sections 4 and 7).
 #[derive(Clone, Debug, PartialEq, Eq)]

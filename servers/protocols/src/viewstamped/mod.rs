@@ -24,8 +24,8 @@
 //! | `read.rs` | reads without a place in the log, and leases | 6.3 |
 //! | `recovery.rs` | an empty disk: is the replica new, or did it lose its disk? | 4.3 |
 //! | `reconfiguration.rs` | epochs: StartEpoch, EpochStarted | 7 |
-//! | `last_operation.rs` | an epoch has ended, and nobody knows with which operation | |
-//! | `handover.rs` | the primary lets another replica lead | |
+//! | `epoch_end.rs` | an epoch has ended, and nobody knows with which operation | |
+//! | `leader_transfer.rs` | the primary lets another replica lead | |
 //! | `disk.rs`, `record.rs` | promises wait for the disk; the log as it is stored | |
 //! | `invariants/` | what the paper proves, as checks that the simulator makes after every step | 8.1 |
 //!
@@ -53,14 +53,14 @@
 //! - **A wish comes before a move** (see `view_change.rs`), so a replica that was cut off does not depose a working primary.
 //! - **A log is cut only when its replacement is there** (see `state_transfer.rs`).
 //! - **Two messages more.** Commit is answered, for reads, and so that a primary notices that it is alone. OldLog lets a group find
-//!   out how its epoch ended (see `last_operation.rs`).
+//!   out how its epoch ended (see `epoch_end.rs`).
 
 mod backup;
 mod defects;
 mod disk;
-mod handover;
+mod epoch_end;
 pub mod invariants;
-mod last_operation;
+mod leader_transfer;
 mod log;
 mod message;
 mod node;

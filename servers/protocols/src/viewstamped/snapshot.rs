@@ -6,8 +6,8 @@ use super::log::{Log, Position};
 use super::node::{Effects, Viewstamped};
 use super::record::{Record, Snapshot};
 use super::view::Group;
-use crate::budget::RECORD_BYTES_MAX;
 use crate::codec::{Decode as _, Encode as _};
+use crate::compaction::RECORD_BYTES_MAX;
 use crate::protocol::{Effect, RequestId};
 
 /// The newest snapshot, and the one that is being taken.

@@ -11,7 +11,7 @@ use super::message::{Body, NewState};
 use super::node::{Effects, Standing, Viewstamped};
 use super::record::Record;
 use crate::config::NodeId;
-use crate::transfer::{Arrived, Arriving, Chunk, chunk};
+use crate::snapshot_transfer::{Arrived, Arriving, Chunk, chunk};
 
 /// How much there is in one answer.
 const STATE_ENTRIES_MAX: usize = 4096;

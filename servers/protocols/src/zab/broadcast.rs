@@ -2,10 +2,10 @@
 
 use super::defects;
 use super::history::{Payload, Transaction};
-use super::lead::Stage;
+use super::leader::Stage;
 use super::message::Body;
 use super::node::{Effects, Promise, State, Zab};
-use super::peer::Step;
+use super::progress::Step;
 use super::zxid::Zxid;
 use crate::protocol::{Effect, Proposal};
 

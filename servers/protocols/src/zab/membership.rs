@@ -12,9 +12,9 @@ use std::collections::btree_map::Entry;
 
 use super::defects;
 use super::history::Payload;
-use super::lead::Stage;
+use super::leader::Stage;
 use super::node::{Effects, State, Zab};
-use super::peer::{Peer, Step};
+use super::progress::{Peer, Step};
 use crate::config::NodeId;
 use crate::protocol::{Administration, Effect, RequestId};
 

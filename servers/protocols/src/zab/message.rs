@@ -4,7 +4,7 @@ use super::history::{Transaction, put_transactions, transactions};
 use super::zxid::{Recency, Vote, Zxid};
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_optional, put_unsigned};
 use crate::config::NodeId;
-use crate::transfer::Chunk;
+use crate::snapshot_transfer::Chunk;
 
 /// The last epoch that a node has promised to take part in (f.p), and to whom.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -14,9 +14,9 @@
 //! | phase | what happens | where |
 //! |---|---|---|
 //! | 0 election | a node that looks for a leader takes over the best vote: current epoch, zxid, name | `election.rs`; Medeiros 4.2 |
-//! | 1 discovery | CEPOCH, NEWEPOCH, ACK-E: a quorum promises an epoch later than any before | `lead.rs`, `follow.rs`; paper phase 1 |
-//! | 2 synchronization | DIFF, TRUNC or SNAP, then NEWLEADER, ACK-LD, UPTODATE: a quorum takes over the leader's history | `peer.rs`, `lead.rs`, `follow.rs`, `snapshot.rs`; paper phase 2 |
-//! | 3 broadcast | PROPOSE, ACK, COMMIT | `broadcast.rs`, `follow.rs`; paper phase 3 |
+//! | 1 discovery | CEPOCH, NEWEPOCH, ACK-E: a quorum promises an epoch later than any before | `leader.rs`, `follower.rs`; paper phase 1 |
+//! | 2 synchronization | DIFF, TRUNC or SNAP, then NEWLEADER, ACK-LD, UPTODATE: a quorum takes over the leader's history | `progress.rs`, `leader.rs`, `follower.rs`, `snapshot.rs`; paper phase 2 |
+//! | 3 broadcast | PROPOSE, ACK, COMMIT | `broadcast.rs`, `follower.rs`; paper phase 3 |
 //!
 //! The script `scripts/an_epoch.txt` plays all four, step by step. The rest makes it practical:
 //!
@@ -25,7 +25,7 @@
 //! | `node.rs`, `record.rs` | one step of a node; delivery; promises wait for the disk |
 //! | `read.rs` | SYNC: linearizable reads, at the leader and at followers |
 //! | `membership.rs`, `ensemble.rs` | reconfiguration (Shraer et al. 2012), and what a quorum is |
-//! | `handover.rs` | a leader names its successor |
+//! | `leader_transfer.rs` | a leader names its successor |
 //! | `invariants/` | the properties of the paper's section 3, as checks that the simulator makes after every step |
 //!
 //! A line with `defects::` is a deliberate bug: it spoils a decision, and only if that bug is switched on. Skip these lines.
@@ -47,22 +47,22 @@
 //! ACK-LD leaves when both are durable. While a follower is being synchronized, its current epoch stays what it was, so it never
 //! claims a history that it may lack. Whatever it loses by TRUNC or SNAP was not committed.
 //!
-//! **The network.** Zab is written for channels that keep order (TCP). Ours lose, duplicate and reorder messages; `peer.rs` says what
+//! **The network.** Zab is written for channels that keep order (TCP). Ours lose, duplicate and reorder messages; `progress.rs` says what
 //! takes the place of the order.
 
 mod broadcast;
 mod defects;
 mod election;
 mod ensemble;
-mod follow;
-mod handover;
+mod follower;
 mod history;
 pub mod invariants;
-mod lead;
+mod leader;
+mod leader_transfer;
 mod membership;
 mod message;
 mod node;
-mod peer;
+mod progress;
 mod read;
 mod record;
 mod snapshot;

@@ -4,9 +4,9 @@ use rand::RngExt;
 
 use super::election::Election;
 use super::ensemble::{Ensemble, Ensembles};
-use super::follow::Following;
+use super::follower::Following;
 use super::history::{History, Transaction};
-use super::lead::{Leading, Stage};
+use super::leader::{Leading, Stage};
 use super::message::{Accepted, Body, Message};
 use super::record::{Record, Recovered};
 use super::snapshot::Snapshots;

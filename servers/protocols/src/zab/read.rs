@@ -13,7 +13,7 @@
 //! been replaced may answer it (ZOOKEEPER-1675, "make sync a quorum operation").
 
 use super::defects;
-use super::lead::Stage;
+use super::leader::Stage;
 use super::message::Body;
 use super::node::{Effects, State, Zab};
 use super::zxid::Zxid;

@@ -8,11 +8,11 @@ use super::history::History;
 use super::message::{Accepted, Body};
 use super::node::{Effects, State, Zab};
 use super::record::{Record, Snapshot};
-use crate::budget::RECORD_BYTES_MAX;
 use crate::codec::{Decode, Encode};
+use crate::compaction::RECORD_BYTES_MAX;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
-use crate::transfer::{Arrived, Chunk};
+use crate::snapshot_transfer::{Arrived, Chunk};
 
 /// The most transactions in one record of a log that was cut.
 const RECORD_COUNT_MAX: usize = 1024;

@@ -4,7 +4,7 @@ use hyper::StatusCode;
 use partita_protocols::store::{Access, Answer, Hold, Part, Refusal, Value};
 use serde::Serialize;
 
-use crate::blocks::Block;
+use crate::applied_checksums::Block;
 use crate::event::Outcome;
 
 /// A response: its status, and its body as JSON.

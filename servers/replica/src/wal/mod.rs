@@ -35,9 +35,9 @@
 //! own, from which moment all older files mean nothing; then these are removed. A crash leaves what was there
 //! before with the records appended, or the snapshot with the records.
 
-mod ahead;
 mod directory;
 mod frame;
+mod preallocate;
 mod recovery;
 mod scan;
 mod segment;

@@ -85,7 +85,7 @@ pub(crate) fn open(directory: &Path, segment_bytes: u64) -> anyhow::Result<Openi
     let of = directory.to_owned();
     let reader = std::thread::Builder::new()
         .name("wal-reader".into())
-        .spawn(move || read_segments(&of, first, &numbers, Ahead { pieces, spare }))
+        .spawn(move || read_segments(&of, first, &numbers, ReadAhead { pieces, spare }))
         .context("failed to start the thread that reads the log")?;
     Ok(Opening {
         snapshot,
@@ -149,7 +149,7 @@ fn read_segments(
     directory: &Path,
     first: u64,
     numbers: &[u64],
-    mut ahead: Ahead,
+    mut ahead: ReadAhead,
 ) -> anyhow::Result<Option<LastSegment>> {
     let mut earlier_bytes = 0;
     let mut expected = None;
@@ -187,12 +187,12 @@ fn read_segments(
 
 /// The reader's end.
 #[derive(Debug)]
-struct Ahead {
+struct ReadAhead {
     pieces: SyncSender<Piece>,
     spare: Receiver<Piece>,
 }
 
-impl Sink for Ahead {
+impl Sink for ReadAhead {
     fn spare(&mut self) -> Piece {
         self.spare.try_recv().unwrap_or_default()
     }

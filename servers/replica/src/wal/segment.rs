@@ -8,9 +8,9 @@ use std::path::Path;
 
 use anyhow::{bail, ensure};
 
-use super::ahead::Ahead;
 use super::directory::{self, segment_path, temporary};
 use super::frame::{self, FrameBuilder};
+use super::preallocate::Preallocator;
 use super::scan::Scan;
 
 /// The first bytes of a segment, and the version after them.
@@ -85,7 +85,7 @@ pub(super) struct Segment {
     end: u64,
     /// The sequence number that it gets.
     next_sequence: u64,
-    ahead: Ahead,
+    ahead: Preallocator,
 }
 
 impl Segment {
@@ -142,7 +142,7 @@ impl Segment {
             header,
             end,
             next_sequence,
-            ahead: Ahead::new(zeroed, reserved),
+            ahead: Preallocator::new(zeroed, reserved),
         })
     }
 
@@ -164,7 +164,7 @@ impl Segment {
             end: scan.good_bytes,
             next_sequence: scan.next_sequence,
             // How much of the rest is zeros that were written, and how much was never written, is not known.
-            ahead: Ahead::new(torn_end, scan.length),
+            ahead: Preallocator::new(torn_end, scan.length),
         })
     }
 

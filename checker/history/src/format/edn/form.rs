@@ -5,7 +5,7 @@
 use std::fmt;
 
 use crate::Value;
-use crate::format::source::{Place, Source};
+use crate::format::byte_reader::{ByteReader, Location};
 use crate::format::{DEPTH_MAX, ReadError};
 
 /// One EDN form.
@@ -96,12 +96,12 @@ impl fmt::Display for Form {
 
 /// Reads forms from a source.
 pub(in crate::format) struct Reader<'a> {
-    pub(in crate::format) source: Source<'a>,
+    pub(in crate::format) source: ByteReader<'a>,
     depth: usize,
 }
 
 impl<'a> Reader<'a> {
-    pub(in crate::format) fn new(source: Source<'a>) -> Reader<'a> {
+    pub(in crate::format) fn new(source: ByteReader<'a>) -> Reader<'a> {
         Reader { source, depth: 0 }
     }
 
@@ -189,7 +189,7 @@ impl<'a> Reader<'a> {
         Ok(items)
     }
 
-    fn map(&mut self, place: Place) -> Result<Vec<(Form, Form)>, ReadError> {
+    fn map(&mut self, place: Location) -> Result<Vec<(Form, Form)>, ReadError> {
         let mut forms = self.sequence(b'}')?.into_iter();
         let mut entries = Vec::new();
         while let Some(key) = forms.next() {
@@ -202,7 +202,7 @@ impl<'a> Reader<'a> {
     }
 
     /// What begins with `#`: a set, a discarded form, a tagged form, or `##Inf` and its like.
-    fn dispatch(&mut self, place: Place) -> Result<Option<Form>, ReadError> {
+    fn dispatch(&mut self, place: Location) -> Result<Option<Form>, ReadError> {
         self.source.bump()?;
         match self.source.peek()? {
             Some(b'{') => return self.sequence(b'}').map(|items| Some(Form::Set(items))),
@@ -228,7 +228,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The name of a tag, its `#` being behind us.
-    pub(super) fn tag(&mut self, place: Place) -> Result<String, ReadError> {
+    pub(super) fn tag(&mut self, place: Location) -> Result<String, ReadError> {
         let tag = self.token()?;
         if tag.is_empty() {
             return Err(place.error("expected a tag, a set or a discarded value after `#`"));
@@ -254,7 +254,7 @@ impl<'a> Reader<'a> {
         Ok(token)
     }
 
-    fn character(&mut self, place: Place) -> Result<String, ReadError> {
+    fn character(&mut self, place: Location) -> Result<String, ReadError> {
         self.source.bump()?;
         let mut name = Vec::from_iter(self.source.bump()?);
         if name.first().is_some_and(|byte| !b"()[]{}\";\\".contains(byte)) {
@@ -301,7 +301,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The character that an escape stands for, its backslash being behind us.
-    fn escaped(&mut self, place: Place) -> Result<char, ReadError> {
+    fn escaped(&mut self, place: Location) -> Result<char, ReadError> {
         let unknown = || place.error("unknown escape: expected one of \\t \\r \\n \\b \\f \\\\ \\\" \\uXXXX");
         match self.source.bump()? {
             Some(b't') => Ok('\t'),
@@ -348,11 +348,11 @@ fn is_blank(byte: u8) -> bool {
     byte.is_ascii_whitespace() || byte == b','
 }
 
-fn text(bytes: Vec<u8>, place: Place) -> Result<String, ReadError> {
+fn text(bytes: Vec<u8>, place: Location) -> Result<String, ReadError> {
     String::from_utf8(bytes).map_err(|_| place.error("not UTF-8"))
 }
 
-fn atom(token: &str, place: Place) -> Result<Form, ReadError> {
+fn atom(token: &str, place: Location) -> Result<Form, ReadError> {
     let number = token.strip_prefix(['+', '-']).unwrap_or(token);
     Ok(match token {
         "nil" => Form::Nil,

@@ -20,8 +20,8 @@ pub use write::write;
 use form::{Form, in_words};
 
 use super::builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
-use super::elements::is_comment;
-use super::source::{Place, Source};
+use super::byte_reader::{ByteReader, Location};
+use super::json_objects::is_comment;
 use super::{Format, Options, ReadError};
 use crate::history::Record;
 use crate::{Event, FaultEvent, FaultValue, History, OpEvent, Value};
@@ -64,7 +64,7 @@ pub(super) fn read_renamed(
     rename: fn(&str) -> &str,
 ) -> Result<History, ReadError> {
     let mut input = input;
-    let mut reader = Reader::new(Source::new(&mut input));
+    let mut reader = Reader::new(ByteReader::new(&mut input));
     let mut builder = Builder::new(options);
     match read_all(&mut reader, &mut builder, rename) {
         Err(_) if options.cut_short && reader.source.is_at_end() => {}
@@ -79,7 +79,7 @@ fn read_all(
     rename: fn(&str) -> &str,
 ) -> Result<(), ReadError> {
     // Where the vector or list around the operations began, and the byte that ends it.
-    let mut around: Option<(Place, u8)> = None;
+    let mut around: Option<(Location, u8)> = None;
     let mut tagged = false;
     loop {
         let next = reader.skip_blank()?;
@@ -144,16 +144,16 @@ fn read_all(
 /// The fields of an operation, each with its place.
 #[derive(Default)]
 struct Fields {
-    kind: Option<(Place, Form)>,
-    process: Option<(Place, Form)>,
-    f: Option<(Place, Form)>,
-    value: Option<(Place, Form)>,
-    key: Option<(Place, Form)>,
-    observed: Option<(Place, Form)>,
-    node: Option<(Place, Form)>,
-    error: Option<(Place, Form)>,
-    time: Option<(Place, Form)>,
-    index: Option<(Place, Form)>,
+    kind: Option<(Location, Form)>,
+    process: Option<(Location, Form)>,
+    f: Option<(Location, Form)>,
+    value: Option<(Location, Form)>,
+    key: Option<(Location, Form)>,
+    observed: Option<(Location, Form)>,
+    node: Option<(Location, Form)>,
+    error: Option<(Location, Form)>,
+    time: Option<(Location, Form)>,
+    index: Option<(Location, Form)>,
 }
 
 /// Reads the event whose `{` comes next, and its index.
@@ -200,7 +200,7 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
     Ok((index, event))
 }
 
-fn event(fields: Fields, begin: Place, builder: &mut Builder) -> Result<(Option<u64>, Event), ReadError> {
+fn event(fields: Fields, begin: Location, builder: &mut Builder) -> Result<(Option<u64>, Event), ReadError> {
     let missing = |name: &str| begin.error(format!("this operation has no `:{name}`"));
     let (place, process) = fields.process.ok_or_else(|| missing("process"))?;
     let process = match process {
@@ -222,7 +222,7 @@ fn event(fields: Fields, begin: Place, builder: &mut Builder) -> Result<(Option<
             "unknown type `{name}`, expected :invoke, :ok, :fail or :info"
         ))
     })?;
-    let value = |(_, form): (Place, Form)| form.into_value();
+    let value = |(_, form): (Location, Form)| form.into_value();
     let mut key = fields.key.map(value);
     let mut argument = Value::Null;
     if let Some((_, form)) = fields.value {
@@ -280,7 +280,7 @@ fn tuple(form: Form) -> Result<(Form, Form), Form> {
     }
 }
 
-fn natural((place, form): (Place, Form)) -> Result<Option<u64>, ReadError> {
+fn natural((place, form): (Location, Form)) -> Result<Option<u64>, ReadError> {
     match form {
         Form::Nil => Ok(None),
         Form::Int(number) if number >= 0 => Ok(Some(number.unsigned_abs())),
@@ -297,9 +297,9 @@ fn words(form: &Form) -> Option<String> {
 
 /// A line of a process that is not a client: a fault if it is one of ours, else nothing that matters.
 fn fault(
-    f: Option<(Place, Form)>,
-    value: Option<(Place, Form)>,
-    time: Option<(Place, Form)>,
+    f: Option<(Location, Form)>,
+    value: Option<(Location, Form)>,
+    time: Option<(Location, Form)>,
     index: Option<u64>,
 ) -> Event {
     let details = value.and_then(|(_, form)| json(form));

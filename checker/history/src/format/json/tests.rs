@@ -85,7 +85,7 @@ proptest! {
     fn what_the_short_cut_takes_is_what_is_there(lines in prop::collection::vec(line(), 1..4)) {
         let mut short = Fields::default();
         for line in lines {
-            let taken = scan::scan(line.as_bytes(), &mut short).is_some();
+            let taken = fast_path::scan(line.as_bytes(), &mut short).is_some();
             let mut long = Fields::default();
             let read = long.read(line.as_bytes());
             if taken {
@@ -109,6 +109,6 @@ fn the_short_cut_takes_what_our_recorder_writes() {
         r#"{"process": 0, "type": "ok", "f": "txn", "value": [["append", "x", -1], ["r", "y", [1, 2]], []]}"#,
     ] {
         let mut fields = Fields::default();
-        assert!(scan::scan(line.as_bytes(), &mut fields).is_some(), "{line}");
+        assert!(fast_path::scan(line.as_bytes(), &mut fields).is_some(), "{line}");
     }
 }

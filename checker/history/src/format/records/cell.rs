@@ -2,7 +2,7 @@
 
 use super::time::is_rounded;
 use crate::Value;
-use crate::format::source::Place;
+use crate::format::byte_reader::Location;
 
 /// A cell, as it was written.
 #[derive(Clone, Debug, Default)]
@@ -11,7 +11,7 @@ pub(super) struct Cell {
     /// JSON has types; in a table all is text.
     pub(super) is_json: bool,
     /// Where it begins, if that is known.
-    pub(super) place: Option<Place>,
+    pub(super) place: Option<Location>,
 }
 
 impl Cell {

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 
 use super::Records;
-use super::rows::{Details, Row, Rows, When};
+use super::ordering::{Details, Row, Rows, When};
 use crate::{Outcome, Value};
 
 #[derive(Deserialize)]

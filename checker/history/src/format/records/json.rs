@@ -9,9 +9,9 @@ use serde_json::value::RawValue;
 use super::cell::Cell;
 use super::columns::{Assignment, Column, Columns, Name, Rows};
 use super::{Records, etcd};
-use crate::format::elements::{Elements, without_comments};
+use crate::format::byte_reader::ByteReader;
 use crate::format::json::mistake;
-use crate::format::source::Source;
+use crate::format::json_objects::{JsonObjects, without_comments};
 use crate::format::{Format, Options, ReadError};
 
 pub(in crate::format) const FORMAT: Format = Format {
@@ -32,7 +32,7 @@ pub(in crate::format) fn read(
     records: &mut Records<'_>,
 ) -> Result<(), ReadError> {
     let mut input = input;
-    let mut elements = Elements::new(Source::new(&mut input));
+    let mut elements = JsonObjects::new(ByteReader::new(&mut input));
     let mut element = Vec::new();
     let mut is_etcd = None;
     loop {

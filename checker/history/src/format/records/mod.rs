@@ -9,19 +9,19 @@
 //! ```
 //! A record is an operation with the times of its call and return, or one of these two. [`columns`] knows what people
 //! call things, and the user may say more (`--columns`); what was taken for what is noted in the history.
-//! [`table`] and [`json`] take files apart, [`etcd`] knows what etcd's own tests write, and [`rows`] puts the operations
+//! [`csv`] and [`json`] take files apart, [`etcd`] knows what etcd's own tests write, and [`ordering`] puts the operations
 //! in order.
 
 mod cell;
 pub(super) mod columns;
-mod comma_ok;
+pub(super) mod csv;
 mod etcd;
-pub(super) mod functions;
+pub(super) mod function_names;
 pub(super) mod json;
+mod ok_flag;
+mod ordering;
 pub(super) mod outcome;
 mod record;
-mod rows;
-pub(super) mod table;
 mod time;
 
 use std::fmt::Write as _;
@@ -30,13 +30,13 @@ use rustc_hash::FxHashMap;
 
 use cell::Cell;
 use columns::{Assignment, Column, Name};
+use ordering::{Details, Row, Rows, When};
 use record::Record;
-use rows::{Details, Row, Rows, When};
 use time::{Time, Unit};
 
 use super::builder::same_key;
-use super::source::Place;
-use super::unused::{Beside, Unused, lacks_answer};
+use super::byte_reader::Location;
+use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Options, ReadError};
 use crate::{History, Outcome, Value};
 
@@ -55,7 +55,7 @@ pub(super) struct Records<'o> {
     etcd: etcd::Seen,
     /// What `--columns` named and no record had so far.
     missing: Option<String>,
-    unused: Unused,
+    unused: UnknownFields,
 }
 
 /// What the times of a file are: only times of one kind can be compared.
@@ -78,21 +78,21 @@ impl<'o> Records<'o> {
             doubtful: None,
             etcd: etcd::Seen::default(),
             missing: None,
-            unused: Unused::new(&options.columns),
+            unused: UnknownFields::new(&options.columns),
         }
     }
 
     /// The history of all records.
     pub(super) fn finish(mut self) -> Result<History, ReadError> {
         if let Some(theirs) = &self.missing {
-            return Err(rows::at(
+            return Err(ordering::at(
                 1,
                 format!("--columns names `{theirs}`, and nothing here is called that"),
             ));
         }
         self.etcd
             .finish(&mut self.rows)
-            .map_err(|message| rows::at(1, message))?;
+            .map_err(|message| ordering::at(1, message))?;
         if let Some((word, line)) = &self.doubtful {
             self.rows.notes.push(format!(
                 "outcomes: `{word}` counts as unknown, because the operation may have happened (line {line}); `fail` \
@@ -114,7 +114,7 @@ impl<'o> Records<'o> {
     }
 
     /// Adds a record that begins here.
-    fn add(&mut self, names: &[Name], cells: &[Cell], place: Place) -> Result<(), ReadError> {
+    fn add(&mut self, names: &[Name], cells: &[Cell], place: Location) -> Result<(), ReadError> {
         let (known, assignment) = match self.known.take() {
             Some(known) if known.0 == names => known,
             before => {
@@ -157,7 +157,7 @@ impl<'o> Records<'o> {
         self.options
             .functions
             .get(f)
-            .unwrap_or_else(|| functions::usual(f))
+            .unwrap_or_else(|| function_names::usual(f))
     }
 
     /// Takes note of what a record of this operation has that nothing was taken from.
@@ -165,7 +165,7 @@ impl<'o> Records<'o> {
         let row = &self.rows.rows[row];
         let is_ok = row.outcome == Outcome::Ok;
         let f = self.usual(&self.rows.functions.names[row.f]);
-        let beside = Beside {
+        let beside = RecordContext {
             is_ok,
             is_write: f == "write",
             is_failed_read: f == "read" && !is_ok && lacks_answer(row.error.as_deref()),

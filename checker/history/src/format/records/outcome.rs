@@ -5,7 +5,7 @@
 //! unknown outcome says nothing, and neither does one that failed: for reads nothing is lost.
 
 use crate::Outcome;
-use crate::format::absence::words;
+use crate::format::missing_key::words;
 
 /// The outcome that a word stands for; none if it is not known.
 pub(in crate::format) fn named(word: &str) -> Option<Outcome> {

@@ -2,9 +2,9 @@
 
 use super::cell::{Cell, integer};
 use super::columns::{Assignment, Column, Name};
+use super::ordering::Details;
 use super::outcome;
-use super::rows::Details;
-use crate::format::source::Place;
+use crate::format::byte_reader::Location;
 use crate::format::{ReadError, is_no_such_key};
 use crate::{Outcome, Value};
 
@@ -13,7 +13,7 @@ pub(super) struct Record<'a> {
     pub(super) names: &'a [Name],
     pub(super) cells: &'a [Cell],
     pub(super) assignment: &'a Assignment,
-    pub(super) place: Place,
+    pub(super) place: Location,
 }
 
 impl Record<'_> {

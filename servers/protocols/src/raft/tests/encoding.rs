@@ -6,7 +6,7 @@ use super::*;
 use crate::codec::{Decode, DecodeError};
 use crate::protocol::RecoverError;
 use crate::raft::membership::Membership;
-use crate::transfer::Chunk;
+use crate::snapshot_transfer::Chunk;
 
 fn messages() -> Vec<Message> {
     let bodies = [

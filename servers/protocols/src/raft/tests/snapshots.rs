@@ -5,7 +5,7 @@ use rand::RngExt;
 use super::*;
 use crate::raft::membership::Membership;
 use crate::raft::snapshot::Snapshot;
-use crate::transfer::{CHUNK_BYTES_MAX, Chunk, chunk};
+use crate::snapshot_transfer::{CHUNK_BYTES_MAX, Chunk, chunk};
 
 /// Node `me` of three, which takes a snapshot every four entries, with a log of eight of term 1, all applied
 /// and asked for in a snapshot.

@@ -6,7 +6,7 @@ use super::super::record::{Record, Snapshot};
 use super::super::view::{Group, View};
 use super::*;
 use crate::codec::{Decode, Encode};
-use crate::transfer::Chunk;
+use crate::snapshot_transfer::Chunk;
 
 fn check<T: Encode + Decode + PartialEq + std::fmt::Debug>(value: &T) {
     let bytes = value.to_bytes();

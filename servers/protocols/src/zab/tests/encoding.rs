@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::codec::{Decode, DecodeError};
-use crate::transfer::Chunk;
+use crate::snapshot_transfer::Chunk;
 
 fn bodies() -> Vec<Body> {
     let last = z(3, 300);

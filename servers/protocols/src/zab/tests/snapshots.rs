@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::codec::Decode;
-use crate::transfer::{CHUNK_BYTES_MAX, Chunk, chunk};
+use crate::snapshot_transfer::{CHUNK_BYTES_MAX, Chunk, chunk};
 use crate::zab::ensemble::Ensemble;
 use crate::zab::record::Snapshot;
 

@@ -10,7 +10,7 @@ use std::fs::File;
 use std::io::{self, BufRead, Write as _};
 use std::path::Path;
 
-use partita_protocols::steps::{Start, Steps};
+use partita_protocols::input_log::{Start, Steps};
 use partita_protocols::{Encode, Input};
 
 const END: u8 = 0xc0;

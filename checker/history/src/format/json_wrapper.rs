@@ -3,9 +3,9 @@
 
 use std::io::{BufRead, Read};
 
+use super::byte_reader::Location;
 use super::json::mistake;
 use super::records::json::{Members, first_members, is_operation};
-use super::source::Place;
 use super::{Options, ReadError, fail, read_plain, unreadable};
 use crate::History;
 
@@ -40,7 +40,7 @@ pub(super) fn read(input: &mut dyn BufRead, options: &Options) -> Result<History
             format!("an object around the operations may have {BYTES_MAX} bytes: give the list by itself");
         return Err(fail(message));
     }
-    let begin = Place { line: 1, column: 1 };
+    let begin = Location { line: 1, column: 1 };
     let Members(members) = serde_json::from_slice(&text).map_err(|error| begin.plus(mistake(error)))?;
     let (lists, others): (Vec<_>, Vec<_>) = members.into_iter().partition(|(_, value)| {
         let value = value.get().as_bytes();

@@ -18,7 +18,7 @@ use super::node::Effects;
 use super::zxid::Zxid;
 use crate::config::NodeId;
 use crate::protocol::Effect;
-use crate::transfer;
+use crate::snapshot_transfer;
 
 /// The most proposals under way to one follower.
 const PROPOSALS_MAX: usize = 64;
@@ -208,7 +208,7 @@ impl Peer {
         self.link = Link::Snapshot { offset };
         self.under_way.clear();
         self.unanswered = 0;
-        let chunk = transfer::chunk(bytes, *index, offset);
+        let chunk = snapshot_transfer::chunk(bytes, *index, offset);
         source.send(to, Body::Snapshot(chunk), effects);
     }
 

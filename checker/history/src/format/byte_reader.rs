@@ -9,19 +9,19 @@ const BUFFER_BYTES: usize = 64 << 10;
 
 /// A place in the input: line and column, from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub(super) line: u64,
     pub(super) column: u64,
 }
 
 /// A mistake in a part of the input that was taken for itself: line and column within it, from 1.
-pub(super) struct Mistake {
+pub(super) struct RelativeError {
     pub(super) line: u64,
     pub(super) column: Option<u64>,
     pub(super) message: String,
 }
 
-impl Place {
+impl Location {
     pub(super) fn error(self, message: impl Into<String>) -> ReadError {
         ReadError {
             line: self.line,
@@ -31,7 +31,7 @@ impl Place {
     }
 
     /// The error for a mistake in the part that begins here.
-    pub(super) fn plus(self, mistake: Mistake) -> ReadError {
+    pub(super) fn plus(self, mistake: RelativeError) -> ReadError {
         let shift = if mistake.line == 1 { self.column - 1 } else { 0 };
         ReadError {
             line: self.line + mistake.line - 1,
@@ -42,36 +42,36 @@ impl Place {
 }
 
 /// Reads bytes one by one, and knows where it is.
-pub(super) struct Source<'a> {
+pub(super) struct ByteReader<'a> {
     input: &'a mut dyn Read,
     buffer: Vec<u8>,
     next: usize,
-    place: Place,
-    /// How many bytes were read since [`Source::begin_item`].
+    place: Location,
+    /// How many bytes were read since [`ByteReader::begin_item`].
     item_bytes: usize,
     ended: bool,
 }
 
-impl<'a> Source<'a> {
-    pub(super) fn new(input: &'a mut dyn Read) -> Source<'a> {
-        Source {
+impl<'a> ByteReader<'a> {
+    pub(super) fn new(input: &'a mut dyn Read) -> ByteReader<'a> {
+        ByteReader {
             input,
             buffer: Vec::new(),
             next: 0,
-            place: Place { line: 1, column: 1 },
+            place: Location { line: 1, column: 1 },
             item_bytes: 0,
             ended: false,
         }
     }
 
     /// Says that the input begins at this place of something larger.
-    pub(super) fn starting_at(mut self, place: Place) -> Source<'a> {
+    pub(super) fn starting_at(mut self, place: Location) -> ByteReader<'a> {
         self.place = place;
         self
     }
 
     /// Where the next byte is.
-    pub(super) fn place(&self) -> Place {
+    pub(super) fn place(&self) -> Location {
         self.place
     }
 

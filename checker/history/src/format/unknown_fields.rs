@@ -1,8 +1,8 @@
 //! Members and columns that a reader has no use for. Most are of no account; one that may carry meaning is refused, since a
 //! verdict without it would be on another history.
 
-use super::absence::{is_no_such_key, words};
-use super::records::{functions, outcome};
+use super::missing_key::{is_no_such_key, words};
+use super::records::{function_names, outcome};
 use super::{Columns, ReadError};
 use crate::{History, Outcome};
 
@@ -166,7 +166,7 @@ const OUTCOMES: &[&str] = &[
 
 /// The record that a member stands in.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Beside {
+pub(super) struct RecordContext {
     /// The operation is taken to have ended ok.
     pub(super) is_ok: bool,
     /// Neither an argument nor a result was found.
@@ -272,21 +272,28 @@ impl Member {
 }
 
 /// What was passed over so far.
-pub(super) struct Unused {
+pub(super) struct UnknownFields {
     members: Vec<Member>,
     columns: Columns,
 }
 
-impl Unused {
-    pub(super) fn new(columns: &Columns) -> Unused {
-        Unused {
+impl UnknownFields {
+    pub(super) fn new(columns: &Columns) -> UnknownFields {
+        UnknownFields {
             members: Vec::new(),
             columns: columns.clone(),
         }
     }
 
     /// A member, with its value as text. `is_noted` if some other note says that it is ignored.
-    pub(super) fn add(&mut self, name: &str, is_inner: bool, is_noted: bool, text: &str, beside: Beside) {
+    pub(super) fn add(
+        &mut self,
+        name: &str,
+        is_inner: bool,
+        is_noted: bool,
+        text: &str,
+        beside: RecordContext,
+    ) {
         let place = self.members.iter().position(|member| member.name == name);
         if place.is_none() && self.members.len() < NAMES_MAX {
             let own = name.rsplit('.').next().filter(|_| is_inner).unwrap_or(name);
@@ -391,7 +398,9 @@ fn lacking(history: &History) -> Option<&'static str> {
     let names = history.functions();
     let called = |wanted: &[&str]| -> Vec<&str> {
         let names = names.iter().copied();
-        names.filter(|f| wanted.contains(&functions::usual(f))).collect()
+        names
+            .filter(|f| wanted.contains(&function_names::usual(f)))
+            .collect()
     };
     let (writes, reads) = (
         called(&["write", "append", "add", "enqueue"]),

@@ -5,6 +5,8 @@
 //! from a serde back-end, because the bytes come from outside: nothing is allocated on the word of a length
 //! that the input cannot back, and nesting is bounded, whatever a peer or a damaged disk says.
 
+mod macros;
+
 use std::sync::Arc;
 
 /// The largest number that is counted up to.

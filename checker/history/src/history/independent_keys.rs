@@ -2,12 +2,12 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{ABSENT, History, NULL, Table};
+use super::{ABSENT, History, Interner, NULL};
 use crate::{Operation, Outcome, PairingError, Value};
 
 /// What an operation looks like.
 #[derive(Clone, Copy)]
-struct Look {
+struct Shape {
     /// It is invoked with `[key nil]`.
     asks: bool,
     /// Whether it gave `[key value]` back, if it ended ok.
@@ -47,16 +47,16 @@ fn is_blank(value: &Value) -> bool {
     }
 }
 
-impl Look {
-    fn at(operation: &Operation<'_>) -> Look {
+impl Shape {
+    fn at(operation: &Operation<'_>) -> Shape {
         let Some((_, rest)) = split(operation.input).filter(|(key, _)| !matches!(key, Value::Null)) else {
-            return Look {
+            return Shape {
                 asks: false,
                 answers: None,
                 has_key: false,
             };
         };
-        Look {
+        Shape {
             asks: matches!(rest, [asked] if is_blank(asked)),
             answers: (operation.outcome == Outcome::Ok).then(|| operation.output.as_pair().is_some()),
             has_key: true,
@@ -76,13 +76,13 @@ impl History {
         let mut asks: FxHashMap<u16, (bool, Option<bool>)> = FxHashMap::default();
         let (mut counts, mut last) = (self.len() > 2, None);
         for (operation, &f) in self.operations().zip(&self.f) {
-            let look = Look::at(&operation);
-            if !look.has_key {
+            let shape = Shape::at(&operation);
+            if !shape.has_key {
                 return false;
             }
             let (all, any) = asks.entry(f).or_insert((true, None));
-            *all &= look.asks;
-            *any = look.answers.max(*any);
+            *all &= shape.asks;
+            *any = shape.answers.max(*any);
             let number = match split(operation.input) {
                 Some((Value::Int(number), _)) => Some(*number),
                 _ => None,
@@ -101,9 +101,9 @@ impl History {
     /// If there are more values than can be numbered.
     pub fn take_keys_out_of_values(&mut self) -> Result<(), PairingError> {
         let old = std::mem::take(&mut self.values);
-        let mut carried = Carried {
+        let mut renumbering = Renumbering {
             old: &old,
-            new: Table::default(),
+            new: Interner::default(),
             numbers: FxHashMap::default(),
         };
         for id in 0..self.key.len() {
@@ -116,40 +116,40 @@ impl History {
                     &mut self.output,
                     &mut self.observed,
                 ] {
-                    column[id] = carried.number(column[id])?;
+                    column[id] = renumbering.number(column[id])?;
                 }
                 continue;
             };
             self.key[id] = match key {
                 Value::Null => ABSENT,
-                key => carried.insert(key)?,
+                key => renumbering.insert(key)?,
             };
             let same = self.output[id] == self.input[id];
-            self.input[id] = carried.insert(&without_key(rest))?;
+            self.input[id] = renumbering.insert(&without_key(rest))?;
             for (column, same) in [(&mut self.output, same), (&mut self.observed, false)] {
                 column[id] = match old.get_if_present(column[id]).and_then(split) {
                     _ if same => self.input[id],
-                    Some((of, rest)) if of == key => carried.insert(&without_key(rest))?,
-                    _ => carried.number(column[id])?,
+                    Some((of, rest)) if of == key => renumbering.insert(&without_key(rest))?,
+                    _ => renumbering.number(column[id])?,
                 };
             }
         }
         for error in self.error.values_mut() {
-            *error = carried.number(*error)?;
+            *error = renumbering.number(*error)?;
         }
-        self.values = carried.new;
+        self.values = renumbering.new;
         Ok(())
     }
 }
 
 /// Values on their way from one table to another, so that what nobody needs any more is dropped.
-struct Carried<'a> {
-    old: &'a Table,
-    new: Table,
+struct Renumbering<'a> {
+    old: &'a Interner,
+    new: Interner,
     numbers: FxHashMap<u32, u32>,
 }
 
-impl Carried<'_> {
+impl Renumbering<'_> {
     fn insert(&mut self, value: &Value) -> Result<u32, PairingError> {
         self.new.number(value).ok_or(PairingError::TooLong)
     }

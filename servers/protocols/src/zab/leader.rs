@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::defects;
-use super::handover::HandOver;
 use super::history::Payload;
+use super::leader_transfer::HandOver;
 use super::membership::Change;
 use super::message::{Accepted, Body};
 use super::node::{Effects, Promise, State, Zab};
-use super::peer::{Peer, Source, Step};
+use super::progress::{Peer, Source, Step};
 use super::read::Reads;
 use super::zxid::{Recency, Zxid};
 use crate::config::NodeId;

@@ -5,7 +5,7 @@
 //! 4 :ok :read 3
 //! 1 :info :cas :timed-out
 //! ```
-//! Jepsen's log has them behind what the logger puts before them ([`log`]); so has the test data of
+//! Jepsen's log has them behind what the logger puts before them ([`jepsen_log`]); so has the test data of
 //! <https://github.com/anishathalye/porcupine>. Lines of other loggers and of the nemesis have no bearing. Where a
 //! `:fail` or `:info` has a name for a value, as `:timed-out`, it is the error, and the value is the one invoked.
 //! Jepsen's `history.txt` has nothing before them.
@@ -13,9 +13,9 @@
 use std::io::BufRead;
 
 use super::builder::{Builder, event_type};
+use super::byte_reader::{ByteReader, Location};
 use super::edn::{self, Read, Reader};
-use super::log::{self, word};
-use super::source::{Place, Source};
+use super::jepsen_log::{self, word};
 use super::{Format, LINE_BYTES_MAX, Options, ReadError};
 use crate::history::Record;
 use crate::{EventType, History, OpEvent, Value};
@@ -26,7 +26,7 @@ pub(super) const PORCUPINE_ETCD: Format = Format {
     // The first operation may come late: a log begins with all that is known of the test.
     sniff: |first_bytes| {
         let of_jepsen = |line: &[u8]| line.windows(7).any(|window| window == b"jepsen.");
-        lines(first_bytes).any(|line| log::entry(line).is_some() && of_jepsen(line))
+        lines(first_bytes).any(|line| jepsen_log::entry(line).is_some() && of_jepsen(line))
     },
     read: |input, options| read(input, options, true),
 };
@@ -79,7 +79,7 @@ enum Line {
 fn read(input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<History, ReadError> {
     let mut builder = Builder::new(options);
     let mut line = Vec::new();
-    let mut place = Place { line: 0, column: 1 };
+    let mut place = Location { line: 0, column: 1 };
     let mut log = logged.then(Log::default);
     loop {
         place.line += 1;
@@ -93,7 +93,7 @@ fn read(input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<Hist
         }
         if line.is_empty() {
             if log.is_some_and(|log| log.has_begun && !log.has_operation) {
-                let all = Place { line: 1, column: 1 };
+                let all = Location { line: 1, column: 1 };
                 return Err(all.error(
                     "no line of this log tells of an operation, such as `jepsen.util: 4 :invoke :read nil`",
                 ));
@@ -125,8 +125,8 @@ struct Rest<'a> {
 }
 
 impl<'a> Rest<'a> {
-    fn place(&self) -> Place {
-        Place {
+    fn place(&self) -> Location {
+        Location {
             line: self.number,
             column: (self.line.len() - self.bytes.len()) as u64 + 1,
         }
@@ -156,7 +156,7 @@ fn parse(
     };
     let mut time = 0;
     if let Some(log) = log {
-        let Some(entry) = log::entry(rest.bytes) else {
+        let Some(entry) = jepsen_log::entry(rest.bytes) else {
             let (process, after) = word(rest.bytes);
             let is_operation =
                 number(process).is_some() && word(after).0.strip_prefix(b":").is_some_and(is_event_type);
@@ -222,7 +222,7 @@ fn parse(
 fn value_and_error(rest: &Rest<'_>) -> Result<(Read, Option<String>), ReadError> {
     let mut input = rest.bytes;
     let begin = rest.place();
-    let mut reader = Reader::new(Source::new(&mut input).starting_at(begin));
+    let mut reader = Reader::new(ByteReader::new(&mut input).starting_at(begin));
     let value = edn::read_value(&mut reader)?;
     reader.skip_blank()?;
     // A line has no line ends within, so that columns count bytes.

@@ -8,7 +8,7 @@ use std::io::BufRead;
 use super::Records;
 use super::cell::Cell;
 use super::columns::{Assignment, Columns, Name};
-use crate::format::source::{Place, Source};
+use crate::format::byte_reader::{ByteReader, Location};
 use crate::format::{Format, Options, ReadError};
 
 pub(in crate::format) const FORMAT: Format = Format {
@@ -53,7 +53,7 @@ fn layout(first_bytes: &[u8], told: &Columns) -> Option<Layout> {
 /// The names in a header.
 fn names(line: &[u8], separator: u8) -> Option<Vec<Name>> {
     let mut line = line;
-    let mut source = Source::new(&mut line);
+    let mut source = ByteReader::new(&mut line);
     let mut cells = Vec::new();
     row(&mut source, separator, &mut cells).ok()?;
     Some(cells.iter().map(|cell| Name::in_header(&cell.text)).collect())
@@ -93,12 +93,12 @@ pub(in crate::format) fn read(
     options: &Options,
     records: &mut Records<'_>,
 ) -> Result<(), ReadError> {
-    let fail = |error: std::io::Error| super::rows::at(1, format!("can't be read: {error}"));
+    let fail = |error: std::io::Error| super::ordering::at(1, format!("can't be read: {error}"));
     let first_bytes = input.fill_buf().map_err(fail)?;
     let found = layout(first_bytes, &options.columns);
     let layout = found.unwrap_or_else(|| guess(first_bytes));
     let mut input = input;
-    let mut source = Source::new(&mut input);
+    let mut source = ByteReader::new(&mut input);
     for _ in 0..layout.above {
         while !matches!(source.bump()?, None | Some(b'\n')) {}
         source.begin_item();
@@ -178,7 +178,7 @@ fn guess(first_bytes: &[u8]) -> Layout {
 }
 
 /// Reads the next row; false at the end.
-fn row(source: &mut Source<'_>, separator: u8, cells: &mut Vec<Cell>) -> Result<bool, ReadError> {
+fn row(source: &mut ByteReader<'_>, separator: u8, cells: &mut Vec<Cell>) -> Result<bool, ReadError> {
     if source.peek()?.is_none() {
         return Ok(false);
     }
@@ -213,8 +213,8 @@ fn row(source: &mut Source<'_>, separator: u8, cells: &mut Vec<Cell>) -> Result<
 }
 
 /// Reads what is in quotes, and the quotes.
-fn quoted(source: &mut Source<'_>, separator: u8, bytes: &mut Vec<u8>) -> Result<(), ReadError> {
-    let begin: Place = source.place();
+fn quoted(source: &mut ByteReader<'_>, separator: u8, bytes: &mut Vec<u8>) -> Result<(), ReadError> {
+    let begin: Location = source.place();
     source.bump()?;
     loop {
         match source.bump()? {

@@ -14,18 +14,18 @@ const LEFT_ONE_IN: u64 = 4;
 
 /// How far the zeros reach.
 #[derive(Debug)]
-pub(super) struct Ahead {
+pub(super) struct Preallocator {
     zeroed: u64,
     reserved: u64,
     /// Up to where zeros are being written.
     under_way: Option<(u64, Receiver<io::Result<()>>)>,
 }
 
-impl Ahead {
+impl Preallocator {
     /// A segment that is zero, where there is nothing else, up to `zeroed`, and has its blocks up to
     /// `reserved`.
-    pub(super) fn new(zeroed: u64, reserved: u64) -> Ahead {
-        Ahead {
+    pub(super) fn new(zeroed: u64, reserved: u64) -> Preallocator {
+        Preallocator {
             zeroed,
             reserved,
             under_way: None,

@@ -3,7 +3,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::rows::{Row, Rows, When, at};
+use super::ordering::{Row, Rows, When, at};
 use crate::format::ReadError;
 use crate::{Outcome, Value};
 

@@ -13,7 +13,7 @@ use std::collections::BinaryHeap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::functions::{self, Evidence};
+use super::function_names::{self, Evidence};
 use super::outcome::is_mismatch;
 use super::time::{Unit, is_fraction, nanoseconds};
 use crate::format::builder::Builder;
@@ -124,7 +124,7 @@ impl Rows {
     pub(super) fn finish(mut self, options: &Options) -> Result<History, ReadError> {
         let mut functions = self.name_functions(options)?;
         self.take_words_for_values(&functions);
-        super::comma_ok::settle(&mut self, &functions)?;
+        super::ok_flag::settle(&mut self, &functions)?;
         for row in &mut self.rows {
             settle(row, &functions[row.f])?;
         }
@@ -306,7 +306,7 @@ impl Rows {
         }
         let line = self.rows.first().map_or(1, |row| row.line);
         let (names, note) =
-            functions::names(&evidence, &options.functions).map_err(|message| at(line, message))?;
+            function_names::names(&evidence, &options.functions).map_err(|message| at(line, message))?;
         self.notes.extend(note);
         Ok(names)
     }

@@ -31,13 +31,13 @@ impl Entry {
 
 /// All values that occur, each once.
 #[derive(Clone, Default)]
-pub(super) struct Table {
+pub(super) struct Interner {
     /// Those but null, which has no place: the value of number n is at n - 1.
     values: Vec<Value>,
     numbers: HashTable<Entry>,
 }
 
-impl Table {
+impl Interner {
     /// The number of a value, which is cloned if it is new. None if there are too many.
     pub(super) fn number(&mut self, value: &Value) -> Option<u32> {
         match value {
@@ -53,7 +53,7 @@ impl Table {
         self.find_or_insert(hash_of_int(int), is_it, || Value::Int(int))
     }
 
-    /// As [`Table::number`], of a string.
+    /// As [`Interner::number`], of a string.
     pub(super) fn number_of_text(&mut self, text: &str) -> Option<u32> {
         self.find_or_insert(
             hash_of_text(text),
@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     fn equal_values_have_one_number_and_others_another() {
-        let mut table = Table::default();
+        let mut table = Interner::default();
         let mut values = vec![Value::Null, "".into(), "0".into(), Value::List(vec![])];
         values.extend((-500..500).map(Value::Int));
         values.extend((0..500).map(|i| Value::Str(i.to_string())));

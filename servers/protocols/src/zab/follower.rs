@@ -2,14 +2,14 @@
 
 use super::defects;
 use super::history::Transaction;
-use super::lead::Stage;
+use super::leader::Stage;
 use super::message::{Body, Message};
 use super::node::{Effects, State, Zab};
 use super::read::FollowerReads;
 use super::zxid::Zxid;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
-use crate::transfer::Arriving;
+use crate::snapshot_transfer::Arriving;
 
 /// What only a follower knows.
 #[derive(Debug)]

@@ -18,15 +18,15 @@ type Block<T> = Vec<Option<Arc<Shard<T>>>>;
 
 /// A map from names.
 #[derive(Clone, Debug)]
-pub(super) struct Shards<T> {
+pub(super) struct CowMap<T> {
     /// Nothing for what is empty, so that a small store is a small thing.
     blocks: Vec<Option<Arc<Block<T>>>>,
     length: usize,
 }
 
-impl<T> Default for Shards<T> {
+impl<T> Default for CowMap<T> {
     fn default() -> Self {
-        Shards {
+        CowMap {
             blocks: (0..BLOCK).map(|_| None).collect(),
             length: 0,
         }
@@ -42,7 +42,7 @@ fn shard(name: &str) -> usize {
     (hash ^ (hash >> 32)) as usize % SHARDS
 }
 
-impl<T> Shards<T> {
+impl<T> CowMap<T> {
     /// How many names there are.
     pub(super) fn len(&self) -> usize {
         self.length
@@ -64,7 +64,7 @@ impl<T> Shards<T> {
     }
 }
 
-impl<T: Clone> Shards<T> {
+impl<T: Clone> CowMap<T> {
     /// What is there by this name, to be changed.
     pub(super) fn get_mut(&mut self, name: &str) -> Option<&mut T> {
         let place = shard(name);
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn a_copy_keeps_what_was_there_and_shares_what_is_not_changed() {
-        let mut map = Shards::default();
+        let mut map = CowMap::default();
         for number in 0..10_000 {
             assert!(map.insert(format!("k{number}").into(), number));
         }
@@ -124,7 +124,7 @@ mod tests {
         );
         assert_eq!((map.len(), copy.len()), (9_999, 10_000));
         assert_eq!(copy.iter().count(), 10_000);
-        let shards = |map: &Shards<i32>| {
+        let shards = |map: &CowMap<i32>| {
             let blocks = map.blocks.iter().flatten();
             let shards = blocks.flat_map(|block| block.iter().flatten());
             shards.cloned().collect::<Vec<_>>()

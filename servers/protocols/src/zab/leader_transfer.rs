@@ -5,10 +5,10 @@
 //! its followers the outcome of the next election, with a round of its own. If the successor does not come to
 //! lead, they look for a leader as ever.
 
-use super::lead::Stage;
+use super::leader::Stage;
 use super::message::Body;
 use super::node::{Effects, State, Zab};
-use super::peer::Step;
+use super::progress::Step;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 

@@ -4,7 +4,7 @@
 //! lines that begin with `//` or `#`.
 
 use super::ReadError;
-use super::source::{Place, Source};
+use super::byte_reader::{ByteReader, Location};
 
 /// What comes after white space and comments.
 pub(super) fn without_comments(text: &[u8]) -> &[u8] {
@@ -22,8 +22,8 @@ pub(super) fn is_comment(line: &[u8]) -> bool {
 }
 
 /// Takes a JSON file apart.
-pub(super) struct Elements<'a> {
-    source: Source<'a>,
+pub(super) struct JsonObjects<'a> {
+    source: ByteReader<'a>,
     around: Around,
     /// Must a comma come before the next object?
     after_object: bool,
@@ -36,10 +36,10 @@ enum Around {
     Nothing,
 }
 
-impl<'a> Elements<'a> {
+impl<'a> JsonObjects<'a> {
     /// Objects in an array, and nothing else.
-    pub(super) fn of_array(source: Source<'a>) -> Result<Elements<'a>, ReadError> {
-        let mut elements = Elements::new(source);
+    pub(super) fn of_array(source: ByteReader<'a>) -> Result<JsonObjects<'a>, ReadError> {
+        let mut elements = JsonObjects::new(source);
         if elements.skip_space()? != Some(b'[') {
             return Err(elements
                 .source
@@ -49,8 +49,8 @@ impl<'a> Elements<'a> {
     }
 
     /// Objects in an array, or one after the other.
-    pub(super) fn new(source: Source<'a>) -> Elements<'a> {
-        Elements {
+    pub(super) fn new(source: ByteReader<'a>) -> JsonObjects<'a> {
+        JsonObjects {
             source,
             around: Around::Unknown,
             after_object: false,
@@ -63,7 +63,7 @@ impl<'a> Elements<'a> {
     }
 
     /// Puts the next object into `element`; where it began, or none after the last.
-    pub(super) fn next(&mut self, element: &mut Vec<u8>) -> Result<Option<Place>, ReadError> {
+    pub(super) fn next(&mut self, element: &mut Vec<u8>) -> Result<Option<Location>, ReadError> {
         let mut next = self.skip_space()?;
         if self.around == Around::Unknown {
             self.around = Around::Nothing;
@@ -99,7 +99,7 @@ impl<'a> Elements<'a> {
         self.read_object(element).map(Some)
     }
 
-    fn read_object(&mut self, element: &mut Vec<u8>) -> Result<Place, ReadError> {
+    fn read_object(&mut self, element: &mut Vec<u8>) -> Result<Location, ReadError> {
         let source = &mut self.source;
         let place = source.place();
         if source.peek()? != Some(b'{') {
