@@ -44,14 +44,16 @@
 //! ```
 
 mod calibrate;
+mod check;
 mod child;
 mod cli;
 mod compare;
 mod console;
+mod failure;
 #[cfg(test)]
 mod formats;
+mod html;
 mod hunt;
-mod markup;
 mod matrix;
 mod names;
 mod plan;
@@ -60,6 +62,7 @@ mod progress;
 mod run;
 mod serve;
 mod shrink;
+mod statistics;
 mod testing;
 mod units;
 

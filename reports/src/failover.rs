@@ -3,10 +3,10 @@
 
 use partita_checker::Verdict;
 
-use crate::led::{End, Gap, led};
+use crate::display;
+use crate::leadership::{End, Gap, leadership};
 use crate::load::Run;
-use crate::told::told;
-use crate::words;
+use crate::roles::roles;
 
 /// A note for beside the verdict, if faults took the leader away and no other node ever led. None of a run that found a
 /// violation or broke: that has more urgent things to tell.
@@ -14,8 +14,8 @@ pub fn no_failover(run: &Run) -> Option<String> {
     if matches!(run.verdict(), Verdict::Invalid | Verdict::HarnessFailure) || run.summary.nodes.len() < 2 {
         return None;
     }
-    let told = told(run);
-    let led = led(run, &told, told.metrics.last()?.time)?;
+    let told = roles(run);
+    let led = leadership(run, &told, told.metrics.last()?.time)?;
     let is_by_fault = |gap: &&Gap| matches!(gap.why, End::Hit(_) | End::CutOff);
     let hits: Vec<&Gap> = led.gaps.iter().filter(is_by_fault).collect();
     let leader = &hits.first()?.last;
@@ -29,7 +29,7 @@ pub fn no_failover(run: &Run) -> Option<String> {
     };
     let length = match longest_ns / 1_000_000 {
         ms @ ..1_000 => format!("{ms} ms"),
-        ms => words::duration(ms),
+        ms => display::duration(ms),
     };
     Some(format!(
         "The leader, {leader}, was hit {often} and never changed, although it was away for {up_to}{length}: no failover was \

@@ -2,9 +2,9 @@
 
 use partita_checker::{Analysis, Anomaly, Verdict};
 
+use crate::display;
 use crate::evidence::{self, Evidence};
 use crate::load::Run;
-use crate::words;
 
 /// What is said first.
 #[derive(Debug, PartialEq, Eq)]
@@ -27,12 +27,12 @@ impl Headline {
         let extent = check.and_then(extent);
         let text = match check.and_then(|check| check.anomalies.first()) {
             Some(anomaly) => {
-                words::printable(&of_anomaly(anomaly, &evidence::evidence(run, anomaly))).into_owned()
+                display::printable(&of_anomaly(anomaly, &evidence::evidence(run, anomaly))).into_owned()
             }
             None => match extent {
                 // The story is still to come.
                 Some(text) => return Headline { text, extent: None },
-                None => words::full_sentence(&words::reason(&summary.reason)),
+                None => display::full_sentence(&display::reason(&summary.reason)),
             },
         };
         Headline { text, extent }
@@ -53,11 +53,11 @@ impl Headline {
 pub(crate) fn of_anomaly(anomaly: &Anomaly, evidence: &Evidence) -> String {
     // What a name means that few people know says more than the name.
     let plain = anomaly.gloss.split_once(": ").map(|(plain, _)| plain);
-    words::full_sentence(&match &evidence.gist {
+    display::full_sentence(&match &evidence.gist {
         None if !anomaly.gloss.is_empty() => anomaly.gloss.clone(),
         Some(gist) if !anomaly.gloss.is_empty() => match plain {
             Some(plain) => format!("{plain}: {gist}"),
-            None => format!("{} {}", anomaly.gloss, words::sentence(gist)),
+            None => format!("{} {}", anomaly.gloss, display::sentence(gist)),
         },
         Some(gist) => format!("{}: {gist}", anomaly.name),
         None => format!("{}{}", name(anomaly), answered_by(anomaly)),
@@ -74,7 +74,7 @@ fn answered_by(anomaly: &Anomaly) -> String {
 /// `stale read on key r0`.
 pub(crate) fn name(anomaly: &Anomaly) -> String {
     let key = anomaly.key.as_ref();
-    let key = key.map(|key| format!(" on key {}", words::value(key)));
+    let key = key.map(|key| format!(" on key {}", display::value(key)));
     format!("{}{}", anomaly.name, key.unwrap_or_default())
 }
 
@@ -91,8 +91,8 @@ fn extent(check: &Analysis) -> Option<String> {
     let count = 1 + invalid.count();
     Some(match (&first.key, count, check.keys.len()) {
         (None, ..) => "The history is not linearizable.".to_owned(),
-        (Some(key), 1, 1) => format!("Key {} is not linearizable.", words::value(key)),
-        (Some(key), 1, of) => format!("1 of {of} keys is not linearizable: {}.", words::value(key)),
+        (Some(key), 1, 1) => format!("Key {} is not linearizable.", display::value(key)),
+        (Some(key), 1, of) => format!("1 of {of} keys is not linearizable: {}.", display::value(key)),
         (_, count, of) => format!("{count} of {of} keys are not linearizable."),
     })
 }

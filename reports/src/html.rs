@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
 use crate::load::Run;
-use crate::{text, view, words};
+use crate::{display, text, view};
 
 const PAGE: &str = include_str!("../assets/report.html");
 const STYLE: &str = concat!(
@@ -15,21 +15,21 @@ const STYLE: &str = concat!(
 /// The parts of the one script, in the order in which they need one another.
 const SCRIPT: [&str; 18] = [
     include_str!("../assets/dom.js"),
-    include_str!("../assets/shared.js"),
+    include_str!("../assets/selection.js"),
     include_str!("../assets/columns.js"),
-    include_str!("../assets/list.js"),
+    include_str!("../assets/virtual-list.js"),
     include_str!("../assets/layout.js"),
     include_str!("../assets/drawing.js"),
     include_str!("../assets/cycle.js"),
     include_str!("../assets/anomaly.js"),
     include_str!("../assets/transactions.js"),
     include_str!("../assets/timeline.js"),
-    include_str!("../assets/brush.js"),
-    include_str!("../assets/measures.js"),
+    include_str!("../assets/zoom.js"),
+    include_str!("../assets/performance.js"),
     include_str!("../assets/history.js"),
     include_str!("../assets/logs.js"),
     include_str!("../assets/messages.js"),
-    include_str!("../assets/orders.js"),
+    include_str!("../assets/linearizations.js"),
     include_str!("../assets/tables.js"),
     include_str!("../assets/report.js"),
 ];
@@ -48,7 +48,7 @@ pub fn html(run: &Run) -> String {
         PAGE,
         &[
             ("policy", &policy(&script, STYLE, !run.orders.is_empty())),
-            ("title", &escape_text(&words::printable(&title))),
+            ("title", &escape_text(&display::printable(&title))),
             ("style", STYLE),
             ("plain", &escape_text(&text::text(run, 100, false))),
             ("data", &escape_json(&data)),

@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 use partita_checker::{Analysis, Verdict};
 
+use crate::display;
 use crate::headline::{self, Headline};
 use crate::load::Run;
-use crate::words;
 
 /// How a test case ended.
 enum Case {
@@ -143,18 +143,18 @@ fn case(run: &Run, check: &Analysis) -> Case {
     let message = if check.reason == run.summary.reason {
         Headline::of(run).whole()
     } else {
-        words::full_sentence(&words::reason(&check.reason))
+        display::full_sentence(&display::reason(&check.reason))
     };
     let stories: Vec<String> = check
         .anomalies
         .iter()
         .map(|anomaly| {
-            let name = words::sentence(&words::printable(&headline::name(anomaly)));
-            format!("{name}: {}", words::story(&anomaly.story))
+            let name = display::sentence(&display::printable(&headline::name(anomaly)));
+            format!("{name}: {}", display::story(&anomaly.story))
         })
         .collect();
     let body = stories.join("\n\n");
-    let kind = words::verdict_id(check.verdict);
+    let kind = display::verdict_id(check.verdict);
     match check.verdict {
         Verdict::Valid => Case::Passed,
         Verdict::Invalid | Verdict::NotExercised => Case::Failed { kind, message, body },
@@ -164,7 +164,7 @@ fn case(run: &Run, check: &Analysis) -> Case {
 
 /// Whether enough was done. Also carries a bad verdict that no check explains, so that it is never lost.
 fn exercised(run: &Run, explained: bool) -> Case {
-    let kind = words::verdict_id(run.verdict());
+    let kind = display::verdict_id(run.verdict());
     let message = Headline::of(run).whole();
     let body = run.summary.not_exercised.join("\n");
     match run.verdict() {

@@ -1,8 +1,8 @@
 //! Run directory in; one offline HTML file out.
 //!
-//! - [`run`]: what a run directory holds: the files and their shapes; [`lines`]: its line files, plain or packed.
+//! - [`run`]: what a run directory holds: the files and their shapes; [`compression`]: its line files, plain or packed.
 //! - [`load()`]: reads one, whole or half-written, and [`load_judged()`] what is not yet at hand; [`write()`] and
-//!   [`write_loaded()`] also put the reports into it. Only these and [`lines`] touch
+//!   [`write_loaded()`] also put the reports into it. Only these and [`compression`] touch
 //!   the disk.
 //! - [`Run::of_history`]: a history that was checked by itself, for [`html()`].
 //! - [`sequence`]: message sequence diagrams of simulated runs, as SVG.
@@ -14,46 +14,47 @@
 //! The page is made of two halves: a view model that this crate computes (so that a million operations become
 //! a small file), and a script in `assets/` that draws it.
 
-mod checked;
-mod clock;
+mod availability;
 mod columns;
+pub mod compression;
+mod deprecated;
+mod display;
 mod evidence;
 mod failover;
-mod found;
+mod from_history;
 mod headline;
 mod html;
 mod junit;
-mod led;
-mod ledger;
-pub mod lines;
+mod leadership;
+mod legacy;
 mod load;
+mod log_timestamps;
+mod lost_items;
 mod markdown;
-mod measured;
-mod old;
-mod picture;
-mod recover;
+mod op_labels;
+mod outages;
+mod roles;
 pub mod run;
+mod save;
 pub mod sequence;
-mod served;
+mod svg;
 mod tested;
 mod text;
-mod told;
 mod transactions;
 mod view;
-mod words;
-mod write;
-mod writes;
+mod write_ops;
 
-pub use clock::logged_us;
+pub use availability::{Availability, Leadership, availability};
+pub use deprecated::lines;
 pub use failover::no_failover;
 pub use html::html;
 pub use junit::{escape as escaped, junit};
+pub use legacy::TIME_ZERO;
 pub use load::{LoadError, NodeLog, Run, history, leadership, load, load_judged};
+pub use log_timestamps::logged_us;
 pub use markdown::markdown;
-pub use measured::{Availability, Leadership, availability};
-pub use old::TIME_ZERO;
-pub use picture::{order, svg};
+pub use roles::elected;
+pub use save::{write, write_loaded};
+pub use svg::{order, svg};
 pub use tested::tested;
 pub use text::{Part, text, text_part};
-pub use told::elected;
-pub use write::{write, write_loaded};

@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use partita_checker::{Analysis, Verdict};
 use partita_history::{History, Operation, Outcome, ReadError, jsonl};
 
-use crate::lines::{self, Lines};
-use crate::measured::{self, Leadership};
-use crate::old;
-use crate::recover;
+use crate::availability::{self, Leadership};
+use crate::compression::{self, Lines};
+use crate::display;
+use crate::from_history;
+use crate::legacy;
 use crate::run::{Metric, Summary};
 use crate::sequence::Diagram;
 use crate::tested::tested;
-use crate::words;
 
 /// How many lines of the end of a node's log are kept.
 const LOG_LINES_MAX: usize = 50_000;
@@ -96,7 +96,7 @@ pub enum LoadError {
 }
 
 /// Reads a run directory. Files that a killed run had not yet written may be missing, and the last line of a
-/// `.jsonl` file may be cut short; [`Run::notes`] then says so. Those files may be packed ([`lines`]).
+/// `.jsonl` file may be cut short; [`Run::notes`] then says so. Those files may be packed ([`compression`]).
 ///
 /// # Errors
 /// When the directory holds no run, or one of its files can't be read or does not parse.
@@ -104,7 +104,7 @@ pub fn load(directory: &Path) -> Result<Run, LoadError> {
     let at = |name: &str| directory.join(name);
     if !["plan.toml", "history.jsonl", "verdict.json"]
         .iter()
-        .any(|name| lines::find(&at(name)).is_some())
+        .any(|name| compression::find(&at(name)).is_some())
     {
         return Err(LoadError::NotARun(directory.to_owned()));
     }
@@ -124,7 +124,7 @@ pub fn load(directory: &Path) -> Result<Run, LoadError> {
                 serde_json::from_str(&text).map_err(|error| json_error(&at("verdict.json"), 0, &error))?;
             (summary, true)
         }
-        None => (recover::summary(directory, &history), false),
+        None => (from_history::summary(directory, &history), false),
     };
     read_rest(directory, summary, judged, history, notes)
 }
@@ -146,8 +146,8 @@ fn read_rest(
     mut notes: Vec<String>,
 ) -> Result<Run, LoadError> {
     let at = |name: &str| directory.join(name);
-    old::fill_in(&mut summary);
-    old::fill_in_effects(&mut history.faults);
+    legacy::fill_in(&mut summary);
+    legacy::fill_in_effects(&mut history.faults);
     let metrics = read_metrics(&at("metrics.jsonl"), &mut notes)?;
     let plan = read_text(&at("plan.toml"))?;
     if summary.tested.is_none() {
@@ -181,12 +181,12 @@ pub fn history(directory: &Path) -> Result<Option<History>, LoadError> {
 }
 
 /// How well the cluster of a run was led until a time, in nanoseconds; none if its nodes do not tell who leads. Whoever
-/// has the run already asks [`measured::availability`]. How many nodes there are is read from the run.
+/// has the run already asks [`availability::availability`]. How many nodes there are is read from the run.
 ///
 /// # Errors
 /// When the run can't be read.
 pub fn leadership(directory: &Path, _nodes: usize, end_ns: u64) -> Result<Option<Leadership>, LoadError> {
-    Ok(measured::availability(&load(directory)?, end_ns).leadership)
+    Ok(availability::availability(&load(directory)?, end_ns).leadership)
 }
 
 /// Whether it says that there is no such file, or something else in its place.
@@ -226,7 +226,7 @@ fn read_text(path: &Path) -> Result<Option<String>, LoadError> {
 
 /// Opens a file of lines, in either form; none if there is no such file.
 fn open_lines(path: &Path) -> Result<Option<Lines>, LoadError> {
-    let path = lines::find(path).unwrap_or_else(|| path.to_owned());
+    let path = compression::find(path).unwrap_or_else(|| path.to_owned());
     let Some(file) = open(&path)? else {
         return Ok(None);
     };
@@ -241,7 +241,7 @@ fn read_history(path: &Path, notes: &mut Vec<String>) -> Result<Option<History>,
     };
     let history = jsonl::read(BufReader::with_capacity(1 << 20, &mut lines), true);
     let history = history.map_err(|source| LoadError::History {
-        path: lines::find(path).unwrap_or_else(|| path.to_owned()),
+        path: compression::find(path).unwrap_or_else(|| path.to_owned()),
         source,
     })?;
     if !lines.ended_whole() {
@@ -277,7 +277,7 @@ fn read_metrics(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Metric>, Loa
     if let Some((line, error)) = first_bad {
         notes.push(format!(
             "{} of metrics.jsonl left out, the first of them line {line}: {error}.",
-            words::counted(bad, "unreadable line"),
+            display::counted(bad, "unreadable line"),
         ));
     }
     Ok(metrics)

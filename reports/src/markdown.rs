@@ -4,12 +4,12 @@ use std::fmt::Write as _;
 
 use partita_checker::{Analysis, Anomaly, Severity, Verdict};
 
+use crate::display;
 use crate::evidence;
 use crate::failover::no_failover;
 use crate::headline::{self, Headline};
-use crate::ledger::{self, Ledger};
 use crate::load::Run;
-use crate::words;
+use crate::lost_items::{self, Ledger};
 
 /// How many violations are told in full.
 const ANOMALIES_MAX: usize = 3;
@@ -30,7 +30,7 @@ pub fn markdown(run: &Run) -> String {
     };
     let mut out = format!("## {sign} {}: {}\n\n", summary.headline(), plain(&summary.run));
     if let Some(why) = summary.weakness() {
-        paragraph(&mut out, &words::full_sentence(&why));
+        paragraph(&mut out, &display::full_sentence(&why));
     }
     paragraph(&mut out, &Headline::of(run).whole());
     for note in no_failover(run).iter().chain(&run.notes) {
@@ -46,11 +46,11 @@ pub fn markdown(run: &Run) -> String {
         let more = (anomalies.len() - ANOMALIES_MAX) as u64;
         paragraph(
             &mut out,
-            &format!("{} in the report.", words::counted(more, "more violation")),
+            &format!("{} in the report.", display::counted(more, "more violation")),
         );
     }
     if !summary.command.is_empty() {
-        let command = words::printable(&summary.command);
+        let command = display::printable(&summary.command);
         let fence = "`".repeat(longest_ticks(&command).max(2) + 1);
         let _ = write!(out, "Reproduce:\n\n{fence}sh\n{command}\n{fence}\n\n");
     }
@@ -67,18 +67,18 @@ pub fn markdown(run: &Run) -> String {
 }
 
 fn told(out: &mut String, run: &Run, check: &Analysis, anomaly: &Anomaly) {
-    let title = words::sentence(&headline::name(anomaly));
+    let title = display::sentence(&headline::name(anomaly));
     let _ = write!(out, "### {}\n\n", plain(&title));
-    paragraph(out, &words::story(&anomaly.story));
+    paragraph(out, &display::story(&anomaly.story));
     let evidence = evidence::evidence(run, anomaly).sentences.join(" ");
-    paragraph(out, &words::printable(&evidence));
+    paragraph(out, &display::printable(&evidence));
     for line in anomaly.severity.iter().flat_map(Severity::lines) {
         let _ = writeln!(out, "- {}", plain(&line));
     }
     if anomaly.severity.is_some() {
         out.push('\n');
     }
-    if let Some(ledger) = ledger::ledger(run, check, anomaly, ITEMS_MAX) {
+    if let Some(ledger) = lost_items::ledger(run, check, anomaly, ITEMS_MAX) {
         items(out, &ledger);
     }
 }
@@ -110,7 +110,7 @@ fn operations(out: &mut String, run: &Run) {
     }
     out.push_str("| operations | ok | failed | unknown |\n|---|--:|--:|--:|\n");
     for (f, count) in &summary.operations {
-        let [ok, fail, info] = [count.ok, count.fail, count.info].map(words::thousands);
+        let [ok, fail, info] = [count.ok, count.fail, count.info].map(display::thousands);
         let _ = writeln!(out, "| {} | {ok} | {fail} | {info} |", plain(f));
     }
     out.push('\n');
@@ -132,7 +132,7 @@ fn faults(out: &mut String, run: &Run) {
             count.skipped,
             count.uncertain,
             count.healed,
-            plain(&words::roles(count)),
+            plain(&display::roles(count)),
         );
     }
     out.push('\n');
@@ -141,7 +141,7 @@ fn faults(out: &mut String, run: &Run) {
 fn paragraph(out: &mut String, text: &str) {
     if !text.is_empty() {
         // Within one line of Markdown, a line of a log can't become a heading or a list.
-        let lines: Vec<String> = words::lines(text).map(|line| plain(&line)).collect();
+        let lines: Vec<String> = display::lines(text).map(|line| plain(&line)).collect();
         let _ = write!(out, "{}\n\n", lines.join("<br>"));
     }
 }
@@ -149,7 +149,7 @@ fn paragraph(out: &mut String, text: &str) {
 /// The text as it stands: no markup, no link, no mention of a person.
 fn plain(text: &str) -> String {
     let mut out = String::new();
-    for char in words::printable(text).chars() {
+    for char in display::printable(text).chars() {
         match char {
             '&' => out.push_str("&amp;"),
             '<' => out.push_str("&lt;"),

@@ -319,6 +319,9 @@ mod tests {
             kill.coverage,
             expected.map(|(role, cell)| (role.to_owned(), cell)).into()
         );
-        assert_eq!(crate::words::roles(kill), "follower 1 of 2, leader 1, unknown 1");
+        assert_eq!(
+            crate::display::roles(kill),
+            "follower 1 of 2, leader 1, unknown 1"
+        );
     }
 }

@@ -3,9 +3,9 @@
 
 use partita_history::History;
 
+use crate::outages::{Outages, outages};
 use crate::run::{Summary, Tested};
-use crate::served::{Served, served};
-use crate::writes::Writes;
+use crate::write_ops::Writes;
 
 /// From this length on, a stretch without success counts and is listed, in nanoseconds: a little longer than clients
 /// that work as they should ever wait.
@@ -25,10 +25,10 @@ pub fn tested(summary: &Summary, history: &History) -> Option<Tested> {
     if history.is_empty() {
         return None;
     }
-    let all = served(history.operations(), u64::MAX, STRETCH_NS_MIN);
+    let all = outages(history.operations(), u64::MAX, STRETCH_NS_MIN);
     let writes = Writes::of(&summary.checks, history).map(|writes| {
         let operations = history.operations().filter(|operation| writes.has(operation));
-        served(operations, u64::MAX, STRETCH_NS_MIN)
+        outages(operations, u64::MAX, STRETCH_NS_MIN)
     });
     let rate = &summary.rate;
     let rate_share = (rate.asked > 0.0).then(|| rate.invoked / rate.asked);
@@ -36,7 +36,7 @@ pub fn tested(summary: &Summary, history: &History) -> Option<Tested> {
     if let Some(share) = rate_share.filter(|share| *share < RATE_SHARE_MIN) {
         why.push(format!("{:.0} % of the requested rate", 100.0 * share));
     }
-    let is_long = |served: &&Served| served.without_ns() as f64 > WITHOUT_SHARE_MAX * served.asked_ns as f64;
+    let is_long = |served: &&Outages| served.without_ns() as f64 > WITHOUT_SHARE_MAX * served.asked_ns as f64;
     if Some(&all).filter(is_long).is_some() {
         why.push(format!("no operation succeeded for {}", part(&all)));
     } else if let Some(writes) = writes.as_ref().filter(is_long) {
@@ -88,7 +88,7 @@ pub(crate) fn remedy(summary: &Summary, tested: &Tested) -> String {
 }
 
 /// `10 of 21 s`.
-fn part(served: &Served) -> String {
+fn part(served: &Outages) -> String {
     let (part, all) = (served.without_ns() as f64 / 1e9, served.asked_ns as f64 / 1e9);
     let digits = usize::from(all < 20.0);
     format!("{part:.digits$} of {all:.digits$} s")

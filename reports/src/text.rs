@@ -4,13 +4,13 @@ use std::fmt::Write as _;
 
 use partita_checker::{Severity, Verdict};
 
+use crate::display;
 use crate::evidence;
 use crate::failover::no_failover;
 use crate::headline::{self, Headline};
-use crate::ledger;
 use crate::load::Run;
+use crate::lost_items;
 use crate::run::times;
-use crate::words;
 
 /// The narrowest text that is still laid out, in columns.
 const WIDTH_MIN: usize = 40;
@@ -80,7 +80,7 @@ struct Sheet {
 impl Sheet {
     /// Wraps a reason, whose lines begin new lines.
     fn reason(&mut self, text: &str, margin: usize) {
-        for line in words::lines(text) {
+        for line in display::lines(text) {
             self.paragraph(&line, margin);
         }
     }
@@ -89,7 +89,7 @@ impl Sheet {
     fn paragraph(&mut self, text: &str, margin: usize) {
         let room = self.width.saturating_sub(margin).max(20);
         let mut line = String::new();
-        let text = words::printable(text);
+        let text = display::printable(text);
         for word in text.split_whitespace() {
             if !line.is_empty() && line.chars().count() + 1 + word.chars().count() > room {
                 let _ = writeln!(self.out, "{:margin$}{line}", "");
@@ -127,7 +127,7 @@ impl Sheet {
 
     /// A line that must stay whole, to be copied.
     fn whole(&mut self, name: &str, text: &str) {
-        let _ = writeln!(self.out, "  {name:<14}{}", words::printable(text));
+        let _ = writeln!(self.out, "  {name:<14}{}", display::printable(text));
     }
 
     fn painted(&self, text: &str, code: &str) -> String {
@@ -157,9 +157,9 @@ fn head(page: &mut Sheet, run: &Run) {
     // What is to be known of a verdict stands in small letters behind it.
     let more = summary.headline().split_off(word.len());
     let verdict = page.painted(&format!("{sign} {}{more}", word.to_uppercase()), code);
-    let _ = writeln!(page.out, "{verdict}  {}", words::printable(&summary.run));
+    let _ = writeln!(page.out, "{verdict}  {}", display::printable(&summary.run));
     if let Some(why) = summary.weakness() {
-        page.paragraph(&words::full_sentence(&why), 2);
+        page.paragraph(&display::full_sentence(&why), 2);
     }
     page.reason(&Headline::of(run).whole(), 2);
     for note in &run.notes {
@@ -173,16 +173,16 @@ fn story(page: &mut Sheet, run: &Run) {
     let anomalies = anomalies.flat_map(|check| check.anomalies.iter().map(move |anomaly| (check, anomaly)));
     let anomalies: Vec<_> = anomalies.collect();
     if let Some((check, anomaly)) = anomalies.first() {
-        let title = words::sentence(&words::printable(&headline::name(anomaly)));
+        let title = display::sentence(&display::printable(&headline::name(anomaly)));
         let title = page.painted(&title, "1");
         let _ = writeln!(page.out, "  {title}");
         page.paragraph(anomaly.unsaid().unwrap_or_default(), 2);
-        page.paragraph(&words::story(&anomaly.story), 2);
+        page.paragraph(&display::story(&anomaly.story), 2);
         page.paragraph(&evidence::evidence(run, anomaly).sentences.join(" "), 2);
         for line in anomaly.severity.iter().flat_map(Severity::lines) {
             page.paragraph(&line, 4);
         }
-        if let Some(ledger) = ledger::ledger(run, check, anomaly, ITEMS_MAX) {
+        if let Some(ledger) = lost_items::ledger(run, check, anomaly, ITEMS_MAX) {
             for line in &ledger.rows {
                 page.paragraph(&line.sentence(), 4);
             }
@@ -193,7 +193,7 @@ fn story(page: &mut Sheet, run: &Run) {
         if anomalies.len() > 1 {
             let more = anomalies.len() as u64 - 1;
             page.paragraph(
-                &format!("{} in the report.", words::counted(more, "more violation")),
+                &format!("{} in the report.", display::counted(more, "more violation")),
                 2,
             );
         }
@@ -214,11 +214,11 @@ fn operations(page: &mut Sheet, run: &Run) {
         "operations", "ok", "failed", "unknown"
     );
     for (f, count) in &summary.operations {
-        let f = words::clip(&words::printable(f), 13);
-        let [ok, fail, info] = [count.ok, count.fail, count.info].map(words::thousands);
+        let f = display::clip(&display::printable(f), 13);
+        let [ok, fail, info] = [count.ok, count.fail, count.info].map(display::thousands);
         let _ = writeln!(page.out, "  {f:<14}{ok:>10}{fail:>10}{info:>10}");
     }
-    page.fact("rate", &words::rates(&summary.rate));
+    page.fact("rate", &display::rates(&summary.rate));
     page.gap();
 }
 
@@ -236,14 +236,14 @@ fn faults(page: &mut Sheet, run: &Run) {
     for (name, count) in &summary.faults {
         let counts = format!(
             "  {:<14}{:>9}{:>10}{:>9}{:>11}{:>8}",
-            words::clip(&words::printable(name), 13),
+            display::clip(&display::printable(name), 13),
             count.planned,
             count.took,
             count.skipped,
             count.uncertain,
             count.healed,
         );
-        let hit = words::printable(&words::roles(count)).into_owned();
+        let hit = display::printable(&display::roles(count)).into_owned();
         page.out.push_str(&counts);
         if hit.is_empty() {
             page.gap();
@@ -256,7 +256,7 @@ fn faults(page: &mut Sheet, run: &Run) {
     }
     page.gap();
     if let Some(installed) = summary.snapshots_installed {
-        page.fact("snapshots", &words::installed(installed));
+        page.fact("snapshots", &display::installed(installed));
         page.gap();
     }
     if !summary.not_exercised.is_empty() {
@@ -276,17 +276,17 @@ fn checks(page: &mut Sheet, run: &Run) {
             // Transactions are judged together.
             _ if check.isolation.is_some() => String::new(),
             0 => String::new(),
-            keys => format!(", {}", words::counted(keys as u64, "key")),
+            keys => format!(", {}", display::counted(keys as u64, "key")),
         };
         let name = format!("{}{model}: {}{keys}", check.checker, check.verdict);
         let reason = if check.reason == run.summary.reason {
             String::new()
         } else {
-            format!(". {}", words::full_sentence(&words::reason(&check.reason)))
+            format!(". {}", display::full_sentence(&display::reason(&check.reason)))
         };
         page.fact_in_lines(
             "check",
-            words::lines(&format!("{}{reason}", words::printable(&name))),
+            display::lines(&format!("{}{reason}", display::printable(&name))),
         );
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use partita_checker::Anomaly;
 use partita_history::{Operation, Outcome, Value};
 
-use crate::words;
+use crate::display;
 
 /// So many elements of a list are shown: the last, which tell what was missed.
 const ELEMENTS_MAX: usize = 6;
@@ -112,7 +112,7 @@ impl Sight {
             .collect();
         let more = if told.len() < parts.len() { ", …" } else { "" };
         Some(match told.is_empty() {
-            true => format!("txn of {}", words::counted(parts.len() as u64, "part")),
+            true => format!("txn of {}", display::counted(parts.len() as u64, "part")),
             false => format!("{}{more}", told.join(", ")),
         })
     }

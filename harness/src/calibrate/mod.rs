@@ -3,20 +3,18 @@
 //! Every bug is tried many times, in virtual time and, on request, in real processes. The same trials without a bug must
 //! find nothing.
 //!
-//! - [`aimed`]: schedules written for one bug.
-//! - [`interval`]: confidence intervals for the detection rate.
-//! - [`search`]: one seed after another until a bug is found.
+//! - [`schedules`]: schedules written for one bug.
+//! - [`time_to_find`]: one seed after another until a bug is found.
 //! - [`speedup`]: how much sooner guided runs find them.
 //! - [`trial`]: one trial, and rows of them.
 //! - [`processes`]: trials in real processes, each a `partita run` of its own.
 //! - [`render`]: the table, the heat map.
 
-pub(crate) mod aimed;
-pub(crate) mod interval;
 pub(crate) mod processes;
 pub(crate) mod render;
-pub(crate) mod search;
+pub(crate) mod schedules;
 pub(crate) mod speedup;
+pub(crate) mod time_to_find;
 pub(crate) mod trial;
 
 use partita_protocols::Defect;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use partita_checker::Verdict;
 
-use super::aimed::Aimed;
+use super::schedules::Aimed;
 use super::trial::Trial;
 use crate::child::{self, Outcome};
 use crate::plan::{self, OnViolation, Options};

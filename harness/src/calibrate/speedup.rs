@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::interval::Z;
 use super::trial::Row;
+use crate::statistics::Z;
 
 /// What the faults of usual and of guided simulated runs are called in a row.
 pub(crate) const UNGUIDED: &str = "all";

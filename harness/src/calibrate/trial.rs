@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::interval::{median_interval, wilson};
+use crate::statistics::{median_interval, wilson};
 
 /// The result of one trial.
 #[derive(Clone, Debug, PartialEq)]

@@ -13,12 +13,12 @@ use partita_protocols::{Defect, ProtocolKind};
 use partita_simulator::{Options, Simulator};
 
 use super::{Failure, hunt, print, say, units};
-use crate::calibrate::aimed::Aimed;
 use crate::calibrate::is_expected_in_simulation;
 use crate::calibrate::processes::{self, Faults, Run};
 use crate::calibrate::render::{Calibration, html, markdown};
-use crate::calibrate::search;
+use crate::calibrate::schedules::Aimed;
 use crate::calibrate::speedup::{GUIDED, Speedup, UNGUIDED};
+use crate::calibrate::time_to_find;
 use crate::calibrate::trial::{Row, Trial};
 use crate::child;
 use crate::hunt::search::Search;
@@ -324,7 +324,7 @@ fn searched(arguments: &Arguments, simulator: &Simulator, defect: Option<&'stati
         None => arguments.time_limit.div_f64(arguments.seeds as f64),
     };
     let pairs = trials(arguments, arguments.seeds, |number| {
-        let search = |guided| search::until_found(simulator, &options, guided, number, limit);
+        let search = |guided| time_to_find::until_found(simulator, &options, guided, number, limit);
         (search(false), arguments.guided.then(|| search(true)))
     });
     let (unguided, guided): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();

@@ -8,10 +8,10 @@ use partita_checker::linter;
 use partita_checker::{Analysis, Finding, Options, Severity, Told, Verdict, Witness};
 use partita_history::{History, printable};
 
-use super::meaning::Meaning;
-use super::reading::Reading;
 use super::terminal::{BOLD, fitted, painted};
 use super::{Failure, print, print_painted, units};
+use crate::check::input::Reading;
+use crate::check::interpret::Meaning;
 use crate::plan::command;
 use crate::program;
 
@@ -85,7 +85,10 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     };
     let mut judged = Vec::new();
     for file in &arguments.files {
-        let history = arguments.reading.read(file, format).map_err(Failure::Usage)?;
+        let history = arguments
+            .reading
+            .read(file, format, super::say)
+            .map_err(Failure::Usage)?;
         let in_file = |error: anyhow::Error| error.context(format!("`{}`", file.display()));
         let mut meaning = arguments
             .reading

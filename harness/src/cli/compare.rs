@@ -8,9 +8,9 @@ use partita_checker::Verdict;
 
 use super::{Failure, print, say};
 use crate::child::{self, Outcome};
-use crate::compare::side::Side;
+use crate::compare::measurements::Side;
 use crate::compare::table;
-use crate::matrix::night;
+use crate::matrix::store;
 use crate::names;
 use crate::plan::{DRAWN_INTERVAL_MS, Options, Plan};
 
@@ -54,7 +54,7 @@ fn kind(word: &str) -> Result<Kind, Failure> {
     if path.join("plan.toml").is_file() {
         return Ok(Kind::Run);
     }
-    if path.join(night::FILE).is_file() {
+    if path.join(store::FILE).is_file() {
         return Ok(Kind::Night);
     }
     if names::is_target(word) {

@@ -12,7 +12,7 @@ use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
 
 use self::told::{Ended, begins, json, line, text};
-use super::{Failure, last, print, run, say, units};
+use super::{Failure, last_run, print, run, say, units};
 use crate::hunt::confirm::{Confirmed, confirm};
 use crate::hunt::place::Place;
 use crate::hunt::search::{Finding, Search};
@@ -137,7 +137,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     };
     let found = search.run(&mut hunt)?;
     let confirmed = found.map(|finding| {
-        last::remember(&finding.outcome.run_dir);
+        last_run::remember(&finding.outcome.run_dir);
         confirmed(&hunt, finding, shrink_time, &progress, is_json)
     });
     let ended = Ended {

@@ -11,10 +11,10 @@ use super::clean::remove_old;
 use super::{Failure, print, say, simulate, terminal, units};
 use crate::console;
 use crate::matrix::cell::{Cell, Kind};
-use crate::matrix::file::{self, Shard};
-use crate::matrix::night::{Night, Place, RESULT};
-use crate::matrix::tally::{Tally, telling};
-use crate::matrix::{junit, markdown, page, work};
+use crate::matrix::config::{self, Shard};
+use crate::matrix::store::{Night, NightDir, RESULT};
+use crate::matrix::summary::{Tally, telling};
+use crate::matrix::{html, junit, markdown, scheduler};
 use crate::names;
 use crate::plan;
 use crate::run::directory;
@@ -61,11 +61,11 @@ pub(super) struct Arguments {
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let mut place = match &arguments.resume {
         Some(directory) if arguments.dry_run => {
-            let place = Place::read(directory).map_err(Failure::Usage)?;
+            let place = NightDir::read(directory).map_err(Failure::Usage)?;
             list(&place.night, &place.to_do());
             return Ok(Verdict::Valid);
         }
-        Some(directory) => Place::resume(directory).map_err(Failure::Usage)?,
+        Some(directory) => NightDir::resume(directory).map_err(Failure::Usage)?,
         None => {
             let night = night(arguments).map_err(Failure::Usage)?;
             if arguments.dry_run {
@@ -77,7 +77,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                 let time = stamp(SystemTime::now());
                 PathBuf::from(format!("runs/night-{time}"))
             });
-            Place::create(&directory, night).map_err(Failure::Usage)?
+            NightDir::create(&directory, night).map_err(Failure::Usage)?
         }
     };
     let all = place.night.cells.len();
@@ -90,9 +90,9 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             place.directory.display()
         ));
     }
-    work::work(&mut place, &|number, cell, done| {
+    scheduler::work(&mut place, &|number, cell, done| {
         if !arguments.json {
-            say(&work::line(number, all, cell, done));
+            say(&scheduler::line(number, all, cell, done));
         }
     })?;
     let tally = Tally::of(&place);
@@ -114,7 +114,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(tally.verdict)
 }
 
-fn remove_others(arguments: &Arguments, place: &Place) -> anyhow::Result<()> {
+fn remove_others(arguments: &Arguments, place: &NightDir) -> anyhow::Result<()> {
     let directory = std::path::absolute(&place.directory).context("can't resolve the path of the night")?;
     match directory.parent() {
         Some(nights) => remove_old(&arguments.keep, nights, Some(&directory)),
@@ -126,11 +126,11 @@ fn night(arguments: &Arguments) -> anyhow::Result<Night> {
     let seed = arguments.seed;
     let path = arguments.file.as_deref().unwrap_or(Path::new("nightly.toml"));
     let matrix = if arguments.file.is_none() && !path.exists() {
-        let mut matrix = file::parse(path, BUILT_IN, seed, arguments.shard, simulate::check)?;
+        let mut matrix = config::parse(path, BUILT_IN, seed, arguments.shard, simulate::check)?;
         leave_out_missing(&mut matrix.cells);
         matrix
     } else {
-        file::read(path, seed, arguments.shard, simulate::check)?
+        config::read(path, seed, arguments.shard, simulate::check)?
     };
     let budget = arguments.time_budget.or(matrix.time_budget);
     Ok(Night {
@@ -144,7 +144,9 @@ fn night(arguments: &Arguments) -> anyhow::Result<Night> {
             .map(|Shard { number, of }| format!("{number}/{of}")),
         time_budget_ms: budget.map(|budget| u64::try_from(budget.as_millis()).unwrap_or(u64::MAX)),
         retries: matrix.retries,
-        jobs: arguments.jobs.map_or_else(work::jobs_by_default, usize::from),
+        jobs: arguments
+            .jobs
+            .map_or_else(scheduler::jobs_by_default, usize::from),
         cells: matrix.cells,
     })
 }
@@ -182,9 +184,9 @@ fn list(night: &Night, to_do: &[usize]) -> String {
         )
 }
 
-fn write(place: &Place, tally: &Tally) -> anyhow::Result<()> {
+fn write(place: &NightDir, tally: &Tally) -> anyhow::Result<()> {
     for (name, text) in [
-        ("index.html", page::page(place, tally)),
+        ("index.html", html::page(place, tally)),
         ("junit.xml", junit::junit(place, tally)),
         ("summary.md", markdown::markdown(place, tally)),
         (RESULT, serde_json::to_string_pretty(&json(place, tally))?),
@@ -195,7 +197,7 @@ fn write(place: &Place, tally: &Tally) -> anyhow::Result<()> {
 }
 
 /// The object that `--json` prints; also `result.json`.
-fn json(place: &Place, tally: &Tally) -> serde_json::Value {
+fn json(place: &NightDir, tally: &Tally) -> serde_json::Value {
     let cells = place.night.cells.iter().enumerate();
     let cells: Vec<_> = cells
         .map(|(number, cell)| {
@@ -224,7 +226,7 @@ fn json(place: &Place, tally: &Tally) -> serde_json::Value {
     })
 }
 
-fn told(place: &Place, tally: &Tally) -> String {
+fn told(place: &NightDir, tally: &Tally) -> String {
     let (on, off) = if terminal::color() {
         ("\u{1b}[1m", "\u{1b}[0m")
     } else {
@@ -265,7 +267,7 @@ mod tests {
     use super::*;
     use crate::cli::tests::pretty;
     use crate::formats::assert_documented;
-    use crate::matrix::tally::tests::place;
+    use crate::matrix::summary::tests::place;
 
     #[test]
     fn a_night_as_text_and_json() {
@@ -279,7 +281,7 @@ mod tests {
         let cells = &place.night.cells;
         let lines = place.done.iter().map(|(&number, done)| {
             let cell = &cells[number];
-            work::line(number, cells.len(), cell, done) + "\n"
+            scheduler::line(number, cells.len(), cell, done) + "\n"
         });
         let text = list(&place.night, &[0, 1, 2, 3]) + &lines.collect::<String>() + &told(&place, &tally);
         // The size depends on the length of the directory's name.

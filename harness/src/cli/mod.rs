@@ -6,27 +6,22 @@ mod check_target;
 mod clean;
 mod compare;
 mod completions;
-mod defaults;
+mod config_file;
 mod doctor;
-mod failure;
-mod helper;
 mod hunt;
-mod judged;
-mod last;
+mod last_run;
 mod list;
 mod man;
 mod matrix;
-mod meaning;
 mod new;
 mod node;
-mod places;
-mod reading;
 mod replay;
 mod report;
 pub(crate) mod run;
 mod serve;
 mod shrink;
 pub(crate) mod simulate;
+mod target_helper;
 pub(crate) mod terminal;
 mod verify;
 
@@ -44,10 +39,10 @@ use partita_checker::Verdict;
 
 use crate::child;
 use crate::console;
+pub(crate) use crate::failure::Failure;
 use crate::program;
 use crate::units;
-use defaults::Defaults;
-pub(crate) use failure::Failure;
+use config_file::Defaults;
 use terminal::BAD;
 
 #[derive(Parser)]
@@ -57,7 +52,7 @@ use terminal::BAD;
     about = "Is a replicated system linearizable under faults? If not, why; if so, how hard was it tried?",
     after_help = "Exit codes: 0 valid, 1 invalid, 2 unknown, 3 not exercised, 254 usage, 255 harness failure."
 )]
-struct Arguments {
+pub(crate) struct Arguments {
     /// (internal) End when our parent, this process, ends
     #[arg(long, global = true, hide = true, value_name = "PID")]
     with_parent: Option<i32>,
@@ -115,10 +110,10 @@ enum Verb {
     Node(node::Arguments),
     /// (internal) A helper process that a target's node needs
     #[command(hide = true)]
-    Helper(helper::Arguments),
+    Helper(target_helper::Arguments),
     /// (internal) The former name of `helper etcd`
     #[command(hide = true)]
-    JoinEtcd(helper::Rest),
+    JoinEtcd(target_helper::Rest),
 }
 
 /// Parses the arguments and runs the command. Returns its exit code.
@@ -242,8 +237,8 @@ fn carry_out(words: &[OsString]) -> Result<u8, Failure> {
         Verb::Completions(arguments) => completions::main(&arguments),
         Verb::Man(arguments) => man::main(&arguments),
         Verb::Node(arguments) => node::main(arguments),
-        Verb::Helper(arguments) => helper::main(&arguments),
-        Verb::JoinEtcd(rest) => helper::run("etcd", &rest),
+        Verb::Helper(arguments) => target_helper::main(&arguments),
+        Verb::JoinEtcd(rest) => target_helper::run("etcd", &rest),
     };
     match done {
         Ok(verdict) => Ok(verdict.exit_code()),

@@ -6,10 +6,10 @@ use anyhow::{Context, anyhow};
 use partita_checker::Verdict;
 use partita_reports::run::{FORMAT, Summary};
 
-use super::{Failure, last, print, say};
-use crate::calibrate::interval;
+use super::{Failure, last_run, print, say};
 use crate::child::{self, Outcome};
 use crate::plan::{Plan, quoted};
+use crate::statistics;
 
 /// Arguments of `replay`.
 #[derive(clap::Args)]
@@ -90,7 +90,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                 outcome.run_dir.display()
             ));
         }
-        last::remember(&outcome.run_dir);
+        last_run::remember(&outcome.run_dir);
         runs.push(outcome);
     }
     let counts = Counts {
@@ -175,7 +175,7 @@ fn told(original: Option<&Original>, counts: &Counts) -> String {
         return "the run was killed before it had a verdict, so there is none to reproduce\n".into();
     };
     let how_often = |hits: u64| {
-        let (low, high) = interval::wilson(hits, counts.trials);
+        let (low, high) = statistics::wilson(hits, counts.trials);
         format!(
             "in {hits} of {} runs (95 % confidence: {:.0} to {:.0} %)",
             counts.trials,

@@ -13,7 +13,7 @@ use partita_nemesis::lab::{self, EnterError, Lab, NetworkKind};
 use partita_reports::run::Summary;
 use partita_targets::{Compatibility, Program, Target};
 
-use super::{Failure, defaults, last, say, terminal};
+use super::{Failure, config_file, last_run, say, terminal};
 pub(super) use crate::plan::first_line;
 use crate::plan::{Options, Plan};
 use crate::program;
@@ -75,7 +75,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     check_lab(&plan, &lab).map_err(Failure::Usage)?;
     let made = directory::create(&arguments.runs_dir, &plan, started);
     let (directory, _lock) = made.map_err(Failure::Usage)?;
-    last::remember(&directory);
+    last_run::remember(&directory);
     let mut summary = Summary {
         format: partita_reports::run::FORMAT,
         run: directory
@@ -94,7 +94,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         facts: lab.facts(),
         ..Summary::default()
     };
-    if defaults::change_runs() {
+    if config_file::change_runs() {
         summary.command.push_str(" --no-config");
     }
     if !quiet {

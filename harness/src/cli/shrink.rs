@@ -11,10 +11,10 @@ use partita_history::{Event, History, OpId, jsonl};
 use partita_reports::run::FORMAT;
 use partita_simulator::{Scenario, Violation};
 
-use super::meaning::Meaning;
-use super::reading::Reading;
 use super::simulate::{self, Runs};
 use super::{Failure, print, replay, say, units};
+use crate::check::input::Reading;
+use crate::check::interpret::Meaning;
 use crate::plan::{Plan, quoted};
 use crate::shrink::{Progress, Shrunk, Trials, history, shrink, transactions};
 
@@ -153,7 +153,7 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
     let format = arguments.reading.format()?;
     let history = arguments
         .reading
-        .read(&arguments.what, format)
+        .read(&arguments.what, format, super::say)
         .map_err(Failure::Usage)?;
     let Meaning {
         history,

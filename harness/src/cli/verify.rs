@@ -8,9 +8,9 @@ use partita_checker::{Verdict, Witness};
 use partita_history::printable;
 use serde::Deserialize;
 
-use super::meaning::Meaning;
-use super::reading::Reading;
 use super::{Failure, print, units};
+use crate::check::input::Reading;
+use crate::check::interpret::Meaning;
 
 /// Arguments of `verify`.
 #[derive(clap::Args)]
@@ -33,7 +33,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let format = arguments.reading.format()?;
     let history = arguments
         .reading
-        .read(&arguments.history, format)
+        .read(&arguments.history, format, super::say)
         .map_err(Failure::Usage)?;
     let Meaning {
         history,

@@ -4,10 +4,10 @@
 //! pairs it with a measure of the other side. Measures are compared pair by pair, so that differences between seeds don't
 //! hide differences between the sides.
 //!
-//! - [`side`]: the results of a side, from runs or from a night.
-//! - [`statistics`]: confidence intervals.
+//! - [`measurements`]: the results of a side, from runs or from a night.
+//! - [`significance`]: confidence intervals.
 //! - [`table`]: the comparison, for people and for programs.
 
-pub(crate) mod side;
-pub(crate) mod statistics;
+pub(crate) mod measurements;
+pub(crate) mod significance;
 pub(crate) mod table;

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::side::Side;
-use super::statistics::{Change, Interval, change, difference};
+use super::measurements::Side;
+use super::significance::{Change, Interval, change, difference};
 
 /// One measure of both sides, and how they differ.
 #[derive(Clone, Debug, PartialEq)]

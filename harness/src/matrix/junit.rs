@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 use partita_checker::Verdict;
 use partita_reports::escaped;
 
-use super::night::Place;
-use super::tally::{Tally, telling};
+use super::store::NightDir;
+use super::summary::{Tally, telling};
 
 /// `junit.xml`. Invalid and not exercised cells are failures; unknown verdicts, failures of the harness and canaries that
 /// were not caught are errors; cells that did not run are skipped. One more test case, `night`, has the verdict of the
 /// night, so that a night in which nothing ran fails too.
-pub(crate) fn junit(place: &Place, tally: &Tally) -> String {
+pub(crate) fn junit(place: &NightDir, tally: &Tally) -> String {
     let night = &place.night;
     // The file may be read from another directory.
     let directory = std::path::absolute(&place.directory).unwrap_or_else(|_| place.directory.clone());
@@ -90,7 +90,7 @@ pub(crate) fn junit(place: &Place, tally: &Tally) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tally::tests::place;
+    use super::super::summary::tests::place;
     use super::*;
 
     #[test]

@@ -5,14 +5,14 @@ use std::fmt::Write as _;
 use partita_checker::Verdict;
 use partita_history::is_printable;
 
-use super::night::Place;
-use super::tally::{Tally, telling};
+use super::store::NightDir;
+use super::summary::{Tally, telling};
 
 /// Failures listed one by one; a job's page holds at most 1 MiB.
 const FAILURES_MAX: usize = 50;
 
 /// The verdict, the work done, and each failure with the command that reproduces it.
-pub(crate) fn markdown(place: &Place, tally: &Tally) -> String {
+pub(crate) fn markdown(place: &NightDir, tally: &Tally) -> String {
     let night = &place.night;
     let sign = if tally.verdict == Verdict::Valid {
         "✅"
@@ -111,7 +111,7 @@ fn code(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tally::tests::place;
+    use super::super::summary::tests::place;
     use super::*;
 
     #[test]

@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind, Read, Seek, Write};
 use nix::unistd::{Whence, lseek};
 use tar::{Builder, Header, HeaderMode};
 
-use super::paths::{Found, entries, open_in};
+use super::safe_open::{Found, entries, open_in};
 
 /// Writes all files of a directory, which is called `name` in the archive.
 ///

@@ -6,11 +6,11 @@ use std::fmt::Write as _;
 use partita_reports::escaped;
 
 use super::archive;
-use super::paths::{Found, open_beneath};
-use super::query::encode;
 use super::runs::{Row, Runs};
+use super::safe_open::{Found, open_beneath};
 use super::trend;
-use crate::markup::{STYLE, mark};
+use super::url::encode;
+use crate::html::{STYLE, mark};
 use crate::units;
 
 /// Rows on a page.
@@ -172,7 +172,7 @@ mod tests {
 
     use super::super::runs::tests::verdict;
     use super::*;
-    use crate::matrix::tally::tests::place;
+    use crate::matrix::summary::tests::place;
 
     #[test]
     fn an_index_of_runs_and_nights_as_a_page() {

@@ -11,10 +11,10 @@ use partita_history::format;
 use partita_reports::run::{FaultCount, Outcomes, Rate};
 use serde::Deserialize;
 
-use super::paths::{Found, as_path, entries, open_beneath};
-use crate::compare::side;
+use super::safe_open::{Found, as_path, entries, open_beneath};
+use crate::compare::measurements;
 use crate::hunt::place;
-use crate::matrix::night;
+use crate::matrix::store;
 
 /// What of `verdict.json` is of interest here.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -104,7 +104,7 @@ impl Runs {
     }
 
     /// The nights, the newest last.
-    pub(super) fn nights(&self) -> Vec<(String, night::Place)> {
+    pub(super) fn nights(&self) -> Vec<(String, store::NightDir)> {
         let read = |name: String| Some((name.clone(), self.night(&name)?));
         let mut nights: Vec<_> = directories(&self.root, "").into_iter().filter_map(read).collect();
         nights.sort_by(|(_, a), (_, b)| a.night.started.cmp(&b.night.started));
@@ -112,15 +112,15 @@ impl Runs {
     }
 
     /// A night, if it is one, in which nothing is but files where files are to be.
-    fn night(&self, name: &str) -> Option<night::Place> {
+    fn night(&self, name: &str) -> Option<store::NightDir> {
         let directory = open_beneath(&self.root, name).ok()?.directory()?;
-        open_beneath(&directory, night::FILE).ok()?.file()?;
+        open_beneath(&directory, store::FILE).ok()?.file()?;
         let cells = open_beneath(&directory, "cells").ok()?.directory()?;
         let all = entries(&cells).ok()?;
         if !all.iter().all(|(_, kind)| kind.is_file()) {
             return None;
         }
-        night::Place::read(&as_path(&directory)).ok()
+        store::NightDir::read(&as_path(&directory)).ok()
     }
 
     /// The median and the 99th percentile of a run's latency, in milliseconds, if it has a history.
@@ -135,7 +135,7 @@ impl Runs {
             ..format::Options::default()
         };
         let history = format::read(BufReader::new(file), format::find("jsonl"), &options).ok()?;
-        side::latency(&history, row.duration_ms.saturating_mul(1_000_000))
+        measurements::latency(&history, row.duration_ms.saturating_mul(1_000_000))
     }
 
     /// One run, by its path below the root.
@@ -204,7 +204,7 @@ pub(super) fn is_run(root: &File, path: &str) -> bool {
 
 /// Is it that of a night?
 pub(super) fn is_night(root: &File, path: &str) -> bool {
-    has(root, path, night::FILE)
+    has(root, path, store::FILE)
 }
 
 /// Is it that of a night or a hunt, which have their runs in `runs`?

@@ -22,10 +22,10 @@ use partita_reports::escaped;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 
-use super::paths::{Found, entries, open_beneath};
-use super::query::{decode, encode, form};
 use super::runs::{Runs, has_runs, is_night, is_run};
-use super::{archive, index, versus};
+use super::safe_open::{Found, entries, open_beneath};
+use super::url::{decode, encode, form};
+use super::{archive, index, side_by_side};
 
 /// How long a client may take to send a request.
 const IDLE: Duration = Duration::from_secs(60);
@@ -130,7 +130,7 @@ fn find(runs: &Runs, path: &str, query: &str) -> Response {
             is_run(&runs.root, path).then(|| runs.row(path.clone()))
         };
         return match (row("a"), row("b")) {
-            (Some(a), Some(b)) => html(versus::page(&a, &b, |row| runs.latency(row))),
+            (Some(a), Some(b)) => html(side_by_side::page(&a, &b, |row| runs.latency(row))),
             _ => refuse(StatusCode::NOT_FOUND, "choose a run a and a run b"),
         };
     }

@@ -6,16 +6,16 @@ use std::fmt::Write as _;
 use partita_checker::Verdict;
 use partita_reports::escaped;
 
-use super::query::encode;
-use crate::markup::mark;
-use crate::matrix::night::Place;
-use crate::matrix::tally::Tally;
+use super::url::encode;
+use crate::html::mark;
+use crate::matrix::store::NightDir;
+use crate::matrix::summary::Tally;
 
 /// How many nights are shown: the last ones.
 const NIGHTS: usize = 30;
 
 /// A table of the nights, the newest first, and a line for each target's throughput. Nothing where there is no night.
-pub(super) fn section(nights: &[(String, Place)]) -> String {
+pub(super) fn section(nights: &[(String, NightDir)]) -> String {
     if nights.is_empty() {
         return String::new();
     }
@@ -64,7 +64,7 @@ pub(super) fn section(nights: &[(String, Place)]) -> String {
 }
 
 /// For each target, the nights by number, and the median of its runs in each.
-fn throughput(nights: &[(String, Place)]) -> BTreeMap<String, Vec<(usize, f64)>> {
+fn throughput(nights: &[(String, NightDir)]) -> BTreeMap<String, Vec<(usize, f64)>> {
     let mut lines: BTreeMap<String, Vec<(usize, f64)>> = BTreeMap::new();
     for (number, (_, place)) in nights.iter().enumerate() {
         let mut rates: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
@@ -121,7 +121,7 @@ fn sparkline(name: &str, points: &[(usize, f64)], nights: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::matrix::tally::tests::place;
+    use crate::matrix::summary::tests::place;
 
     #[test]
     fn nights_are_rows_and_targets_are_lines() {

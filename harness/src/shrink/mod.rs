@@ -20,9 +20,9 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use partita_checker::Verdict;
 
-use crate::calibrate::interval::wilson;
 use crate::child::{self, INTERRUPTED, Outcome};
 use crate::plan::{OnViolation, Options, Plan, command};
+use crate::statistics::wilson;
 
 /// How a plan is tried.
 pub(crate) struct Trials {

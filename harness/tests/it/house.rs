@@ -229,7 +229,8 @@ fn sources_are_of_a_size_that_a_person_can_hold_in_mind() {
 
 /// The modules of the harness. Each may use those on its own line and on the lines before it.
 const MODULES: &[&str] = &[
-    "units markup names program",
+    "units html names program failure statistics",
+    "check",
     "plan",
     "child",
     "run progress",

@@ -21,8 +21,8 @@
 //!
 //! - `rows`: the columns. `values`: values as numbers. `thin`: what to leave out where not all fits.
 
-mod rows;
-mod thin;
+mod downsample;
+mod encode;
 mod values;
 
 use base64::Engine as _;
@@ -33,8 +33,8 @@ use miniz_oxide::deflate::core::{
 use partita_history::{History, OpId};
 use serde::Serialize;
 
-use rows::{Rows, rows};
-use thin::{Keep, LEVELS, Level};
+use downsample::{Keep, LEVELS, Level};
+use encode::{Rows, rows};
 
 /// How hard to compress: beyond this, time grows and the size hardly shrinks.
 const EFFORT: i32 = 6;
@@ -111,7 +111,7 @@ fn first_level(history: &History, packed_max: usize) -> usize {
 /// Keeps the windows whole, and of the rest as many as there is room for.
 fn thinned(history: &History, windows: &[Window], packed_max: usize, all_bytes: usize) -> Columns {
     let level = &LEVELS[LEVELS.len() - 1];
-    let always = thin::inside(history, windows);
+    let always = downsample::inside(history, windows);
     let thinned = |one_in| {
         let keep = Keep::OneIn {
             one_in,

@@ -11,7 +11,7 @@
 use partita_history::Value;
 use rustc_hash::FxHashMap;
 
-use crate::words;
+use crate::display;
 
 /// Larger integers are texts: differences of differences of them would be no exact numbers to a browser.
 const INT_MAX: i64 = 1 << 50;
@@ -65,7 +65,7 @@ impl Texts {
             return end - place;
         }
         let whole = value.to_string();
-        let text = words::clip(&whole, self.chars_max);
+        let text = display::clip(&whole, self.chars_max);
         self.clipped |= text.len() < whole.len();
         self.list.push(text);
         self.places.insert(value.clone(), end);

@@ -154,7 +154,7 @@ fn the_logs_of_a_node_whose_clock_was_changed_are_not_believed() {
             }],
             ..FaultEffect::default()
         });
-        Roles::of(&told::told(&run)).at("n3", 3_000 * MS).is_some()
+        Roles::of(&roles::roles(&run)).at("n3", 3_000 * MS).is_some()
     };
     assert!(is_believed("monotonic"));
     assert!(!is_believed("wall"));
@@ -250,9 +250,9 @@ fn cut(faults: &[(&str, &str, FaultOutcome, &[&str], u64)]) -> Option<String> {
         planned.value.what = format!("{shape}: in words");
         events.extend([planned, injected]);
     }
-    crate::old::fill_in_effects(&mut events);
+    crate::legacy::fill_in_effects(&mut events);
     let nodes = [1, 2, 3, 4, 5].map(|n| format!("n{n}"));
-    cuts::cut_off(&events, &nodes, "n1", 20_000 * MS).map(|cut| cut.long)
+    partitions::cut_off(&events, &nodes, "n1", 20_000 * MS).map(|cut| cut.long)
 }
 
 #[test]

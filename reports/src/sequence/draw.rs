@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use super::layout::{LANE, Layout, TOP, range, shorten, times_end, x_of};
 use super::{Diagram, StateKind};
+use crate::display::printable;
 use crate::junit::escape;
-use crate::words::printable;
 
 /// The height of a line of the legend, and how many characters it has at most.
 const LINE: f64 = 15.0;

@@ -13,7 +13,7 @@ mod layout;
 use serde::{Deserialize, Serialize};
 
 use crate::load::Run;
-use crate::told;
+use crate::roles;
 
 /// What is to be drawn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -133,13 +133,13 @@ impl Diagram {
     fn states_told(&self, run: &Run) -> Vec<State> {
         let mut states = Vec::new();
         let mut last = vec![None; self.lanes.len()];
-        for metric in told::told(run).with_pauses(&run.history.faults) {
+        for metric in roles::roles(run).with_pauses(&run.history.faults) {
             let Some(lane) = self.lanes.iter().position(|lane| *lane == metric.node) else {
                 continue;
             };
             let kind = match metric.role.as_deref() {
                 _ if !metric.up => StateKind::Down,
-                Some(role) if told::leads(role) => StateKind::Leads,
+                Some(role) if roles::leads(role) => StateKind::Leads,
                 Some("candidate") => StateKind::Stands,
                 _ => StateKind::Follows,
             };

@@ -8,12 +8,12 @@ use serde::Serialize;
 
 use super::faults::Band;
 use super::{isolation, seconds, severity};
+use crate::display;
 use crate::evidence;
-use crate::found::Findings;
-use crate::ledger::{self, Ledger};
 use crate::load::Run;
+use crate::lost_items::{self, Ledger};
+use crate::op_labels::Findings;
 use crate::transactions::Sight;
-use crate::words;
 
 /// How many anomalies are drawn. The rest is counted.
 pub(super) const ANOMALIES_MAX: usize = 20;
@@ -163,11 +163,11 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
     let (from, to) = (time_of(window.0), time_of(window.1));
     Drawing {
         checker: check.checker.clone(),
-        name: words::sentence(&anomaly.name),
-        key: anomaly.key.as_ref().map(words::key),
+        name: display::sentence(&anomaly.name),
+        key: anomaly.key.as_ref().map(display::key),
         gloss: anomaly.unsaid().map(str::to_owned),
         allowed_by: None,
-        story: words::story(&anomaly.story),
+        story: display::story(&anomaly.story),
         evidence: evidence::evidence(run, anomaly).sentences,
         moment: moment(history, anomaly.culprit),
         confirmed: (!is_of_transactions && !evidence::is_unreadable(anomaly)).then_some(anomaly.confirmed),
@@ -182,7 +182,7 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
             .iter()
             .filter(|edge| drawn_ids.contains(&edge.before) && drawn_ids.contains(&edge.after))
             .map(|edge| Edge {
-                why: words::clip(&edge.why, words::WHY_CHARS_MAX),
+                why: display::clip(&edge.why, display::WHY_CHARS_MAX),
                 ..edge.clone()
             })
             .collect(),
@@ -196,7 +196,7 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
             false => None,
         },
         severity: severity::how_wrong(anomaly),
-        ledger: ledger::ledger(run, check, anomaly, ITEMS_MAX),
+        ledger: lost_items::ledger(run, check, anomaly, ITEMS_MAX),
         partials: anomaly.partials.iter().take(PARTIALS_MAX).map(attempt).collect(),
         core_left_out: named.len() - core.len(),
         left_out,
@@ -221,7 +221,7 @@ fn moment(history: &History, culprit: OpId) -> f64 {
 
 fn attempt(partial: &Partial) -> Attempt {
     let skipped = partial.steps.len().saturating_sub(STEPS_MAX);
-    let clip = |text: &str| words::clip(text, STATE_CHARS_MAX);
+    let clip = |text: &str| display::clip(text, STATE_CHARS_MAX);
     let step = |step: &Step| Step {
         operation: step.operation,
         state: clip(&step.state),
@@ -356,8 +356,8 @@ fn bar(id: OpId, operation: Operation<'_>, part: Part, findings: &Findings) -> B
         process: operation.process,
         label: findings.numbered(id, &operation),
         short: findings.operation_briefly(&operation),
-        node: operation.node.map(|node| words::clip(node, 60)),
-        error: operation.error.map(|error| words::clip(error, 200)),
+        node: operation.node.map(|node| display::clip(node, 60)),
+        error: operation.error.map(|error| display::clip(error, 200)),
         outcome: match operation.outcome {
             Outcome::Ok => "ok",
             Outcome::Fail => "fail",

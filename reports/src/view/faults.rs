@@ -6,7 +6,7 @@ use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History};
 use serde::Serialize;
 
 use super::seconds;
-use crate::words;
+use crate::display;
 
 /// How many bands and how many rows are shown. The rest is counted, and is in `faults.jsonl`.
 const ROWS_MAX: usize = 1000;
@@ -48,7 +48,7 @@ impl Band {
         } else {
             format!(": {}", self.what)
         };
-        words::clip(&format!("{}{what}{nodes}", self.name), 160)
+        display::clip(&format!("{}{what}{nodes}", self.name), 160)
     }
 }
 
@@ -74,7 +74,7 @@ pub(super) fn bands(history: &History, end_ns: u64) -> Vec<Band> {
                     let band = &mut bands[index];
                     band.to = seconds(fault.time);
                     band.healed = Some(outcome(fault));
-                    band.healed_evidence = words::clip(&fault.value.evidence, EVIDENCE_CHARS_MAX);
+                    band.healed_evidence = display::clip(&fault.value.evidence, EVIDENCE_CHARS_MAX);
                 }
             }
         }
@@ -87,14 +87,14 @@ fn band(fault: &FaultEvent, in_force: bool, end: f64) -> Band {
     let started = seconds(fault.value.started);
     Band {
         name: fault.f.clone(),
-        what: words::clip(&fault.value.what, words::WHY_CHARS_MAX),
+        what: display::clip(&fault.value.what, display::WHY_CHARS_MAX),
         from: if started > 0.0 { started.min(time) } else { time },
         to: if in_force { end.max(time) } else { time },
         outcome: outcome(fault),
         in_force,
         healed: None,
         nodes: fault.value.nodes.clone(),
-        evidence: words::clip(&fault.value.evidence, EVIDENCE_CHARS_MAX),
+        evidence: display::clip(&fault.value.evidence, EVIDENCE_CHARS_MAX),
         healed_evidence: String::new(),
     }
 }
@@ -167,6 +167,6 @@ fn row(fault: &FaultEvent) -> Row {
         what: value.what.clone(),
         nodes: value.nodes.iter().map(node).collect(),
         links,
-        evidence: words::clip(&value.evidence, EVIDENCE_CHARS_MAX),
+        evidence: display::clip(&value.evidence, EVIDENCE_CHARS_MAX),
     }
 }

@@ -5,8 +5,8 @@ use partita_history::{History, OpId, Value};
 use serde::Serialize;
 
 use super::seconds;
+use crate::display;
 use crate::transactions::Sight;
-use crate::words;
 
 /// How many keys and transactions are in the table of what was seen.
 const KEYS_MAX: usize = 4;
@@ -87,24 +87,24 @@ pub(super) fn seen(history: &History, sight: &Sight, operations: &[(OpId, bool)]
     let keys: Vec<&Value> = sight.keys.iter().take(KEYS_MAX).collect();
     let row = |&(id, is_core): &(OpId, bool)| {
         let operation = history.get(id)?;
-        let cell = |key: &&Value| words::clip(&sight.told_of(&operation, key), 200);
+        let cell = |key: &&Value| display::clip(&sight.told_of(&operation, key), 200);
         let cells: Vec<String> = keys.iter().map(cell).collect();
         cells.iter().any(|cell| !cell.is_empty()).then(|| Row {
             id,
             process: operation.process,
-            node: operation.node.map(|node| words::clip(node, 60)),
+            node: operation.node.map(|node| display::clip(node, 60)),
             time: (
                 seconds(operation.invoked.time),
                 operation.completed.map(|moment| seconds(moment.time)),
             ),
-            outcome: words::outcome(operation.outcome),
+            outcome: display::outcome(operation.outcome),
             is_core,
             cells,
         })
     };
     let rows: Vec<Row> = operations.iter().filter_map(row).take(ROWS_MAX).collect();
     (!rows.is_empty()).then(|| Seen {
-        keys: keys.into_iter().map(words::key).collect(),
+        keys: keys.into_iter().map(display::key).collect(),
         rows,
     })
 }

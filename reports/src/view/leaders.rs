@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::seconds;
-use crate::led::{Change, End, Gap, led};
+use crate::leadership::{Change, End, Gap, leadership};
 use crate::load::Run;
+use crate::roles::RoleSamples;
 use crate::run::Metric;
-use crate::told::Told;
 
 /// How many stretches and changes are listed.
 const LISTED_MAX: usize = 200;
@@ -45,8 +45,8 @@ struct Happened {
 }
 
 /// Of a run whose nodes tell who leads; none of others.
-pub(super) fn leaders(run: &Run, told: &Told<'_>, end_ns: u64) -> Option<Leaders> {
-    let led = led(run, told, end_ns)?;
+pub(super) fn leaders(run: &Run, told: &RoleSamples<'_>, end_ns: u64) -> Option<Leaders> {
+    let led = leadership(run, told, end_ns)?;
     let without = led.gaps.iter().take(LISTED_MAX);
     let at_once = led.changes.iter().filter(|change| change.without_ns == 0);
     let mut events: Vec<Happened> = led.gaps.iter().map(gap).chain(at_once.map(change)).collect();

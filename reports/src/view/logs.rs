@@ -5,10 +5,10 @@ use serde::Serialize;
 
 use super::anomaly::ANOMALIES_MAX;
 use super::seconds;
-use crate::clock;
 use crate::columns;
+use crate::display;
 use crate::load::Run;
-use crate::words;
+use crate::log_timestamps;
 
 /// How many lines are shown, over all nodes.
 const LINES_MAX: usize = 12_000;
@@ -88,7 +88,7 @@ fn merged(run: &Run, zero_us: Option<i64>, moment: Option<f64>, share: usize) ->
 fn timed(lines: &[String], node: usize, zero_us: Option<i64>) -> Vec<Line> {
     let mut time = None;
     let line = |line: &String| {
-        let stamp = clock::stamp(line);
+        let stamp = log_timestamps::stamp(line);
         if let (Some(stamp), Some(zero_us)) = (&stamp, zero_us) {
             time = Some((stamp.at_us.saturating_sub(zero_us)) as f64 / 1e6);
         }
@@ -97,7 +97,7 @@ fn timed(lines: &[String], node: usize, zero_us: Option<i64>) -> Vec<Line> {
             Some(stamp) if zero_us.is_some() && stamp.from == 0 => line[stamp.to..].trim_start(),
             _ => line,
         };
-        Line(time, node, words::clip(&words::logged(said), LINE_CHARS_MAX))
+        Line(time, node, display::clip(&display::logged(said), LINE_CHARS_MAX))
     };
     lines.iter().map(line).collect()
 }
@@ -141,7 +141,7 @@ fn faults(run: &Run, node: usize) -> impl Iterator<Item = Line> {
             "{} {phase}: {} ({})",
             fault.f, fault.value.what, fault.value.evidence
         );
-        let said = words::clip(&words::printable(&said), LINE_CHARS_MAX);
+        let said = display::clip(&display::printable(&said), LINE_CHARS_MAX);
         Some(Line(Some(seconds(fault.time)), node, said))
     })
 }
@@ -154,12 +154,12 @@ fn violations(run: &Run, node: usize) -> impl Iterator<Item = Line> {
         let by = culprit.node.map_or(String::new(), |node| format!(" by {node}"));
         let said = format!(
             "{}: client {} was told{by}: {}",
-            words::sentence(&anomaly.name),
+            display::sentence(&anomaly.name),
             culprit.process,
-            words::operation(&culprit)
+            display::operation(&culprit)
         );
         let time = culprit.completed.unwrap_or(culprit.invoked).time;
-        let said = words::clip(&words::printable(&said), LINE_CHARS_MAX);
+        let said = display::clip(&display::printable(&said), LINE_CHARS_MAX);
         Some(Line(Some(seconds(time)), node, said))
     })
 }
@@ -181,7 +181,7 @@ mod tests {
             logs: vec![log("n1", 2), log("n2", 1)],
             ..Run::default()
         };
-        run.summary.time_zero_us = clock::stamp("2026-11-21T10:00:00Z").map(|stamp| stamp.at_us);
+        run.summary.time_zero_us = log_timestamps::stamp("2026-11-21T10:00:00Z").map(|stamp| stamp.at_us);
         run
     }
 

@@ -1,17 +1,17 @@
 //! What the page shows, as data: the JSON that is put into the page and drawn by its script.
 
 mod anomaly;
+mod commit_index;
+mod coverage;
 mod faults;
 mod isolation;
 mod latency;
 mod leaders;
 mod logs;
-mod measures;
-mod nodes;
-mod progress;
+mod node_roles;
+mod performance;
 mod severity;
 mod timeline;
-mod work;
 
 use partita_checker::Verdict;
 use partita_history::Outcome;
@@ -20,12 +20,12 @@ use serde::Serialize;
 pub(crate) use anomaly::core;
 
 use crate::columns::{self, Columns};
+use crate::display;
 use crate::evidence;
 use crate::failover::no_failover;
 use crate::headline::Headline;
 use crate::load::Run;
 use crate::sequence::MarkKind;
-use crate::words;
 
 /// How large the operations may be in the page, in bytes: with all else it stays under 5 MB.
 const HISTORY_BYTES_MAX: usize = 4_100_000;
@@ -66,7 +66,7 @@ pub(crate) struct Page<'a> {
     /// What else was violated, and when: of a simulated run.
     violated: Vec<Violated>,
     timeline: Option<timeline::Timeline>,
-    work: work::Work<'a>,
+    work: coverage::Work<'a>,
     faults: faults::Table,
     logs: logs::Logs,
     history: columns::Meta,
@@ -103,9 +103,9 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
     let headline = Headline::of(run);
     let page = Page {
         run: &summary.run,
-        verdict: words::verdict_id(run.verdict()),
+        verdict: display::verdict_id(run.verdict()),
         word: summary.headline(),
-        weak: summary.weakness().map(|why| words::full_sentence(&why)),
+        weak: summary.weakness().map(|why| display::full_sentence(&why)),
         exit_code: summary.exit_code,
         failover: no_failover(run),
         headline: headline.text,
@@ -120,12 +120,15 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
         anomalies_left_out: anomaly::left_out(run),
         violated: violated(run),
         timeline: timeline::timeline(run, bands),
-        work: work::work(run),
+        work: coverage::work(run),
         faults: faults::table(&run.history),
         logs,
         history,
         facts: facts(run),
-        plan: run.plan.as_deref().map(|plan| words::clip(plan, PLAN_CHARS_MAX)),
+        plan: run
+            .plan
+            .as_deref()
+            .map(|plan| display::clip(plan, PLAN_CHARS_MAX)),
     };
     Contents {
         page,
@@ -165,7 +168,7 @@ fn violated(run: &Run) -> Vec<Violated> {
             let at = node.map_or(String::new(), |node| format!("{node}: "));
             Violated {
                 moment: mark.time_us as f64 / 1e6,
-                name: words::clip(&format!("{at}{}", mark.text), words::WHY_CHARS_MAX),
+                name: display::clip(&format!("{at}{}", mark.text), display::WHY_CHARS_MAX),
             }
         })
         .collect()
@@ -177,13 +180,13 @@ fn why(run: &Run) -> Vec<String> {
     why.extend(evidence::planted(run));
     for check in &summary.checks {
         if check.verdict > Verdict::Valid && check.reason != summary.reason {
-            let reason = words::full_sentence(&words::reason(&check.reason));
-            why.push(format!("{}: {reason}", words::sentence(&check.checker)));
+            let reason = display::full_sentence(&display::reason(&check.reason));
+            why.push(format!("{}: {reason}", display::sentence(&check.checker)));
         }
     }
     if run.verdict() == Verdict::NotExercised {
         let missing = summary.not_exercised.iter();
-        why.extend(missing.map(|missing| words::full_sentence(missing)));
+        why.extend(missing.map(|missing| display::full_sentence(missing)));
     }
     why
 }
@@ -200,10 +203,10 @@ fn brief(run: &Run) -> Vec<String> {
         brief.push(format!("defect {defect}"));
     }
     if !summary.nodes.is_empty() {
-        brief.push(words::counted(summary.nodes.len() as u64, "node"));
+        brief.push(display::counted(summary.nodes.len() as u64, "node"));
     }
-    brief.push(words::duration(summary.duration_ms));
-    brief.push(words::counted(run.history.len() as u64, "operation"));
+    brief.push(display::duration(summary.duration_ms));
+    brief.push(display::counted(run.history.len() as u64, "operation"));
     if run.judged {
         brief.push(format!("seed {}", summary.seed));
     }
@@ -221,11 +224,11 @@ fn survived(run: &Run) -> Vec<String> {
     if ok + fail + info > 0 {
         survived.push(format!(
             "{} in {}: {} ok, {} failed, {} unknown.",
-            words::counted(ok + fail + info, "operation"),
-            words::duration(summary.duration_ms),
-            words::thousands(ok),
-            words::thousands(fail),
-            words::thousands(info),
+            display::counted(ok + fail + info, "operation"),
+            display::duration(summary.duration_ms),
+            display::thousands(ok),
+            display::thousands(fail),
+            display::thousands(info),
         ));
     }
     let took: u64 = summary.faults.values().map(|count| count.took).sum();
@@ -243,9 +246,9 @@ fn survived(run: &Run) -> Vec<String> {
             .sum();
         survived.push(format!(
             "{} injected ({}), {} on a leader.",
-            words::counted(took, "fault"),
+            display::counted(took, "fault"),
             each.join(", "),
-            words::thousands(on_leader),
+            display::thousands(on_leader),
         ));
     } else if run.plan.is_some() {
         // Of a history without its run nobody knows.
@@ -267,9 +270,9 @@ fn facts(run: &Run) -> Vec<(&str, String)> {
         ("nodes", summary.nodes.join(", ")),
         ("network", summary.network.clone()),
         ("started", summary.started.clone()),
-        ("duration", words::duration(summary.duration_ms)),
+        ("duration", display::duration(summary.duration_ms)),
         ("ended by", summary.ended.clone()),
-        ("rate", words::rates(&summary.rate)),
+        ("rate", display::rates(&summary.rate)),
         ("exit code", summary.exit_code.to_string()),
     ];
     if run.judged {

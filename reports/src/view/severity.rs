@@ -3,7 +3,7 @@
 use partita_checker::{Anomaly, Edge, Holds, Level, Severity};
 use serde::Serialize;
 
-use crate::words;
+use crate::display;
 
 /// The longest cycle that is shown.
 const CYCLE_MAX: usize = 12;
@@ -37,7 +37,7 @@ pub(super) fn how_wrong(anomaly: &Anomaly) -> Option<HowWrong> {
 }
 
 fn sizes(severity: &Severity) -> Vec<String> {
-    let clip = |line: &String| words::clip(line, words::WHY_CHARS_MAX);
+    let clip = |line: &String| display::clip(line, display::WHY_CHARS_MAX);
     severity.sizes().iter().map(clip).collect()
 }
 
@@ -51,7 +51,7 @@ fn guarantee(level: &Level) -> Guarantee {
         name: level.consistency.name(),
         meaning: level.consistency.meaning(),
         answer,
-        why: why.map(|why| words::clip(why, words::WHY_CHARS_MAX)),
+        why: why.map(|why| display::clip(why, display::WHY_CHARS_MAX)),
     }
 }
 
@@ -61,7 +61,7 @@ pub(super) fn cycle(anomaly: &Anomaly) -> Vec<Edge> {
         return Vec::new();
     }
     let shown = |edge: &Edge| Edge {
-        why: words::clip(&edge.why, words::WHY_CHARS_MAX),
+        why: display::clip(&edge.why, display::WHY_CHARS_MAX),
         ..edge.clone()
     };
     anomaly.cycle.iter().map(shown).collect()

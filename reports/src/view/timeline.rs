@@ -3,14 +3,14 @@
 use partita_history::{History, Outcome};
 use serde::Serialize;
 
+use super::commit_index::{self, Progress};
 use super::faults::Band;
 use super::latency::{self, Latency};
-use super::measures::{self, Measures};
-use super::nodes::{self, Strip};
-use super::progress::{self, Progress};
+use super::node_roles::{self, Strip};
+use super::performance::{self, Measures};
 use super::seconds;
 use crate::load::Run;
-use crate::told;
+use crate::roles;
 
 /// How many buckets of time there are at most.
 const BUCKETS_MAX: u64 = 160;
@@ -50,7 +50,7 @@ pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
         return None;
     }
     let bucket_ns = bucket_ns(end_ns);
-    let told = told::told(run);
+    let told = roles::roles(run);
     let metrics = told.with_pauses(&run.history.faults);
     Some(Timeline {
         to: seconds(end_ns),
@@ -59,9 +59,9 @@ pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
         unended: run.unended(),
         latency: latency::latency(&run.history, end_ns, bucket_ns),
         faults: bands,
-        nodes: nodes::strips(&metrics, &run.summary.nodes, end_ns),
-        progress: progress::progress(&metrics, &run.summary.nodes, end_ns),
-        measures: measures::measures(run, &told, end_ns),
+        nodes: node_roles::strips(&metrics, &run.summary.nodes, end_ns),
+        progress: commit_index::progress(&metrics, &run.summary.nodes, end_ns),
+        measures: performance::measures(run, &told, end_ns),
     })
 }
 

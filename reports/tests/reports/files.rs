@@ -3,7 +3,7 @@
 use std::fs;
 
 use partita_checker::Verdict;
-use partita_reports::{LoadError, html, junit, lines, load, markdown, text, write};
+use partita_reports::{LoadError, compression, html, junit, load, markdown, text, write};
 
 use crate::{brief, data, sample, written};
 
@@ -97,7 +97,7 @@ fn a_packed_run_reads_as_before() {
     for cut in [0, 9] {
         fs::write(at("history.jsonl"), &history[..history.len() - cut]).unwrap();
         let before = load(&run.directory).unwrap();
-        lines::pack(&run.directory).unwrap();
+        compression::pack(&run.directory).unwrap();
         assert!(!at("history.jsonl").exists() && !at("metrics.jsonl").exists());
         assert_eq!(load(&run.directory).unwrap(), before);
         let alone = partita_reports::history(&run.directory).unwrap().unwrap();

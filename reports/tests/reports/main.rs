@@ -1,10 +1,10 @@
 //! The reports, held against made-up runs.
 
 mod browser;
+mod escaping;
 mod files;
-mod hands;
-mod hostile;
-mod old;
+mod interaction;
+mod legacy;
 mod sample;
 mod size;
 mod snapshots;

@@ -235,7 +235,7 @@ impl Ending<'_> {
 
     fn pack(&self) {
         let _lap = self.times.lap("packing");
-        if let Err(error) = partita_reports::lines::pack(self.directory) {
+        if let Err(error) = partita_reports::compression::pack(self.directory) {
             // An uncompressed history is just as good.
             say(&format!("can't compress the history: {error}"));
         }

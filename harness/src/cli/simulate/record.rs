@@ -15,7 +15,7 @@ use partita_workloads::Workload;
 
 use super::workload::{self, Judged};
 use super::{faults, view};
-use crate::cli::last;
+use crate::cli::last_run;
 use crate::run::{directory, judge};
 use crate::units::stamp;
 
@@ -131,12 +131,12 @@ impl Place {
             put(&format!("nodes/{node}/node.log"), lines.as_bytes())?;
         }
         put("verdict.json", serde_json::to_string_pretty(&summary)?.as_bytes())?;
-        partita_reports::lines::pack(&directory)?;
+        partita_reports::compression::pack(&directory)?;
         let report = partita_reports::write(&directory)?;
         if self.directory.starts_with(RUNS) && self.is_new {
             directory::point_latest(Path::new(RUNS), &directory)
                 .with_context(|| format!("`{RUNS}/latest` can't be made"))?;
-            last::remember(&directory);
+            last_run::remember(&directory);
         }
         Ok(report)
     }

@@ -1,0 +1,220 @@
+//! How `check` and `verify` read a recorded history.
+
+use std::fs::File;
+use std::io::{self, BufReader};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, anyhow};
+use partita_checker::transactions::Level;
+use partita_checker::{Before, FailMeaning, Model, NilReads, Options};
+use partita_history::History;
+use partita_history::format::{self, Columns, Format, Functions, Together};
+
+use super::interpret::{self, Meaning};
+use super::locate::{self, Found};
+use super::run_settings::Judged;
+use crate::failure::Failure;
+use crate::names::{self, unknown};
+
+/// The name that stands for standard input.
+pub(crate) const STDIN: &str = "-";
+
+/// How a history is written, and what it means.
+#[derive(clap::Args)]
+pub(crate) struct Reading {
+    /// The format of the files (see `partita list formats`); `auto` detects it for each
+    #[arg(long, default_value = "auto")]
+    format: String,
+    /// The meaning of columns or JSON members whose names are not recognized: `process=who,f=verb,start=t0:us,ignore=rev`
+    #[arg(
+        long,
+        value_name = "OURS=THEIRS,...",
+        default_value = "",
+        hide_default_value = true
+    )]
+    columns: Columns,
+    /// The meaning of functions whose names are not recognized: `0=read,1=write` or `lookup=read`
+    #[arg(
+        long,
+        value_name = "THEIRS=OURS,...",
+        default_value = "",
+        hide_default_value = true
+    )]
+    functions: Functions,
+    /// Whether values are `[key value]`, as tests with jepsen.independent write them [default: if reads begin as `[key
+    /// nil]`]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    independent: Option<bool>,
+    /// The model to check against (see `partita list models`) [default: `cas-register`, or the one that fits]
+    #[arg(long)]
+    model: Option<String>,
+    /// For transactions: the isolation level that decides the verdict (see `partita list levels`) [default:
+    /// strict-serializable]
+    #[arg(long, value_name = "LEVEL", value_parser = names::level)]
+    consistency: Option<Level>,
+    /// The initial value as JSON; `any`: unknown, but the same for all reads; `@FILE`: a value for each key, as JSON:
+    /// `{"key": value, ...}` or `[[key, value], ...]` [default: null; for transactions, what was read and never written]
+    #[arg(long)]
+    initial: Option<String>,
+    /// What a failed operation means: `dropped`: it did not happen; `observed`: its condition was also false
+    #[arg(long, default_value = "dropped", value_parser = ["dropped", "observed"])]
+    fail: String,
+    /// What a read of null means: the value was null (`exact`), or nothing (`any`)
+    #[arg(long, default_value = "exact", value_parser = ["exact", "any"])]
+    nil_reads: String,
+}
+
+/// A history, and how it was judged before, if it is that of a run.
+pub(crate) struct Recorded {
+    history: History,
+    judged: Judged,
+    /// It is all that a run recorded.
+    is_of_run: bool,
+}
+
+impl Reading {
+    /// The model of this name; none if it is to be detected.
+    pub(crate) fn model(&self) -> Result<Option<&'static Model>, Failure> {
+        let Some(name) = &self.model else { return Ok(None) };
+        Model::by_name(name).map(Some).ok_or_else(|| {
+            let names = partita_checker::model::all().map(|model| model.name);
+            Failure::Usage(anyhow!(unknown("model", name, names)))
+        })
+    }
+
+    /// What the history means, and what the checker is to assume of it: what the command does not say is as it was for the
+    /// verdict on the run.
+    pub(crate) fn meaning(
+        &self,
+        Recorded {
+            history,
+            judged,
+            is_of_run,
+        }: Recorded,
+    ) -> Result<Meaning, Failure> {
+        let mut options = Options {
+            consistency: self.consistency.or(judged.consistency).unwrap_or_default(),
+            ..self.options()?
+        };
+        if is_of_run && self.initial.is_none() {
+            options.before = Before::nothing();
+        }
+        let mut meaning = match (self.model()?, judged.model) {
+            (None, Some(model)) if is_of_run && self.independent.is_none() => {
+                Meaning::literal(history, model, options)
+            }
+            (named, own) => Meaning::new(history, named.or(own), self.independent, options)?,
+        };
+        let told = judged.told(meaning.model, meaning.options.consistency);
+        meaning.notes.extend(told);
+        if self.consistency.is_some() && !meaning.model.has_levels() {
+            return Err(Failure::Usage(anyhow!(
+                "--consistency is for transactions, and the model `{}` has none; leave it out, or name another --model",
+                meaning.model.name
+            )));
+        }
+        Ok(meaning)
+    }
+
+    /// The format of this name; none if it is to be detected.
+    pub(crate) fn format(&self) -> Result<Option<&'static Format>, Failure> {
+        match self.format.as_str() {
+            "auto" => Ok(None),
+            name => format::find(name).map(Some).ok_or_else(|| {
+                let names = std::iter::once("auto").chain(format::ALL.iter().map(|format| format.name));
+                Failure::Usage(anyhow!(unknown("format", name, names)))
+            }),
+        }
+    }
+
+    /// What the checker is to assume.
+    pub(crate) fn options(&self) -> Result<Options, Failure> {
+        let (initial, before) = match &self.initial {
+            Some(text) => interpret::before(text).map_err(Failure::Usage)?,
+            None => Default::default(),
+        };
+        Ok(Options {
+            initial,
+            before,
+            fail: match self.fail.as_str() {
+                "observed" => FailMeaning::Observed,
+                _ => FailMeaning::Dropped,
+            },
+            nil_reads: match self.nil_reads.as_str() {
+                "any" => NilReads::Any,
+                _ => NilReads::Exact,
+            },
+            consistency: self.consistency.unwrap_or_default(),
+            ..Options::default()
+        })
+    }
+
+    /// Reads a history: a file, standard input (`-`), or what there is in a directory. In the directory of a run that
+    /// was killed, the last line may be cut short.
+    pub(crate) fn read(
+        &self,
+        path: &Path,
+        format: Option<&Format>,
+        say: fn(&str),
+    ) -> anyhow::Result<Recorded> {
+        let foreign = |history| Recorded {
+            history,
+            judged: Judged::default(),
+            is_of_run: false,
+        };
+        let mut options = format::Options {
+            cut_short: false,
+            // What keys inside values mean is told later, by the whole history.
+            independent: false,
+            columns: self.columns.clone(),
+            functions: self.functions.clone(),
+        };
+        if path == Path::new(STDIN) {
+            let history = format::read(io::stdin().lock(), format, &options).context("standard input")?;
+            return Ok(foreign(history));
+        }
+        let file = match locate::find(path)? {
+            Found::History { file, note } => {
+                note.iter().for_each(|note| say(note));
+                file
+            }
+            Found::Clients(files) => return Ok(foreign(together(&files, &options)?)),
+        };
+        let beside = |name: &str| file.with_file_name(name).exists();
+        options.cut_short = beside("plan.toml") && !beside("verdict.json");
+        if options.cut_short {
+            say(&format!(
+                "{}: the run did not end; checking what was recorded",
+                file.display()
+            ));
+        }
+        let history = format::read(open(&file)?, format, &options);
+        let judged = Judged::beside(&file);
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        Ok(Recorded {
+            is_of_run: judged.model.is_some() && name.starts_with("history.jsonl"),
+            history: history.with_context(|| format!("`{}`", file.display()))?,
+            judged,
+        })
+    }
+}
+
+fn open(file: &Path) -> anyhow::Result<BufReader<File>> {
+    let opened = File::open(file).with_context(|| format!("`{}` can't be opened", file.display()))?;
+    Ok(BufReader::new(opened))
+}
+
+/// Reads the files of several clients as one history.
+fn together(files: &[PathBuf], options: &format::Options) -> anyhow::Result<History> {
+    let mut together = Together::new(options);
+    for file in files {
+        together
+            .add(open(file)?)
+            .with_context(|| format!("`{}`", file.display()))?;
+    }
+    let mut history = together.finish()?;
+    history
+        .notes
+        .insert(0, format!("one history of {} files, one per client", files.len()));
+    Ok(history)
+}

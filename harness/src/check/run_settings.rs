@@ -1,0 +1,136 @@
+//! How the run was judged that a history comes from. Whoever checks it again means the same, unless they say otherwise.
+
+use std::fs;
+use std::path::Path;
+
+use partita_checker::Model;
+use partita_checker::transactions::Level;
+use serde::Deserialize;
+
+use crate::names;
+
+/// What the directory of a run says of its verdict. All is none for a history that comes from elsewhere.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Judged {
+    pub(crate) model: Option<&'static Model>,
+    /// The level that decided the verdict, if the model has any.
+    pub(crate) consistency: Option<Level>,
+    /// The isolation that clients asked the database for.
+    pub(crate) isolation: Option<String>,
+}
+
+/// `plan.toml`, as far as it is of interest. A target or a fault that is not known here does not matter.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Planned {
+    workload: Option<String>,
+    consistency: Option<Level>,
+    isolation: Option<String>,
+}
+
+/// `verdict.json`, likewise. Runs that were killed have none.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Summary {
+    checks: Vec<Check>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Check {
+    model: String,
+    isolation: Option<Isolation>,
+}
+
+#[derive(Deserialize)]
+struct Isolation {
+    consistency: Level,
+}
+
+impl Judged {
+    /// What stands beside the file of the history.
+    pub(crate) fn beside(history: &Path) -> Judged {
+        let read = |name: &str| fs::read_to_string(history.with_file_name(name)).unwrap_or_default();
+        let planned: Planned = toml::from_str(&read("plan.toml")).unwrap_or_default();
+        let summary: Summary = serde_json::from_str(&read("verdict.json")).unwrap_or_default();
+        let check = summary
+            .checks
+            .into_iter()
+            .find_map(|check| Some((Model::by_name(&check.model)?, check.isolation)));
+        let workload = || names::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
+        let (model, isolation) = match check {
+            Some((model, isolation)) => (Some(model), isolation),
+            None => (workload().and_then(|it| Model::by_name(it.model())), None),
+        };
+        Judged {
+            model,
+            consistency: isolation.map(|it| it.consistency).or(planned.consistency),
+            isolation: planned.isolation,
+        }
+    }
+
+    /// In words, what of this a check goes by that has this model and this level; none if it has a model of its own.
+    pub(crate) fn told(&self, model: &Model, consistency: Level) -> Option<String> {
+        if self.model.is_none_or(|own| own.name != model.name) {
+            return None;
+        }
+        let mut text = match model.has_levels() && consistency == self.consistency.unwrap_or_default() {
+            true => format!(
+                "the model `{}` and the level `{consistency}` are those of the run",
+                model.name
+            ),
+            false => format!("the model `{}` is that of the run", model.name),
+        };
+        if let Some(isolation) = &self.isolation {
+            text.push_str(&format!("; its clients had asked the database for `{isolation}`"));
+        }
+        Some(text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// What is known of a run with these files.
+    fn beside(plan: &str, verdict: &str) -> (Option<&'static str>, Option<Level>, Option<String>) {
+        let run = tempfile::tempdir().unwrap();
+        for (name, text) in [("plan.toml", plan), ("verdict.json", verdict)] {
+            if !text.is_empty() {
+                fs::write(run.path().join(name), text).unwrap();
+            }
+        }
+        let Judged {
+            model,
+            consistency,
+            isolation,
+        } = Judged::beside(&run.path().join("history.jsonl.zst"));
+        (model.map(|model| model.name), consistency, isolation)
+    }
+
+    #[test]
+    fn a_run_says_how_it_was_judged() {
+        let plan = "format = 1\ntarget = \"gone.toml\"\nworkload = \"txn-append\"\nconsistency = \"causal\"\n\
+                    isolation = \"read-committed\"";
+        let isolation = Some("read-committed".to_owned());
+        assert_eq!(
+            beside(plan, ""),
+            (Some("list-append"), Some(Level::Causal), isolation.clone()),
+            "a killed run has only its plan"
+        );
+        let verdict = r#"{"checks":[{"checker":"processes","model":""},
+            {"model":"rw-register","isolation":{"consistency":"serializable","levels":[]}}]}"#;
+        let simulated = (Some("rw-register"), Some(Level::Serializable), None);
+        assert_eq!(beside("", verdict), simulated, "a simulated run has no plan");
+        assert_eq!(
+            beside(plan, verdict),
+            (Some("rw-register"), Some(Level::Serializable), isolation)
+        );
+        assert_eq!(beside("", ""), (None, None, None));
+        assert_eq!(
+            beside("workload = 7", "[]"),
+            (None, None, None),
+            "they are no run's"
+        );
+    }
+}

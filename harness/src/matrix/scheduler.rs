@@ -1,0 +1,111 @@
+//! Runs the cells: in which order, how many at a time, and until when.
+
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError, mpsc};
+use std::time::{Duration, Instant};
+
+use partita_checker::Verdict;
+
+use super::cell::{Cell, Done, Kind};
+use super::run_cell::perform;
+use super::store::NightDir;
+
+/// Cores that a cluster and its controller need, so that clusters don't disturb each other's timing.
+const CORES_A_RUN: usize = 4;
+
+/// How many clusters this machine can run at the same time.
+pub(crate) fn jobs_by_default() -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    (cores / CORES_A_RUN).max(1)
+}
+
+/// Runs all remaining cells and stores their results; `tell` is called with each.
+///
+/// A simulation uses every core, so nothing runs beside it.
+///
+/// # Errors
+/// When the result of a cell can't be stored.
+pub(crate) fn work(place: &mut NightDir, tell: &dyn Fn(usize, &Cell, &Done)) -> anyhow::Result<()> {
+    let deadline = place
+        .time_left()
+        .and_then(|left| Instant::now().checked_add(left));
+    let mut to_do: VecDeque<usize> = place.to_do().into();
+    while let Some(&first) = to_do.front() {
+        let kind = place.night.cells[first].kind;
+        let alike = to_do
+            .iter()
+            .take_while(|&&number| place.night.cells[number].kind == kind)
+            .count();
+        let batch: VecDeque<usize> = to_do.drain(..alike).collect();
+        let jobs = match kind {
+            Kind::Run => place.night.jobs,
+            Kind::Simulation => 1,
+        };
+        side_by_side(place, batch, jobs, deadline, tell)?;
+    }
+    Ok(())
+}
+
+fn side_by_side(
+    place: &mut NightDir,
+    batch: VecDeque<usize>,
+    jobs: usize,
+    deadline: Option<Instant>,
+    tell: &dyn Fn(usize, &Cell, &Done),
+) -> anyhow::Result<()> {
+    let queue = Mutex::new(batch);
+    let (runs, retries) = (place.runs(), place.night.retries);
+    let cells = place.night.cells.clone();
+    let before = place.done.clone();
+    let (sender, results) = mpsc::channel();
+    std::thread::scope(|scope| {
+        for _ in 0..jobs.max(1) {
+            let sender = sender.clone();
+            let (queue, cells, runs, before) = (&queue, &cells, &runs, &before);
+            scope.spawn(move || {
+                loop {
+                    let next = queue.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
+                    let Some(number) = next else { return };
+                    // Without canaries the other results prove nothing, so they run even after the time budget.
+                    let is_canary = cells[number].canary.is_some();
+                    if !is_canary && deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                        continue;
+                    }
+                    // The receiver may have stopped.
+                    let keep = |done| drop(sender.send((number, done)));
+                    if let Some(done) =
+                        perform(&cells[number], runs, retries, before.get(&number).cloned(), &keep)
+                    {
+                        keep(done);
+                    }
+                }
+            });
+        }
+        drop(sender);
+        for (number, done) in results {
+            if !done.unfinished {
+                tell(number, &cells[number], &done);
+            }
+            place.keep(number, done)?;
+        }
+        Ok(())
+    })
+}
+
+/// The result of a cell, in one line.
+pub(crate) fn line(number: usize, of: usize, cell: &Cell, done: &Done) -> String {
+    let sign = match done.verdict {
+        Verdict::Valid => "ok  ",
+        _ => "FAIL",
+    };
+    let seconds = Duration::try_from_secs_f64(done.seconds)
+        .unwrap_or_default()
+        .as_secs();
+    format!(
+        "{sign} [{}/{of}] {}: {} ({}) {seconds} s",
+        number + 1,
+        cell.name,
+        done.verdict,
+        done.reason
+    )
+}

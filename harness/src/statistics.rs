@@ -1,0 +1,80 @@
+//! Confidence intervals for proportions and medians.
+
+/// The 97.5th percentile of the normal distribution: for intervals of 95 %.
+pub(crate) const Z: f64 = 1.959_963_984_540_054;
+
+/// Wilson's 95 % score interval for the probability of a hit (E. B. Wilson, Journal of the American Statistical
+/// Association 22, 1927). Unlike the normal approximation, it also works for few trials, and for no hits or only hits.
+pub(crate) fn wilson(hits: u64, trials: u64) -> (f64, f64) {
+    if trials == 0 {
+        return (0.0, 1.0);
+    }
+    let n = trials as f64;
+    let p = hits as f64 / n;
+    let z2 = Z * Z;
+    let center = p + z2 / (2.0 * n);
+    let spread = Z * (p * (1.0 - p) / n + z2 / (4.0 * n * n)).sqrt();
+    let scale = 1.0 + z2 / n;
+    (
+        ((center - spread) / scale).max(0.0),
+        ((center + spread) / scale).min(1.0),
+    )
+}
+
+/// The 95 % confidence interval of the median of whatever these sorted numbers were drawn from. It rests on their ranks
+/// alone, whatever the distribution. Fewer than six numbers allow none.
+pub(crate) fn median_interval(sorted: &[f64]) -> Option<(f64, f64)> {
+    let count = sorted.len();
+    // The chance that exactly `below` of them are less than the median.
+    let mut chance = 0.5_f64.powi(i32::try_from(count).ok()?);
+    let (mut sum, mut below) = (chance, 0);
+    while sum <= 0.025 {
+        below += 1;
+        chance *= (count + 1 - below) as f64 / below as f64;
+        sum += chance;
+    }
+    let low = *sorted.get(below.checked_sub(1)?)?;
+    let high = *sorted.get(count - below)?;
+    Some((low, high))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_interval_of_a_median_has_the_ranks_of_the_tables() {
+        let numbers: Vec<f64> = (1..=40).map(f64::from).collect();
+        // Conover, Practical Nonparametric Statistics: from the binomial distribution with p = 1/2.
+        for (count, ranks) in [
+            (5, None),
+            (6, Some((1.0, 6.0))),
+            (10, Some((2.0, 9.0))),
+            (20, Some((6.0, 15.0))),
+            (40, Some((14.0, 27.0))),
+        ] {
+            assert_eq!(median_interval(&numbers[..count]), ranks, "{count}");
+        }
+        assert_eq!(median_interval(&[]), None);
+    }
+
+    #[test]
+    fn intervals_are_as_the_literature_has_them() {
+        // Newcombe, Statistics in Medicine 17 (1998), table I, method 3.
+        for (hits, trials, low, high) in [
+            (81, 263, 0.2553, 0.3662),
+            (15, 148, 0.0624, 0.1605),
+            (0, 20, 0.0, 0.1611),
+            (1, 29, 0.0061, 0.1718),
+        ] {
+            let (found_low, found_high) = wilson(hits, trials);
+            assert!((found_low - low).abs() < 5e-5, "{hits} of {trials}: {found_low}");
+            assert!(
+                (found_high - high).abs() < 5e-5,
+                "{hits} of {trials}: {found_high}"
+            );
+        }
+        assert_eq!(wilson(0, 0), (0.0, 1.0));
+        assert!(wilson(20, 20).1 <= 1.0);
+    }
+}

@@ -1,0 +1,45 @@
+//! What can be measured of a run, for whoever compares it with another.
+
+use crate::leadership::leadership;
+use crate::load::Run;
+use crate::outages::{Outages, outages};
+use crate::roles::roles;
+use crate::write_ops::Writes;
+
+/// How well a cluster was led, in numbers.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Leadership {
+    /// How often another leader was elected.
+    pub changes: usize,
+    /// How long there was no leader, at the longest, in nanoseconds.
+    pub longest_without_ns: u64,
+}
+
+/// How well a cluster served and was led.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Availability {
+    /// The longest that clients asked and nothing succeeded, in nanoseconds.
+    pub longest_without_success_ns: u64,
+    /// The same of operations that change something; none where it is not known which do.
+    pub longest_without_write_ns: Option<u64>,
+    /// None where the nodes do not tell who leads.
+    pub leadership: Option<Leadership>,
+}
+
+/// How well the cluster of a run served and was led until a time, in nanoseconds.
+pub fn availability(run: &Run, until_ns: u64) -> Availability {
+    let writes = Writes::of(&run.summary.checks, &run.history);
+    let longest = |served: Outages| served.longest_ns;
+    let led = leadership(run, &roles(run), until_ns);
+    Availability {
+        longest_without_success_ns: longest(outages(run.history.operations(), until_ns, u64::MAX)),
+        longest_without_write_ns: writes.map(|writes| {
+            let operations = run.history.operations().filter(|operation| writes.has(operation));
+            longest(outages(operations, until_ns, u64::MAX))
+        }),
+        leadership: led.map(|led| Leadership {
+            changes: led.changes.len(),
+            longest_without_ns: led.longest_ns(),
+        }),
+    }
+}

@@ -1,0 +1,3 @@
+//! Former names of public items.
+
+pub use crate::compression as lines;

@@ -1,0 +1,82 @@
+//! Data that was there, and was gone after a fault.
+
+use partita_checker::Anomaly;
+use partita_history::{FaultEvent, Operation, Outcome, Value};
+
+use super::{Evidence, changes_clocks, ended, injected, moment, were};
+use crate::display;
+use crate::load::Run;
+use crate::op_labels::Findings;
+
+/// So many reads have to agree on either side of the fault. One alone may just have been stale.
+const AGREE_MIN: usize = 2;
+/// More nodes than these are counted instead of named.
+const NAMED_MAX: usize = 2;
+
+/// That the value which clients read last before a fault was never read again, although they went on reading the key.
+/// None unless all of them agree: then it was not one node that was behind, but the data that was lost.
+pub(super) fn lost(
+    run: &Run,
+    findings: &Findings,
+    anomaly: &Anomaly,
+    culprit: &Operation,
+) -> Option<Evidence> {
+    let reads = || {
+        let of_key = run
+            .history
+            .operations()
+            .filter(|operation| operation.key == culprit.key);
+        let ok = of_key.filter(|operation| operation.outcome == Outcome::Ok);
+        ok.filter(|operation| !findings.is_write(operation))
+    };
+    let last = reads()
+        .filter(|read| ended(read) < culprit.invoked.time && read.output != culprit.output)
+        .max_by_key(|read| ended(read))?;
+    let value = last.output;
+    let fault = run.history.faults.iter().find(|fault| {
+        let is_between = (last.invoked.time..=ended(culprit)).contains(&fault.time);
+        is_between && injected(fault) && fault.value.links.is_empty() && !changes_clocks(fault)
+    })?;
+    let agreed = reads()
+        .filter(|read| ended(read) <= fault.time && read.output == value)
+        .count();
+    let after = || reads().filter(|read| read.invoked.time > fault.time);
+    let is_gone = after().all(|read| read.output != value);
+    let wrong = after().filter(|read| read.output == culprit.output).count();
+    if agreed < AGREE_MIN || wrong < AGREE_MIN || !is_gone {
+        return None;
+    }
+    let hit = hit(fault);
+    // The checker has not found enough to call it lost.
+    let then = match anomaly.name.as_str() {
+        "stale read" => "an older value came back",
+        _ => "data that clients had read before was gone",
+    };
+    Some(Evidence {
+        gist: Some(format!("{hit} {}, and {then}", were(fault))),
+        sentences: vec![format!(
+            "Clients last read {} at {}. Then {hit} {} at {}, and no later read returned it.",
+            named(anomaly.key.as_ref(), value),
+            moment(ended(&last)),
+            were(fault),
+            moment(fault.time),
+        )],
+    })
+}
+
+/// `n1 was`, `n1 and n2 were`, `3 nodes were`.
+fn hit(fault: &FaultEvent) -> String {
+    match &fault.value.nodes[..] {
+        [one] => format!("{one} was"),
+        some if some.len() <= NAMED_MAX => format!("{} were", some.join(" and ")),
+        many => format!("{} nodes were", many.len()),
+    }
+}
+
+/// `r14 = 3776`.
+fn named(key: Option<&Value>, value: &Value) -> String {
+    match key {
+        Some(key) => format!("{} = {}", display::value(key), display::value(value)),
+        None => display::value(value),
+    }
+}

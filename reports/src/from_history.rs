@@ -1,0 +1,88 @@
+//! Reports made from a history alone: for a run that was killed before its verdict, and for `partita check --html`.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use partita_checker::{Analysis, Verdict};
+use partita_history::{History, Outcome};
+
+use crate::legacy;
+use crate::load::Run;
+use crate::run::{Rate, Summary, count_faults};
+
+impl Run {
+    /// What can be shown of a history from `file` and what a checker said of it: the anomalies, the operations around
+    /// them, the counts. `command` is what checks it again; `notes` are shown with the verdict.
+    pub fn of_history(
+        file: &Path,
+        mut history: History,
+        analysis: Analysis,
+        command: String,
+        notes: Vec<String>,
+    ) -> Run {
+        legacy::fill_in_effects(&mut history.faults);
+        let mut summary = summary(file, &history);
+        summary.verdict = analysis.verdict;
+        summary.exit_code = analysis.verdict.exit_code();
+        summary.reason.clone_from(&analysis.reason);
+        summary.ended = String::new();
+        summary.command = command;
+        summary.checks = vec![analysis];
+        Run {
+            directory: file.to_owned(),
+            summary,
+            history,
+            notes,
+            ..Run::default()
+        }
+    }
+}
+
+/// The summary of a run without a `verdict.json`: counts from the history, and a verdict of unknown.
+pub(crate) fn summary(directory: &Path, history: &History) -> Summary {
+    let name = directory
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned();
+    let mut summary = Summary {
+        run: name,
+        verdict: Verdict::Unknown,
+        exit_code: Verdict::Unknown.exit_code(),
+        reason: "The run was cut short before it was judged (there is no verdict.json): \
+                 `partita check` judges what was recorded."
+            .to_owned(),
+        ended: "cut short".to_owned(),
+        ..Summary::default()
+    };
+    count_operations(history, &mut summary);
+    summary.faults = count_faults(&history.faults);
+    summary
+}
+
+fn count_operations(history: &History, summary: &mut Summary) {
+    let mut nodes = BTreeSet::new();
+    let mut last_ns = 0;
+    for operation in history.operations() {
+        let count = summary.operations.entry(operation.f.to_owned()).or_default();
+        match operation.outcome {
+            Outcome::Ok => count.ok += 1,
+            Outcome::Fail => count.fail += 1,
+            Outcome::Info => count.info += 1,
+        }
+        nodes.extend(operation.node);
+        last_ns = last_ns.max(operation.completed.unwrap_or(operation.invoked).time);
+    }
+    let first_ns = history.get(0).map_or(0, |operation| operation.invoked.time);
+    summary.duration_ms = last_ns.saturating_sub(first_ns) / 1_000_000;
+    summary.nodes = nodes.into_iter().map(str::to_owned).collect();
+    if summary.duration_ms > 0 {
+        let per_second = |count: u64| count as f64 * 1000.0 / summary.duration_ms as f64;
+        let ok = summary.operations.values().map(|count| count.ok).sum();
+        summary.rate = Rate {
+            asked: 0.0,
+            invoked: per_second(history.len() as u64),
+            ok: per_second(ok),
+        };
+    }
+}

@@ -1,0 +1,87 @@
+//! What runs of older builds say in other forms: brought into today's when a run is loaded, so that nothing else has to
+//! know them.
+
+use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultOutcome, FaultPhase};
+
+use crate::log_timestamps;
+use crate::run::{Metric, Summary};
+
+/// The name of the fact that says which wall-clock time the run's clock calls 0. [`Summary::time_zero_us`] says the same
+/// as a number.
+pub const TIME_ZERO: &str = "time zero";
+
+/// When the run's clock read 0 stood only among the facts.
+pub(crate) fn fill_in(summary: &mut Summary) {
+    if summary.time_zero_us.is_none() {
+        let fact = summary.facts.get(TIME_ZERO);
+        summary.time_zero_us = fact
+            .and_then(|fact| log_timestamps::stamp(fact))
+            .map(|stamp| stamp.at_us);
+    }
+}
+
+/// What a fault did followed from its name, its links as text, and the words of its plan.
+pub(crate) fn fill_in_effects(faults: &mut [FaultEvent]) {
+    for at in 0..faults.len() {
+        let value = &faults[at].value;
+        let is_injected = value.phase == FaultPhase::Injected && value.outcome != Some(FaultOutcome::Skipped);
+        if is_injected && value.effect.is_none() {
+            faults[at].value.effect = effect(faults, &faults[at]);
+        }
+    }
+}
+
+fn effect(faults: &[FaultEvent], fault: &FaultEvent) -> Option<FaultEffect> {
+    let value = &fault.value;
+    match fault.f.as_str() {
+        "partition" | "reject" => {
+            let is_its_plan = |other: &&FaultEvent| {
+                other.value.phase == FaultPhase::Planned
+                    && (&other.f, other.value.id) == (&fault.f, fault.value.id)
+            };
+            let planned = faults.iter().find(is_its_plan);
+            let links = value.links.iter().filter_map(|link| link.split_once('>'));
+            Some(FaultEffect {
+                cut: links
+                    .map(|(from, to)| DirectedLink {
+                        from: from.to_owned(),
+                        to: to.to_owned(),
+                    })
+                    .collect(),
+                intermittent: planned.is_some_and(|planned| planned.value.what.starts_with("flapping:")),
+                ..FaultEffect::default()
+            })
+        }
+        name if name.starts_with("clock-") => {
+            // Which of its clocks is not known: that of its log may be one.
+            let change = |node: &String| ClockChange {
+                node: node.clone(),
+                clock: "wall".to_owned(),
+                ..ClockChange::default()
+            };
+            Some(FaultEffect {
+                clocks: value.nodes.iter().map(change).collect(),
+                ..FaultEffect::default()
+            })
+        }
+        _ => None,
+    }
+}
+
+/// `... now role="leader" term=2 leader=n4 ...`, as our own servers logged a change of their role.
+pub(crate) fn role(line: &str) -> Option<Metric> {
+    let (before, role) = line.split_once("role=\"")?;
+    if !before.ends_with("now ") {
+        return None;
+    }
+    let (role, rest) = role.split_once('"')?;
+    let mut words = rest.split_whitespace();
+    let digits = words.next()?.strip_prefix("term=")?;
+    let leader = words.next().and_then(|word| word.strip_prefix("leader="));
+    Some(Metric {
+        role: Some(role.to_owned()),
+        term: digits.parse().ok(),
+        leader: leader.filter(|leader| *leader != "nobody").map(str::to_owned),
+        ..Metric::default()
+    })
+}

@@ -1,0 +1,151 @@
+//! Numbers that people who run services ask for.
+
+use std::collections::BTreeMap;
+
+use partita_history::{History, Operation, Outcome};
+use serde::Serialize;
+
+use super::leaders::{self, Leaders};
+use super::seconds;
+use crate::display;
+use crate::load::Run;
+use crate::outages::{Outages, outages};
+use crate::roles::RoleSamples;
+use crate::run::Metric;
+use crate::tested::STRETCH_NS_MIN;
+use crate::write_ops::Writes;
+
+/// How many stretches of each kind are listed.
+const STRETCHES_MAX: usize = 200;
+
+/// What can be measured of a run.
+#[derive(Serialize)]
+pub(super) struct Measures {
+    latencies: Vec<Latencies>,
+    unavailable: Unavailable,
+    leaders: Option<Leaders>,
+    silence: Option<Spread>,
+}
+
+/// How values are spread, in milliseconds.
+#[derive(Debug, PartialEq, Serialize)]
+struct Spread {
+    p50: f64,
+    p99: f64,
+    max: f64,
+}
+
+/// How long operations of a function took that ended in the same way, in milliseconds.
+#[derive(Debug, PartialEq, Serialize)]
+struct Latencies {
+    f: String,
+    outcome: &'static str,
+    count: usize,
+    p50: f64,
+    p90: f64,
+    p99: f64,
+    max: f64,
+}
+
+/// Stretches in which clients asked and nothing succeeded.
+#[derive(Debug, PartialEq, Serialize)]
+struct Unavailable {
+    /// From this length on, in seconds.
+    from_s: f64,
+    /// Of all operations.
+    all: Stretches,
+    /// Of those that change something, where that is known.
+    writes: Option<Stretches>,
+}
+
+/// Stretches without success, in seconds.
+#[derive(Debug, PartialEq, Serialize)]
+struct Stretches {
+    /// How many operations were answered.
+    answered: usize,
+    /// For how long clients asked.
+    asked: f64,
+    total: f64,
+    /// The longest, be it too short to be listed.
+    longest: f64,
+    stretches: Vec<(f64, f64)>,
+    left_out: usize,
+}
+
+/// Measures a run whose history has times.
+pub(super) fn measures(run: &Run, told: &RoleSamples<'_>, end_ns: u64) -> Measures {
+    Measures {
+        latencies: latencies(&run.history),
+        unavailable: unavailable(run),
+        leaders: leaders::leaders(run, told, end_ns),
+        silence: silence(&run.metrics),
+    }
+}
+
+/// For how long followers did not hear their leader: the longest of about a second, each time that they were asked.
+fn silence(metrics: &[Metric]) -> Option<Spread> {
+    let told = metrics.iter().filter_map(|metric| metric.leader_silence_us);
+    let mut told: Vec<u64> = told.collect();
+    told.sort_unstable();
+    let at = |percent: usize| Some(*told.get(told.len().checked_sub(1)? * percent / 100)? as f64 / 1e3);
+    Some(Spread {
+        p50: at(50)?,
+        p99: at(99)?,
+        max: at(100)?,
+    })
+}
+
+fn latencies(history: &History) -> Vec<Latencies> {
+    let mut took: BTreeMap<(&str, Outcome), Vec<u64>> = BTreeMap::new();
+    for operation in history.operations() {
+        if let Some(completed) = operation.completed {
+            let ns = completed.time.saturating_sub(operation.invoked.time);
+            took.entry((operation.f, operation.outcome)).or_default().push(ns);
+        }
+    }
+    let row = |((f, outcome), mut took): ((&str, Outcome), Vec<u64>)| {
+        let mut at = |quantile: f64| {
+            let rank = (took.len() as f64 * quantile).ceil() as usize;
+            let (_, &mut nearest, _) = took.select_nth_unstable(rank.saturating_sub(1));
+            (nearest as f64 / 1e3).round() / 1e3
+        };
+        let (p50, p90, p99, max) = (at(0.5), at(0.9), at(0.99), at(1.0));
+        Latencies {
+            f: f.to_owned(),
+            outcome: display::outcome(outcome),
+            count: took.len(),
+            p50,
+            p90,
+            p99,
+            max,
+        }
+    };
+    took.into_iter().map(row).collect()
+}
+
+fn unavailable(run: &Run) -> Unavailable {
+    let served = |operations: &mut dyn Iterator<Item = Operation<'_>>| {
+        stretches(&outages(operations, u64::MAX, STRETCH_NS_MIN))
+    };
+    let writes = Writes::of(&run.summary.checks, &run.history);
+    Unavailable {
+        from_s: seconds(STRETCH_NS_MIN),
+        all: served(&mut run.history.operations()),
+        writes: writes.map(|writes| {
+            let mut operations = run.history.operations().filter(|operation| writes.has(operation));
+            served(&mut operations)
+        }),
+    }
+}
+
+fn stretches(served: &Outages) -> Stretches {
+    let listed = served.stretches.iter().take(STRETCHES_MAX);
+    Stretches {
+        answered: served.answered,
+        asked: seconds(served.asked_ns),
+        total: seconds(served.without_ns()),
+        longest: seconds(served.longest_ns),
+        stretches: listed.map(|&(from, to)| (seconds(from), seconds(to))).collect(),
+        left_out: served.stretches.len().saturating_sub(STRETCHES_MAX),
+    }
+}
