@@ -1,4 +1,4 @@
-//! Every command in README and docs works as it stands: with the built program, in an empty folder.
+//! Every command in the manual works as written: with the built program, in an empty folder.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -7,16 +7,12 @@ use std::process::{Command, Output};
 
 use crate::support::{has_netns, root, skip_optional, skip_without, told, turn};
 
-/// Commands that aren't run here, by a part of their text, and why.
+/// Commands that aren't run here, each identified by a part of its text, with the reason.
 const NOT_RUN: &[(&str, &str)] = &[
     ("cargo test --workspace", "it runs this test"),
     ("cargo install", "`ci/install-test` installs"),
-    ("cargo binstall", "it downloads a published release"),
-    (
-        "apt install ./",
-        "it changes the machine; `ci/release` builds the package",
-    ),
-    ("tar -xzf partita-", "`ci/release` builds the archive"),
+    (".ci/run", "it runs this test"),
+    ("docker ", "it builds and runs an image on the machine"),
     (
         "--example ",
         "it builds and measures in the repository, for minutes",
@@ -45,6 +41,7 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("pip install", "it downloads another release of Patroni"),
     ("partita run galera", "`mariadb` shows it"),
     ("shrink runs/latest", "it takes dozens of runs"),
+    ("--plan small-plan.toml", "it needs the result of that `shrink`"),
     (
         "shrink history.jsonl",
         "it needs an invalid history; `shrinking` tests it",
@@ -59,7 +56,7 @@ const NOT_RUN: &[(&str, &str)] = &[
     ),
 ];
 
-/// What readers have already, and a shell command that makes it.
+/// Files that the reader is assumed to have, each with a shell command that creates it.
 const READERS_OWN: &[(&str, &str)] = &[
     (
         "./my-etcd",
@@ -112,7 +109,7 @@ const WRITE_THEN_READ: &str = "
     mkdir -p store/register/20240515T093000.000Z
     cp history.edn store/register/20240515T093000.000Z";
 
-/// Options that say how much is done, and what is enough here.
+/// Options that set the amount of work, with values that are enough for this test.
 const SHORTER: &[(&str, &str)] = &[
     ("--time-limit", "3s"),
     ("--seeds", "2"),
@@ -147,12 +144,20 @@ impl Page {
         page
     }
 
-    /// A file that a command names is the page's first sample in its language.
+    /// The content of a file that a command names: the sample that begins with its name in a comment, or else the page's
+    /// first sample in its language.
     fn sample(&self, file: &str) -> Option<&str> {
+        let header = format!("# {file}\n");
+        let named = self
+            .samples
+            .iter()
+            .find(|(_, sample)| sample.starts_with(&header));
         let (_, extension) = file.rsplit_once('.')?;
         let language = extension.trim_end_matches('l');
         let is_it = |(of, _): &&(String, String)| of == language || of == extension;
-        self.samples.iter().find(is_it).map(|(_, sample)| sample.as_str())
+        named
+            .or(self.samples.iter().find(is_it))
+            .map(|(_, sample)| sample.as_str())
     }
 }
 
@@ -252,7 +257,7 @@ fn commands_in_the_docs_work_as_they_stand() {
     symlink(env!("CARGO_BIN_EXE_partita"), programs.path().join("partita")).unwrap();
     let docs = fs::read_dir(root().join("docs")).unwrap();
     let mut pages: Vec<PathBuf> = docs.map(|page| page.unwrap().path()).collect();
-    pages.push(root().join("README.md"));
+    pages.extend(["README.md", "CONTRIBUTING.md"].map(|name| root().join(name)));
     let failures: Vec<String> = std::thread::scope(|scope| {
         let tried = pages.iter().map(|page| {
             let name = page.file_name().unwrap().to_string_lossy().into_owned();

@@ -22,6 +22,7 @@ mod hunting;
 mod invariants;
 mod kills;
 mod library;
+mod links;
 mod maelstrom;
 mod mariadb;
 mod new;

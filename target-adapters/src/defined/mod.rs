@@ -1,4 +1,4 @@
-//! Systems that Partita knows from a file alone (`docs/your-own-system.md`).
+//! Systems that Partita knows from a file alone (`docs/definitions.md`).
 //!
 //! - [`tables`]: the file as it is written. [`reading`]: what it means ([`meaning`]), or what is wrong with it.
 //! - [`template`]: texts with placeholders. [`places`]: those for nodes.

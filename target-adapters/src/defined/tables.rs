@@ -1,4 +1,4 @@
-//! The tables of a definition, as they are written. What they mean is in `docs/your-own-system.md`.
+//! The tables of a definition, as they are written. What they mean is in `docs/definitions.md`.
 
 use std::collections::BTreeMap;
 use std::fmt;
