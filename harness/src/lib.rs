@@ -55,10 +55,10 @@ mod formats;
 mod html;
 mod hunt;
 mod matrix;
-mod names;
 mod plan;
 mod program;
 mod progress;
+mod registry;
 mod run;
 mod serve;
 mod shrink;
@@ -101,7 +101,7 @@ pub mod fault {
 /// The command line, with systems, workloads, models and faults of your own.
 #[derive(Default)]
 pub struct Partita {
-    added: names::Added,
+    added: registry::Added,
 }
 
 impl Partita {
@@ -150,7 +150,7 @@ impl Partita {
         if let Some(program) = line.first().filter(|_| !self.added.is_empty()) {
             program::set_name(program.to_string_lossy().into_owned());
         }
-        names::add(self.added);
+        registry::add(self.added);
         cli::main(line).into()
     }
 }

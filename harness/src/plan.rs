@@ -1,23 +1,23 @@
 //! The plan of a run: everything needed to repeat it.
 //!
 //! - [`options`]: what `partita run` was asked for, which is also what `plan.toml` holds.
-//! - [`usual`]: the options whose defaults depend on the target.
+//! - [`target_defaults`]: the options whose defaults depend on the target.
 //! - [`attach`]: a cluster that already runs.
-//! - [`command`]: from options back to a command line.
-//! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`tracks`]: from the tables of `--schedule`, whose
-//!   values [`written`] reads.
-//! - [`repeat`]: plans that are read from files.
+//! - [`command_line`]: from options back to a command line.
+//! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, whose
+//!   values [`schedule_values`] reads.
+//! - [`file`]: plans that are read from files.
 //! - [`network`]: the network that a plan needs.
 
 mod attach;
-mod command;
+mod command_line;
+mod file;
 mod nemesis;
 mod network;
 mod options;
-mod repeat;
-mod tracks;
-mod usual;
-mod written;
+mod schedule_tables;
+mod schedule_values;
+mod target_defaults;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -34,12 +34,12 @@ use partita_workloads::Workload;
 use serde::Serialize;
 
 pub(crate) use self::attach::Attached;
-pub(crate) use self::command::{command, quoted, words};
+pub(crate) use self::command_line::{command, quoted, words};
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
-use self::nemesis::{Ground, Obstacle};
+use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::options::{OnViolation, Options, first_line, node_names, seed};
-pub(crate) use self::tracks::Track;
-use crate::names::{self, unknown};
+pub(crate) use self::schedule_tables::Track;
+use crate::registry::{self, unknown};
 
 /// Few enough that a node that was away for some seconds needs a snapshot, at the default rate.
 const SNAPSHOT_ENTRIES: u64 = 500;
@@ -81,7 +81,7 @@ pub(crate) struct Plan {
     #[serde(skip)]
     pub(crate) is_paced: bool,
     #[serde(skip)]
-    pub(crate) open: usual::Open,
+    pub(crate) open: target_defaults::Open,
 }
 
 impl Deref for Plan {
@@ -124,15 +124,15 @@ impl Plan {
     fn draw(options: Options, obstacle: Obstacle) -> anyhow::Result<Plan> {
         let mut plan = Plan::settled(options)?;
         let file = plan.options.schedule_file.take();
-        let ground = plan.ground(obstacle);
+        let constraints = plan.constraints(obstacle);
         let drawn = if plan.schedule.is_empty() {
-            nemesis::draw(&plan, &ground)?
+            nemesis::draw(&plan, &constraints)?
         } else {
-            tracks::draw(
+            schedule_tables::draw(
                 plan.seed,
                 &plan.schedule,
                 file.as_deref(),
-                &ground,
+                &constraints,
                 plan.time_limit_ms,
             )?
         };
@@ -169,13 +169,13 @@ impl Plan {
 
     /// Finds the entries that the options name, and checks that they go together.
     fn resolve(mut options: Options) -> anyhow::Result<Plan> {
-        let target = names::target(&options.target)?;
+        let target = registry::target(&options.target)?;
         check_own_faults(target)?;
         attach::settle(&mut options, target)?;
         if options.nodes.is_empty() {
             options.nodes = node_names(target.usual_nodes());
         }
-        let open = usual::settle(&mut options, target);
+        let open = target_defaults::settle(&mut options, target);
         let isolation = isolation(options.isolation.as_deref(), target)?;
         options.isolation = isolation.map(str::to_owned);
         let workload = workload(options.workload.as_deref(), target)?;
@@ -201,7 +201,7 @@ impl Plan {
         if let Some((option, _)) = own_options.iter().find(|(_, given)| *given)
             && !target.is_ours()
         {
-            let ours = names::targets().filter(|target| target.is_ours());
+            let ours = registry::targets().filter(|target| target.is_ours());
             let ours: Vec<_> = ours.map(|target| target.name()).collect();
             bail!(
                 "`{option}` is for our own servers ({}), not for `{}`",
@@ -239,14 +239,14 @@ impl Plan {
     /// How long the load may last if the system sets the pace, in milliseconds.
     pub(crate) fn longest_ms(&self) -> u64 {
         match self.open.time_limit {
-            true => usual::LONGEST_MS.max(self.time_limit_ms),
+            true => target_defaults::LONGEST_MS.max(self.time_limit_ms),
             false => self.time_limit_ms,
         }
     }
 
     /// What decides which faults are possible.
-    fn ground(&self, obstacle: Obstacle) -> Ground<'_> {
-        Ground {
+    fn constraints(&self, obstacle: Obstacle) -> Constraints<'_> {
+        Constraints {
             nodes: &self.nodes,
             target: self.target,
             network: self.network,
@@ -260,8 +260,8 @@ impl Plan {
     /// # Errors
     /// When one was asked for by name and is not possible.
     pub(crate) fn kinds(&self) -> anyhow::Result<Vec<FaultKind>> {
-        let ground = self.ground(|fault| fault.impossible());
-        Ok(ground.kinds(&self.nemesis)?.0)
+        let constraints = self.constraints(|fault| fault.impossible());
+        Ok(constraints.kinds(&self.nemesis)?.0)
     }
 
     /// The planned faults, each with its entry.
@@ -368,7 +368,7 @@ pub(crate) fn missing_function(workload: &dyn Workload, target: &dyn Target) -> 
 
 /// The workload asked for, or the first that fits the target.
 fn workload(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<&'static dyn Workload> {
-    let mut all = names::workloads();
+    let mut all = registry::workloads();
     let Some(name) = asked else {
         let fitting = all.find(|workload| missing_function(*workload, target).is_none());
         return fitting.with_context(|| format!("no workload fits target `{}`", target.name()));
@@ -377,7 +377,7 @@ fn workload(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<&'static
         unknown(
             "workload",
             name,
-            names::workloads().map(|workload| workload.name()),
+            registry::workloads().map(|workload| workload.name()),
         )
     })?;
     if let Some(missing) = missing_function(workload, target) {
@@ -413,7 +413,7 @@ fn isolation(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<Option<
 fn check_settings(options: &Options, workload: &dyn Workload) -> anyhow::Result<()> {
     let settings = options.settings();
     if let Some(name) = settings.given().find(|name| !workload.settings().contains(name)) {
-        let heeding = names::workloads().filter(|workload| workload.settings().contains(&name));
+        let heeding = registry::workloads().filter(|workload| workload.settings().contains(&name));
         let heeding: Vec<_> = heeding.map(|workload| workload.name()).collect();
         bail!(
             "--{name} is for the workloads {}, not for `{}`",

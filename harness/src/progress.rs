@@ -8,7 +8,7 @@ use partita_history::{FaultOutcome, FaultPhase, FaultValue, clock};
 use tokio::sync::watch;
 
 use crate::console;
-use crate::run::online::Alarm;
+use crate::run::online_checker::Alarm;
 use crate::run::recorder::{Counts, Recorder};
 use crate::units;
 

@@ -27,9 +27,9 @@ use partita_workloads::Workload;
 
 use crate::child::{self, Outcome};
 use crate::cli;
-use crate::names::{self, Added};
 use crate::plan::{Options, quoted};
 use crate::program;
+use crate::registry::{self, Added};
 
 /// Begins each word of our command line among the arguments of a test program. These are names of tests to it, and no test
 /// has such a name.
@@ -218,7 +218,7 @@ fn carry_out(added: Added, mut words: Vec<OsString>) -> ! {
             ForkResult::Child => child::end_with(ours.cast_signed()),
         }
     }
-    names::add(added);
+    registry::add(added);
     std::process::exit(cli::main(words).into())
 }
 

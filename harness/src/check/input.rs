@@ -14,7 +14,7 @@ use super::interpret::{self, Meaning};
 use super::locate::{self, Found};
 use super::run_settings::Judged;
 use crate::failure::Failure;
-use crate::names::{self, unknown};
+use crate::registry::{self, unknown};
 
 /// The name that stands for standard input.
 pub(crate) const STDIN: &str = "-";
@@ -50,7 +50,7 @@ pub(crate) struct Reading {
     model: Option<String>,
     /// For transactions: the isolation level that decides the verdict (see `partita list levels`) [default:
     /// strict-serializable]
-    #[arg(long, value_name = "LEVEL", value_parser = names::level)]
+    #[arg(long, value_name = "LEVEL", value_parser = registry::level)]
     consistency: Option<Level>,
     /// The initial value as JSON; `any`: unknown, but the same for all reads; `@FILE`: a value for each key, as JSON:
     /// `{"key": value, ...}` or `[[key, value], ...]` [default: null; for transactions, what was read and never written]

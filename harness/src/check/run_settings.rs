@@ -7,7 +7,7 @@ use partita_checker::Model;
 use partita_checker::transactions::Level;
 use serde::Deserialize;
 
-use crate::names;
+use crate::registry;
 
 /// What the directory of a run says of its verdict. All is none for a history that comes from elsewhere.
 #[derive(Clone, Debug, Default)]
@@ -57,7 +57,7 @@ impl Judged {
             .checks
             .into_iter()
             .find_map(|check| Some((Model::by_name(&check.model)?, check.isolation)));
-        let workload = || names::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
+        let workload = || registry::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
         let (model, isolation) = match check {
             Some((model, isolation)) => (Some(model), isolation),
             None => (workload().and_then(|it| Model::by_name(it.model())), None),

@@ -23,8 +23,8 @@ use crate::calibrate::trial::{Row, Trial};
 use crate::child;
 use crate::hunt::search::Search;
 use crate::hunt::setting::{Hunt, VARIED};
-use crate::names;
 use crate::plan::{self, Plan, missing_function};
+use crate::registry;
 use crate::units::stamp;
 
 /// Arguments of `calibrate`.
@@ -193,7 +193,7 @@ fn chosen(arguments: &Arguments) -> anyhow::Result<(Vec<ProtocolKind>, Vec<&'sta
         [] => Defect::all().collect(),
         names => names
             .iter()
-            .map(|name| names::defect(name))
+            .map(|name| registry::defect(name))
             .collect::<Result<_, _>>()?,
     };
     let protocols: Vec<ProtocolKind> = match arguments.protocol.as_slice() {
@@ -205,7 +205,7 @@ fn chosen(arguments: &Arguments) -> anyhow::Result<(Vec<ProtocolKind>, Vec<&'sta
             .collect(),
         names => names
             .iter()
-            .map(|name| names::protocol(name))
+            .map(|name| registry::protocol(name))
             .collect::<Result<_, _>>()?,
     };
     for defect in &defects {

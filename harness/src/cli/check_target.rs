@@ -11,15 +11,15 @@ use partita_nemesis::lab;
 use partita_targets::{Completion, Options, Target};
 
 use super::{Failure, print, run};
-use crate::names;
 use crate::plan::{self, Plan};
 use crate::program;
 use crate::progress::{self, Progress};
+use crate::registry;
+use crate::run::broken_clients;
 use crate::run::directory;
-use crate::run::phases::Setting;
-use crate::run::times::Times;
-use crate::run::trying::{self, Seen, Tried};
-use crate::run::useless;
+use crate::run::phases::RunContext;
+use crate::run::smoke_test::{self, Attempt, SmokeTest};
+use crate::run::timings::Timings;
 
 /// Arguments of `check-target`.
 #[derive(clap::Args)]
@@ -91,7 +91,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     };
     let progress = Progress::new(true, ending).context("signals can't be listened for")?;
     drop(inside);
-    let setting = Setting {
+    let run = RunContext {
         plan: &plan,
         target,
         workload: plan.workload,
@@ -101,10 +101,10 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         lab: &lab,
         directory: &directory,
         began,
-        times: &Times::new(began),
+        times: &Timings::new(began),
         progress: &progress,
     };
-    let seen = runtime.block_on(trying::attempt(&setting));
+    let seen = runtime.block_on(smoke_test::attempt(&run));
     let complaints = complaints(&directory);
     drop(lock);
     // What can't be removed is in nobody's way.
@@ -113,11 +113,11 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     print(&told(target, &program.version, &seen, &possible));
     let amiss = seen.tried.iter().filter(|tried| tried.expected.is_some()).count();
     if amiss > 0 {
-        let is_status = |tried: &Tried, which: &str| {
+        let is_status = |tried: &Attempt, which: &str| {
             let error = tried.completion.error.as_deref().unwrap_or_default();
             tried.completion.outcome == Outcome::Info && error.starts_with(which)
         };
-        let is_not_found = |tried: &Tried| {
+        let is_not_found = |tried: &Attempt| {
             let error = tried.completion.error.as_deref().unwrap_or_default();
             tried.completion.value.as_unreadable().is_some() || error.starts_with(Completion::NO_RESULT)
         };
@@ -154,7 +154,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 
 /// What the clients' programs complained of.
 fn complaints(run: &Path) -> String {
-    let Some(text) = useless::complaints(run) else {
+    let Some(text) = broken_clients::complaints(run) else {
         return String::new();
     };
     let lines: Vec<_> = text
@@ -164,7 +164,7 @@ fn complaints(run: &Path) -> String {
     format!("; the clients' programs complained:\n{}", lines.join("\n"))
 }
 
-fn told(target: &dyn Target, version: &str, seen: &Seen, possible: &Plan) -> String {
+fn told(target: &dyn Target, version: &str, seen: &SmokeTest, possible: &Plan) -> String {
     let mut text = format!("{}: {} ({version})\n", target.name(), target.summary());
     for node in &seen.nodes {
         let _ = writeln!(text, "  {node}");
@@ -183,7 +183,7 @@ fn told(target: &dyn Target, version: &str, seen: &Seen, possible: &Plan) -> Str
 /// The workloads and faults that are possible, and what the others need. The plan has all faults.
 pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
     let mut text = "\nworkloads\n".to_owned();
-    for workload in names::workloads() {
+    for workload in registry::workloads() {
         let offered = target.functions(workload.object());
         let mut missing = workload
             .functions()
@@ -217,7 +217,7 @@ pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
     text
 }
 
-fn operation(tried: &Tried) -> String {
+fn operation(tried: &Attempt) -> String {
     let completion = &tried.completion;
     let outcome = match completion.outcome {
         Outcome::Ok => "ok",

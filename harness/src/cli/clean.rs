@@ -8,7 +8,7 @@ use partita_nemesis::clean::Removed;
 
 use super::{Failure, print, say, units};
 use crate::run::directory;
-use crate::run::keep::Keep;
+use crate::run::retention::Retention;
 
 /// Arguments of `clean`.
 #[derive(clap::Args)]
@@ -17,7 +17,7 @@ pub(super) struct Arguments {
     #[arg(long, default_value = "runs")]
     runs_dir: PathBuf,
     #[command(flatten)]
-    keep: Keep,
+    keep: Retention,
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
@@ -56,7 +56,7 @@ fn told(processes: &[Removed], groups: &[PathBuf]) -> String {
 }
 
 /// Removes what is too old, and tells of it.
-pub(super) fn remove_old(keep: &Keep, directory: &Path, own: Option<&Path>) -> anyhow::Result<()> {
+pub(super) fn remove_old(keep: &Retention, directory: &Path, own: Option<&Path>) -> anyhow::Result<()> {
     let removed = keep
         .remove_old(directory, own)
         .with_context(|| format!("`{}` can't be cleaned", directory.display()))?;

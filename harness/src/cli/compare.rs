@@ -11,8 +11,8 @@ use crate::child::{self, Outcome};
 use crate::compare::measurements::Side;
 use crate::compare::table;
 use crate::matrix::store;
-use crate::names;
 use crate::plan::{DRAWN_INTERVAL_MS, Options, Plan};
+use crate::registry;
 
 const INTERVAL: &str = "--nemesis-interval";
 
@@ -57,7 +57,7 @@ fn kind(word: &str) -> Result<Kind, Failure> {
     if path.join(store::FILE).is_file() {
         return Ok(Kind::Night);
     }
-    if names::is_target(word) {
+    if registry::is_target(word) {
         return Ok(Kind::Target);
     }
     if path.is_file() {

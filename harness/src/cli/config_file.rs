@@ -25,7 +25,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::last_run;
 use super::run::first_line;
-use crate::names::unknown;
+use crate::registry::unknown;
 
 const FILE: &str = "partita.toml";
 const VARIABLE: &str = "PARTITA_RUNS_DIR";

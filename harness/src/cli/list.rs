@@ -13,8 +13,8 @@ use partita_nemesis::lab::NetworkKind;
 
 use super::terminal::{BOLD, hanging, table_width};
 use super::{Failure, check_target, print};
-use crate::names::{self, LISTS};
 use crate::plan::{self, Plan};
+use crate::registry::{self, LISTS};
 
 /// Arguments of `list`.
 #[derive(clap::Args)]
@@ -99,7 +99,7 @@ fn definition(path: PathBuf) -> Option<(String, String)> {
     let table: toml::Table = std::fs::read_to_string(&path).ok()?.parse().ok()?;
     table.get("node")?.get("command")?;
     let summary =
-        names::target(name).map_or_else(|wrong| wrong.to_string(), |target| target.summary().to_owned());
+        registry::target(name).map_or_else(|wrong| wrong.to_string(), |target| target.summary().to_owned());
     Some((name.to_owned(), summary))
 }
 
@@ -261,8 +261,8 @@ pub(crate) fn registered(only: Option<&str>) -> Vec<(&'static str, Vec<(String, 
         let shapes = own.map(|shape| row(&format!("{}:{}", fault.name(), shape.name), shape.summary));
         std::iter::once(row(fault.name(), fault.summary())).chain(shapes)
     });
-    let targets = names::targets().map(|it| row(it.name(), it.summary()));
-    let workloads = names::workloads().map(|it| row(it.name(), it.summary()));
+    let targets = registry::targets().map(|it| row(it.name(), it.summary()));
+    let workloads = registry::workloads().map(|it| row(it.name(), it.summary()));
     let shapes = common.iter().map(|it| row(it.name, it.summary));
     let sets = SETS.iter().map(|it| row(it.name, it.summary));
     let models = partita_checker::model::all().map(|it| row(it.name, it.summary));

@@ -8,7 +8,7 @@ use clap_mangen::Man;
 use partita_checker::Verdict;
 
 use super::{Failure, print};
-use crate::names::unknown;
+use crate::registry::unknown;
 
 /// Arguments of `man`.
 #[derive(clap::Args)]

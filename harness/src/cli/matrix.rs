@@ -15,10 +15,10 @@ use crate::matrix::config::{self, Shard};
 use crate::matrix::store::{Night, NightDir, RESULT};
 use crate::matrix::summary::{Tally, telling};
 use crate::matrix::{html, junit, markdown, scheduler};
-use crate::names;
 use crate::plan;
+use crate::registry;
 use crate::run::directory;
-use crate::run::keep::Keep;
+use crate::run::retention::Retention;
 use crate::units::stamp;
 
 /// The plan that runs on any machine.
@@ -52,7 +52,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
-    keep: Keep,
+    keep: Retention,
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]
     json: bool,
@@ -153,7 +153,7 @@ fn night(arguments: &Arguments) -> anyhow::Result<Night> {
 
 /// Removes the runs of systems that aren't installed, and says so.
 fn leave_out_missing(cells: &mut Vec<Cell>) {
-    for target in names::targets() {
+    for target in registry::targets() {
         let is_run = |cell: &Cell| cell.kind == Kind::Run && cell.target == target.name();
         if cells.iter().any(is_run)
             && let Err(why) = target.locate(&partita_targets::Options::default())

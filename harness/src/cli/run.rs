@@ -19,8 +19,8 @@ use crate::plan::{Options, Plan};
 use crate::program;
 use crate::progress::Progress;
 use crate::run::directory;
-use crate::run::phases::{self, Setting};
-use crate::run::times::Times;
+use crate::run::phases::{self, RunContext};
+use crate::run::timings::Timings;
 
 /// The controller must leave the cores to the nodes.
 const CONTROLLER_THREADS: usize = 2;
@@ -109,8 +109,8 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let progress =
         Progress::new(quiet, finish::without_verdict(&directory, quiet)).context("can't handle signals")?;
     drop(inside);
-    let times = Times::new(began);
-    let setting = Setting {
+    let times = Timings::new(began);
+    let run = RunContext {
         plan: &plan,
         target: plan.target,
         workload: plan.workload,
@@ -123,7 +123,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         times: &times,
         progress: &progress,
     };
-    let ran = runtime.block_on(phases::run(&setting, &mut summary));
+    let ran = runtime.block_on(phases::run(&run, &mut summary));
     let ending = finish::Ending {
         directory: &directory,
         json: arguments.json,

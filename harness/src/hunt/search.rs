@@ -18,7 +18,7 @@ use super::observations::observe;
 use super::setting::Hunt;
 use crate::child::{self, INTERRUPTED, Outcome};
 use crate::plan::Plan;
-use crate::run::{directory, messages};
+use crate::run::{directory, message_diagram};
 
 /// After so many episodes in a row that broke, the next one will, too.
 const BROKEN_MAX: usize = 3;
@@ -280,7 +280,7 @@ fn episode(plan: &Plan, runs: &Path, is_needless: &dyn Fn() -> bool) -> anyhow::
         bail!("{}", outcome.reason);
     }
     let run = partita_reports::load(&outcome.run_dir)?;
-    let messages = messages::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
+    let messages = message_diagram::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
     let lesson = lesson(plan, &run, &messages);
     // It is large, and of use only to find out why something went wrong. What stays only takes room.
     if outcome.verdict != Verdict::Invalid {

@@ -10,8 +10,8 @@ use rand::RngExt;
 use super::choice::Space;
 use super::corpus::{Corpus, Schedule};
 use super::place::Place;
-use crate::names;
 use crate::plan::{OnViolation, Options, Plan, node_names, words};
+use crate::registry;
 
 /// How many times as many clients and operations as usual an episode has. The usual load finds most.
 const CLIENTS: [f64; 4] = [1.0, 1.0, 0.3, 3.0];
@@ -143,7 +143,7 @@ fn space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Result<Space> {
     if is_varied("snapshot_entries") && plan.target.is_ours() {
         snapshot_entries.push(Some(SNAPSHOT_ENTRIES));
     }
-    let others = names::workloads().filter(|workload| is_varied("workload") && workload.remembers());
+    let others = registry::workloads().filter(|workload| is_varied("workload") && workload.remembers());
     let others = others.filter(|workload| workload.name() != plan.workload.name());
     // One that does not fit the target, or what is set, can't be planned.
     let others = others.filter(|workload| {

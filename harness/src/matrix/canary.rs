@@ -19,8 +19,8 @@ use toml::Spanned;
 
 use super::cell::{Cell, Expected, Kind};
 use super::source::Source;
-use crate::names::unknown;
 use crate::plan::{Options, Plan};
+use crate::registry::unknown;
 
 /// A single run may miss a bug, because the effect of a fault depends on its timing.
 const RUNS: u64 = 4;

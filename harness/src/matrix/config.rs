@@ -32,8 +32,8 @@ use toml::Spanned;
 use super::canary::{self, Canaries};
 use super::cell::{Cell, Kind};
 use super::source::{CheckSimulation, Source};
-use crate::names::{self, unknown};
 use crate::plan::{Options, Plan, missing_function};
+use crate::registry::{self, unknown};
 use crate::units;
 
 /// More seeds per table are surely a mistake.
@@ -219,7 +219,7 @@ fn of_runs(
             target.get_ref().clone()
         };
         let found =
-            names::target(&named).map_err(|wrong| source.error(target.span(), &format!("{wrong:#}")))?;
+            registry::target(&named).map_err(|wrong| source.error(target.span(), &format!("{wrong:#}")))?;
         for (workload, at) in workloads(source, found, &runs.workloads)? {
             for faults in &runs.faults {
                 let set = faults.get_ref();
@@ -276,12 +276,13 @@ fn workloads<'a>(
     let mut found = Vec::new();
     for name in asked {
         if name.get_ref() == "all" {
-            let fitting = names::workloads().filter(|workload| missing_function(*workload, target).is_none());
+            let fitting =
+                registry::workloads().filter(|workload| missing_function(*workload, target).is_none());
             found.extend(fitting.map(|workload| (workload.name(), name.span())));
-        } else if names::workloads().any(|workload| workload.name() == name.get_ref()) {
+        } else if registry::workloads().any(|workload| workload.name() == name.get_ref()) {
             found.push((name.get_ref().as_str(), name.span()));
         } else {
-            let names = names::workloads().map(|workload| workload.name());
+            let names = registry::workloads().map(|workload| workload.name());
             let names = names.chain(["all"]);
             return Err(source.error(name.span(), &unknown("workload", name.get_ref(), names)));
         }

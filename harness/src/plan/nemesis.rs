@@ -24,7 +24,7 @@ pub(crate) const DRAWN_INTERVAL_MS: u64 = 2_000;
 pub(crate) type Obstacle = fn(&dyn Fault) -> Option<String>;
 
 /// What decides which faults are possible.
-pub(super) struct Ground<'a> {
+pub(super) struct Constraints<'a> {
     /// The names of the nodes.
     pub(super) nodes: &'a [String],
     pub(super) target: &'a dyn Target,
@@ -44,9 +44,9 @@ pub(super) struct Drawn {
 
 /// Draws a schedule from the faults asked for: `kill` in all its shapes, `kill:leader` in one, `partition:n1>n2+n3`
 /// over these links, or a set of faults. With `--nemesis-interval` it has the same faults, closer together or further apart.
-pub(super) fn draw(options: &Options, ground: &Ground<'_>) -> anyhow::Result<Drawn> {
-    let (mut kinds, left_out) = ground.kinds(&options.nemesis)?;
-    if options.nemesis_interval_ms.is_none() && !ground.target.is_ours() {
+pub(super) fn draw(options: &Options, constraints: &Constraints<'_>) -> anyhow::Result<Drawn> {
+    let (mut kinds, left_out) = constraints.kinds(&options.nemesis)?;
+    if options.nemesis_interval_ms.is_none() && !constraints.target.is_ours() {
         let has_shapes = |name: &str| {
             options
                 .nemesis
@@ -81,7 +81,7 @@ fn favour_the_leader(kind: &mut FaultKind) {
     kind.shapes.extend(leaders.into_iter().cycle().take(lacking));
 }
 
-impl Ground<'_> {
+impl Constraints<'_> {
     /// Why a fault is not possible, if it isn't. A shape that is asked for is checked separately.
     fn lacks(&self, fault: &dyn Fault, shape: Option<&str>) -> Option<String> {
         let network = match self.network {

@@ -1,7 +1,7 @@
 //! The options of `partita run`.
 //!
 //! Each option is one field of [`Options`], and nothing else lists them. Clap parses the field, serde stores it in
-//! `plan.toml` under the field's name, and [`words`](super::command::words) turns it back into a command line.
+//! `plan.toml` under the field's name, and [`words`](super::command_line::words) turns it back into a command line.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -19,9 +19,9 @@ use partita_targets::Reads;
 use partita_workloads::Settings;
 use serde::{Deserialize, Serialize};
 
-use super::usual::{USUAL, concurrency, rate, time};
+use super::target_defaults::{USUAL, concurrency, rate, time};
 use super::{Attached, NODES_MAX, Track, nemesis};
-use crate::names;
+use crate::registry;
 use crate::units;
 
 /// The version of `plan.toml`.
@@ -81,7 +81,7 @@ pub(crate) struct Options {
     pub(crate) key_skew: Option<f64>,
     /// For transactions: the isolation level that decides the verdict (see `partita list levels`) [default:
     /// strict-serializable]
-    #[arg(long, value_name = "LEVEL", value_parser = names::level)]
+    #[arg(long, value_name = "LEVEL", value_parser = registry::level)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) consistency: Option<Level>,
     /// Read consistency: linearizable, or local to the node asked

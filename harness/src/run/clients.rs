@@ -30,14 +30,14 @@ pub(super) struct Clients {
     /// What they do.
     pub(super) operations: Arc<Operations>,
     /// Those that were started before the clock.
-    pub(super) started: Started,
+    pub(super) started: ReadyClients,
 }
 
 /// Clients that are ready for their first operation, by process.
 #[derive(Clone)]
-pub(super) struct Started(Arc<Mutex<BTreeMap<u64, Box<dyn partita_targets::Client>>>>);
+pub(super) struct ReadyClients(Arc<Mutex<BTreeMap<u64, Box<dyn partita_targets::Client>>>>);
 
-impl Started {
+impl ReadyClients {
     /// Starts the clients of the first processes, and waits until all are ready: a program may need seconds for that.
     ///
     /// # Errors
@@ -48,14 +48,14 @@ impl Started {
         prefix: &str,
         concurrency: u32,
         options: ClientOptions,
-    ) -> anyhow::Result<Started> {
+    ) -> anyhow::Result<ReadyClients> {
         let mut clients = BTreeMap::new();
         for number in 0..concurrency {
             let (process, home) = (u64::from(number), number as usize % cluster.len());
             clients.insert(process, create(target, cluster, home, prefix, process, options)?);
         }
         join_all(clients.values_mut().map(|client| client.ready())).await;
-        Ok(Started(Arc::new(Mutex::new(clients))))
+        Ok(ReadyClients(Arc::new(Mutex::new(clients))))
     }
 
     fn take(&self, process: u64) -> Option<Box<dyn partita_targets::Client>> {

@@ -8,27 +8,27 @@ use anyhow::{Context, bail};
 use partita_nemesis::schedule::Conductor;
 use tokio::sync::watch;
 
+use super::checks::VIOLATION;
+use super::checks::invariants::Invariants;
 use super::directory;
-use super::invariants::Invariants;
-use super::judge::VIOLATION;
-use super::online::{Alarm, Follower};
-use super::pacing::Nemesis;
-use super::phases::{Notes, Setting, Stage};
+use super::online_checker::{Alarm, OnlineChecker};
+use super::pacing::FaultDriver;
+use super::phases::{LiveCluster, Notes, RunContext};
 use crate::child::INTERRUPTED;
 use crate::plan::OnViolation;
 
 /// Runs the load until the time limit, an interruption, or a violation if the plan says so. When this returns, all faults
 /// are healed. Returns the number of the next process.
 pub(super) async fn run(
-    setting: &Setting<'_>,
-    stage: &Stage,
-    follower: &Follower,
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
     invariants: Option<&Invariants>,
     notes: &mut Notes,
 ) -> anyhow::Result<u64> {
-    let _lap = setting.times.lap("load");
+    let _lap = run.times.lap("load");
     let cpu_before = cpu();
-    let next = under_faults(setting, stage, follower, invariants, notes).await?;
+    let next = under_faults(run, live, online, invariants, notes).await?;
     let spent = (cpu() - cpu_before).as_micros();
     if let Some(each) = spent.checked_div(u128::from(notes.observed.load.invoked)) {
         notes.fact("controller CPU per operation", format!("{each} us"));
@@ -37,43 +37,43 @@ pub(super) async fn run(
 }
 
 async fn under_faults(
-    setting: &Setting<'_>,
-    stage: &Stage,
-    follower: &Follower,
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
     invariants: Option<&Invariants>,
     notes: &mut Notes,
 ) -> anyhow::Result<u64> {
-    let (recorder, observed) = (&stage.recorder, &mut notes.observed);
+    let (recorder, observed) = (&live.recorder, &mut notes.observed);
     let (stop, stopped) = watch::channel(false);
     let mut work = {
-        let clients = stage.clients.clone();
+        let clients = live.clients.clone();
         tokio::spawn(async move { clients.work(0, &stopped).await })
     };
-    let mut nemesis = Nemesis::start(setting, stage, conductor(setting, stage));
+    let mut nemesis = FaultDriver::start(run, live, conductor(run, live));
     let violated = async {
-        let alarm = follower.alarm().await;
-        match setting.plan.on_violation {
+        let alarm = online.alarm().await;
+        match run.plan.on_violation {
             OnViolation::Stop => alarm,
             OnViolation::Continue => std::future::pending().await,
         }
     };
     let broken = async {
-        match (invariants, setting.plan.on_violation) {
+        match (invariants, run.plan.on_violation) {
             (Some(invariants), OnViolation::Stop) => invariants.broken().await,
             _ => std::future::pending().await,
         }
     };
     let mut frozen = Ok(());
     let early = tokio::select! {
-        () = setting.progress.show(recorder) => unreachable!("progress is shown until the load ends"),
-        () = nemesis.until_the_end(follower) => { observed.ended = "time limit".into(); None }
-        () = setting.progress.interrupted() => { observed.ended = INTERRUPTED.into(); None }
+        () = run.progress.show(recorder) => unreachable!("progress is shown until the load ends"),
+        () = nemesis.until_the_end(online) => { observed.ended = "time limit".into(); None }
+        () = run.progress.interrupted() => { observed.ended = INTERRUPTED.into(); None }
         () = broken => { observed.ended = VIOLATION.into(); None }
         alarm = violated => {
             // Clients begin nothing new, but faults stay in force until the nodes' state is saved.
             stop.send_replace(true);
             observed.ended = VIOLATION.into();
-            frozen = freeze(setting, stage, &alarm).await;
+            frozen = freeze(run, live, &alarm).await;
             None
         }
         // Clients end before they are told to only if something broke.
@@ -97,11 +97,11 @@ async fn under_faults(
 }
 
 /// Injects faults into the cluster, and records and shows them.
-fn conductor(setting: &Setting<'_>, stage: &Stage) -> Conductor {
-    let (progress, recorder) = (setting.progress.clone(), Arc::clone(&stage.recorder));
-    let clock = Arc::clone(&stage.recorder);
+fn conductor(run: &RunContext<'_>, live: &LiveCluster) -> Conductor {
+    let (progress, recorder) = (run.progress.clone(), Arc::clone(&live.recorder));
+    let clock = Arc::clone(&live.recorder);
     Conductor {
-        context: stage.ground.clone(),
+        context: live.faults.clone(),
         sink: Arc::new(move |fault, value| {
             progress.fault(recorder.now(), fault, &value);
             recorder.fault(fault, value);
@@ -111,8 +111,8 @@ fn conductor(setting: &Setting<'_>, stage: &Stage) -> Conductor {
 }
 
 /// Saves the state of the nodes while the faults that led to a violation are still in force.
-async fn freeze(setting: &Setting<'_>, stage: &Stage, alarm: &Alarm) -> anyhow::Result<()> {
-    let cluster = &stage.ground.cluster;
+async fn freeze(run: &RunContext<'_>, live: &LiveCluster, alarm: &Alarm) -> anyhow::Result<()> {
+    let cluster = &live.faults.cluster;
     let logs = (0..cluster.len()).map(|node| {
         let log = cluster.folder(node).join("node.log");
         let bytes = std::fs::metadata(log).map_or(0, |log| log.len());
@@ -125,10 +125,10 @@ async fn freeze(setting: &Setting<'_>, stage: &Stage, alarm: &Alarm) -> anyhow::
         "position": alarm.violation.position,
         "culprit": alarm.violation.culprit,
         "log_bytes": logs.collect::<BTreeMap<_, _>>(),
-        "nodes": stage.watch.statuses(&stage.recorder).await,
+        "nodes": live.watch.statuses(&live.recorder).await,
     });
     let text = serde_json::to_string_pretty(&moment)?;
-    directory::write(setting.directory, "violation.json", &text)
+    directory::write(run.directory, "violation.json", &text)
 }
 
 /// The processor time that the controller has used so far.

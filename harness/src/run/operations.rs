@@ -10,9 +10,9 @@ use partita_history::{EventType, OpEvent, Outcome};
 use partita_targets::Completion;
 use partita_workloads::Workload;
 
-use super::online::Tap;
+use super::failed_reads::FailedReads;
+use super::online_checker::Tap;
 use super::recorder::Recorder;
-use super::unread::Unread;
 use crate::plan::Plan;
 
 /// Gives operations to the clients, and reports what becomes of them to the recorder, the generator and the online
@@ -30,7 +30,7 @@ struct Inner {
     rng: Random,
     tap: Option<Tap>,
     /// None before the final reads.
-    unread: Option<Unread>,
+    unread: Option<FailedReads>,
 }
 
 impl Operations {
@@ -112,7 +112,7 @@ impl Operations {
         let generator = std::mem::replace(&mut inner.generator, Box::new(UntilOk::new([], 0)));
         inner.generator = generator.finally();
         inner.pace = pace;
-        inner.unread = Some(Unread::default());
+        inner.unread = Some(FailedReads::default());
     }
 
     /// From now on, operations begin at this pace.
@@ -121,7 +121,7 @@ impl Operations {
     }
 
     /// Looks at the final reads; `None` if they have not begun.
-    pub(super) fn unread<T>(&self, look: impl FnOnce(&Unread) -> T) -> Option<T> {
+    pub(super) fn unread<T>(&self, look: impl FnOnce(&FailedReads) -> T) -> Option<T> {
         self.lock().unread.as_ref().map(look)
     }
 

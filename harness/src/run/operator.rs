@@ -27,7 +27,7 @@ const SYNCED: Duration = Duration::from_secs(2);
 const ATTEMPTS: usize = 10;
 
 /// How the nodes of a run are started.
-pub(crate) struct Starter {
+pub(crate) struct Launcher {
     pub(crate) target: ClusterTarget,
     pub(crate) program: Program,
     /// The program that `upgrade` changes nodes to.
@@ -38,7 +38,7 @@ pub(crate) struct Starter {
     pub(crate) directory: PathBuf,
 }
 
-impl Starter {
+impl Launcher {
     /// The command that starts a node.
     ///
     /// # Errors
@@ -107,7 +107,7 @@ pub(crate) struct Operator {
     /// None if the target has no calls for changes.
     administrator: Option<Box<dyn targets::Administrator>>,
     cluster: Arc<Cluster>,
-    starter: Starter,
+    launcher: Launcher,
     /// The nodes that may have been removed since their last start with an empty disk.
     perhaps_removed: Mutex<BTreeSet<usize>>,
 }
@@ -115,15 +115,15 @@ pub(crate) struct Operator {
 impl Operator {
     /// # Errors
     /// When the client itself can't be made.
-    pub(crate) fn new(cluster: &Arc<Cluster>, starter: Starter) -> anyhow::Result<Operator> {
-        let administrator = starter
+    pub(crate) fn new(cluster: &Arc<Cluster>, launcher: Launcher) -> anyhow::Result<Operator> {
+        let administrator = launcher
             .target
-            .administrator(&starter.nodes, CHANGE_TIMEOUT)
+            .administrator(&launcher.nodes, CHANGE_TIMEOUT)
             .map_err(anyhow::Error::from_boxed)?;
         Ok(Operator {
             administrator,
             cluster: Arc::clone(cluster),
-            starter,
+            launcher,
             perhaps_removed: Mutex::default(),
         })
     }
@@ -139,7 +139,7 @@ impl Operator {
 
     /// Removes a node. Its program may then end by itself, if the target's programs do.
     async fn dismiss(&self, node: usize) -> Changed {
-        if self.starter.target.ends_when_removed() {
+        if self.launcher.target.ends_when_removed() {
             self.cluster.excuse(node, Some("it was removed from the cluster"));
         }
         let changed = self.change(Change::Remove(node)).await;
@@ -161,17 +161,17 @@ impl Operator {
     }
 
     async fn lose(&self, node: usize) -> anyhow::Result<usize> {
-        let data = self.starter.data(node);
+        let data = self.launcher.data(node);
         let files = files(&data)?;
         let wiped = wipe(data).await;
         // Even after an error the directory may be empty, and the node will be restarted.
-        self.starter.prepare(node)?;
+        self.launcher.prepare(node)?;
         wiped?;
         Ok(files)
     }
 
     async fn anew(&self, node: usize) -> anyhow::Result<i32> {
-        let command = self.starter.command(node, Start::Joining)?;
+        let command = self.launcher.command(node, Start::Joining)?;
         // This comes first, because another fault may start the node at any moment, and must not start it as a member.
         self.cluster.set_command(node, command.clone());
         for _ in 0..ATTEMPTS {
@@ -180,9 +180,9 @@ impl Operator {
             {
                 bail!("pid {pid} still runs after {} s", GONE.as_secs());
             }
-            let wiped = wipe(self.starter.data(node)).await;
+            let wiped = wipe(self.launcher.data(node)).await;
             wiped.context("can't delete its data")?;
-            self.starter.prepare(node)?;
+            self.launcher.prepare(node)?;
             // If another fault has started the node meanwhile, it may have read the old data.
             if let Some(pid) = self.cluster.start(node, command.clone())? {
                 self.perhaps_removed().remove(&node);
@@ -217,33 +217,33 @@ impl Administrator for Operator {
     }
 
     fn faults(&self) -> &'static [CommandFault] {
-        self.starter.target.faults()
+        self.launcher.target.faults()
     }
 
     fn commands(&self, fault: &str, node: usize) -> Option<FaultCommands> {
-        let Starter { target, nodes, .. } = &self.starter;
+        let Launcher { target, nodes, .. } = &self.launcher;
         target.fault_commands(fault, nodes, &nodes[node])
     }
 
     fn can_upgrade(&self) -> Result<(), String> {
-        self.starter.compatibility().upgrade
+        self.launcher.compatibility().upgrade
     }
 
     fn bears_mixed_programs(&self) -> bool {
-        self.starter.compatibility().mixed
+        self.launcher.compatibility().mixed
     }
 
     fn allow_downgrade(&self) -> BoxFuture<'_, Result<Option<String>, String>> {
         Box::pin(async move {
-            let program = &self.starter.program;
-            match (self.starter.compatibility().downgrade, &self.administrator) {
+            let program = &self.launcher.program;
+            match (self.launcher.compatibility().downgrade, &self.administrator) {
                 (Downgrade::Free, _) => Ok(None),
                 (Downgrade::OnRequest, Some(administrator)) => {
                     administrator.allow_downgrade(program).await.map(Some)
                 }
                 _ => Err(format!(
                     "target `{}` does not support a downgrade to {}",
-                    self.starter.target.name(),
+                    self.launcher.target.name(),
                     program.version
                 )),
             }

@@ -10,7 +10,7 @@ use futures_util::future::OptionFuture;
 use humantime::format_rfc3339_micros;
 use partita_checker::Analysis;
 use partita_history::History;
-use partita_nemesis::fault::Context as Ground;
+use partita_nemesis::fault::Context as FaultContext;
 use partita_nemesis::lab::Lab;
 use partita_nemesis::{Cluster, PortRole, disk};
 use partita_reports::run::Summary;
@@ -18,18 +18,19 @@ use partita_targets::{ClientOptions, ClusterTarget, Node, Options, Program, Targ
 use partita_workloads::Workload;
 use tokio::sync::oneshot;
 
-use super::clients::{Clients, Started};
-use super::invariants::Invariants;
-use super::judge::{self, Observed, VIOLATION};
-use super::judging::{CHECK, Judged, Judging, checker_options, model};
-use super::online::{self, Followed, Follower, Tap};
+use super::checks::invariants::Invariants;
+use super::checks::{self, Observed, VIOLATION};
+use super::checks::{processes, replicas};
+use super::clients::{Clients, ReadyClients};
+use super::node_status::StatusPoller;
+use super::offline_checker::{CHECK, OfflineChecker, OfflineResult, checker_options, model};
+use super::online_checker::{self, OnlineChecker, OnlineResult, Tap};
 use super::operations::Operations;
-use super::operator::{Operator, Starter};
+use super::operator::{Launcher, Operator};
 use super::recorder::Recorder;
-use super::starting::{self, Start};
-use super::times::Times;
-use super::watch::Watch;
-use super::{exits, identity, load, recovery, remarks, replicas, useless};
+use super::startup::{self, Start};
+use super::timings::Timings;
+use super::{broken_clients, load, program_checksum, recovery, remarks};
 use crate::plan::Plan;
 use crate::progress::Progress;
 
@@ -44,7 +45,7 @@ const SECOND_OPINION: Duration = Duration::from_secs(2);
 const STATUS: &str = "status of the nodes";
 
 /// Everything that a run needs.
-pub(crate) struct Setting<'a> {
+pub(crate) struct RunContext<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) target: &'static dyn Target,
     pub(crate) workload: &'static dyn Workload,
@@ -56,7 +57,7 @@ pub(crate) struct Setting<'a> {
     pub(crate) directory: &'a Path,
     /// When the command was given.
     pub(crate) began: Instant,
-    pub(crate) times: &'a Times,
+    pub(crate) times: &'a Timings,
     pub(crate) progress: &'a Progress,
 }
 
@@ -79,83 +80,81 @@ impl Notes {
 ///
 /// # Errors
 /// When the harness broke or the target did not start. No node outlives this call in either case.
-pub(crate) async fn run(setting: &Setting<'_>, summary: &mut Summary) -> anyhow::Result<Option<Story>> {
+pub(crate) async fn run(
+    run: &RunContext<'_>,
+    summary: &mut Summary,
+) -> anyhow::Result<Option<PendingExplanation>> {
     let mut notes = Notes::default();
-    let preparing = setting.times.first("preparation");
-    let cluster = set_up(setting, &mut notes).await?;
-    let (tap, follower) = online::follow(model(setting)?, &checker_options(setting.plan))
+    let preparing = run.times.first("preparation");
+    let cluster = set_up(run, &mut notes).await?;
+    let (tap, online) = online_checker::follow(model(run)?, &checker_options(run.plan))
         .context("can't start the online checker's thread")?;
-    let invariants = match setting.plan.invariants {
-        true => Some(Invariants::follow(
-            setting.target.name().parse()?,
-            setting.directory,
-        )?),
+    let invariants = match run.plan.invariants {
+        true => Some(Invariants::follow(run.target.name().parse()?, run.directory)?),
         false => None,
     };
     drop(preparing);
 
-    let tested = test(setting, &cluster, tap, &follower, invariants.as_ref(), &mut notes).await;
-    let torn_down = tear_down(setting, &cluster, &mut notes).await;
+    let tested = test(run, &cluster, tap, &online, invariants.as_ref(), &mut notes).await;
+    let torn_down = tear_down(run, &cluster, &mut notes).await;
     let invariants = OptionFuture::from(invariants.map(Invariants::finish)).await;
     let tested = tested?;
     torn_down?;
     notes.observed.invariants = invariants.transpose()?;
 
     let Some(recorded) = tested else {
-        judge::not_begun(summary);
+        checks::not_begun(summary);
         summary.facts.extend(notes.facts);
         return Ok(None);
     };
-    verdict(setting, recorded, follower, notes, summary)
-        .await
-        .map(Some)
+    verdict(run, recorded, online, notes, summary).await.map(Some)
 }
 
 /// Tests a cluster, from the start of its nodes to the last read. Returns `None` if the run was interrupted before clients
 /// began.
 async fn test(
-    setting: &Setting<'_>,
+    run: &RunContext<'_>,
     cluster: &Arc<Cluster>,
     tap: Tap,
-    follower: &Follower,
+    online: &OnlineChecker,
     invariants: Option<&Invariants>,
     notes: &mut Notes,
 ) -> anyhow::Result<Option<Recorded>> {
-    let Some(stage) = start(setting, cluster, tap, invariants, notes).await? else {
+    let Some(live) = start(run, cluster, tap, invariants, notes).await? else {
         return Ok(None);
     };
-    let metrics = stage.watch.start_recording(setting.directory, &stage.recorder);
-    let (alarm, progress) = (follower.alarm(), setting.progress.clone());
+    let metrics = live.watch.start_recording(run.directory, &live.recorder);
+    let (alarm, progress) = (online.alarm(), run.progress.clone());
     let announcing = tokio::spawn(async move { progress.violation(&alarm.await) });
 
-    let next = load::run(setting, &stage, follower, invariants, notes).await?;
-    let remarks = || remarks::of(cluster, stage.clients.target.remarks());
+    let next = load::run(run, &live, online, invariants, notes).await?;
+    let remarks = || remarks::of(cluster, live.clients.target.remarks());
     if notes.observed.ended == VIOLATION || remarks::breach(&remarks()).is_some() {
         cluster.final_heal()?;
     } else {
-        recovery::run(setting, &stage, follower, next, notes).await?;
+        recovery::run(run, &live, online, next, notes).await?;
     }
     notes.observed.remarks = remarks();
     let violated = notes.observed.ended == VIOLATION;
 
     // The history is complete, so it is checked while we look at the nodes.
-    let tap = stage.clients.operations.untap();
-    let judging = Judging::begin(setting)?;
+    let tap = live.clients.operations.untap();
+    let judging = OfflineChecker::begin(run)?;
     // That reads everything, and others may use a cluster that already ran.
-    if !violated && setting.plan.attach.is_empty() {
-        let _lap = setting.times.lap("comparison of the nodes");
-        notes.observed.replicas = replicas::compare(&stage.watch, &setting.plan.nodes).await;
+    if !violated && run.plan.attach.is_empty() {
+        let _lap = run.times.lap("comparison of the nodes");
+        notes.observed.replicas = replicas::compare(&live.watch, &run.plan.nodes).await;
     }
     metrics.stop().await?;
     announcing.abort();
-    notes.observed.snapshots_installed = stage.watch.snapshots_installed();
+    notes.observed.snapshots_installed = live.watch.snapshots_installed();
     // Of a cluster that already ran, the logs are elsewhere.
-    let has_logs = setting.plan.attach.is_empty() && setting.target.logs_one_leader_a_term();
+    let has_logs = run.plan.attach.is_empty() && run.target.logs_one_leader_a_term();
     if has_logs {
-        stage.watch.read_logs(|node| cluster.folder(node).to_owned())?;
+        live.watch.read_logs(|node| cluster.folder(node).to_owned())?;
     }
-    let has_one_leader = has_logs || setting.target.has_one_leader_a_term();
-    notes.observed.leaders_apart = has_one_leader.then(|| stage.watch.leaders_apart());
+    let has_one_leader = has_logs || run.target.has_one_leader_a_term();
+    notes.observed.leaders_apart = has_one_leader.then(|| live.watch.leaders_apart());
     Ok(Some(Recorded { tap, judging }))
 }
 
@@ -163,23 +162,23 @@ async fn test(
 struct Recorded {
     /// Through which the online checker was told of events.
     tap: Option<Tap>,
-    judging: Judging,
+    judging: OfflineChecker,
 }
 
 /// A running cluster, and everything that works on it.
-pub(super) struct Stage {
+pub(super) struct LiveCluster {
     /// What faults act on.
-    pub(super) ground: Ground,
-    pub(super) watch: Arc<Watch>,
+    pub(super) faults: FaultContext,
+    pub(super) watch: Arc<StatusPoller>,
     pub(super) clients: Clients,
     pub(super) recorder: Arc<Recorder>,
 }
 
 /// Creates the network, or takes the cluster that already runs.
-pub(super) async fn network(setting: &Setting<'_>) -> anyhow::Result<Arc<Cluster>> {
-    let Setting {
+pub(super) async fn network(run: &RunContext<'_>) -> anyhow::Result<Arc<Cluster>> {
+    let RunContext {
         plan, lab, directory, ..
-    } = setting;
+    } = run;
     if plan.attach.is_empty() {
         return Ok(Cluster::start_network(lab, &plan.nodes, directory).await?);
     }
@@ -206,17 +205,17 @@ pub(super) fn prefix(plan: &Plan) -> String {
 }
 
 /// Creates the network, and the disks and clocks that the planned faults need.
-async fn set_up(setting: &Setting<'_>, notes: &mut Notes) -> anyhow::Result<Arc<Cluster>> {
-    let plan = setting.plan;
-    note_programs(setting, notes);
+async fn set_up(run: &RunContext<'_>, notes: &mut Notes) -> anyhow::Result<Arc<Cluster>> {
+    let plan = run.plan;
+    note_programs(run, notes);
     let left_out = plan.left_out.iter().map(|(fault, why)| format!("{fault}: {why}"));
     let left_out: Vec<String> = left_out.collect();
     if !left_out.is_empty() {
         notes.fact("left out of the faults", left_out.join("; "));
     }
-    let cluster = network(setting).await?;
+    let cluster = network(run).await?;
     let for_healing = Arc::downgrade(&cluster);
-    setting.progress.before_the_end(move || {
+    run.progress.before_the_end(move || {
         if let Some(cluster) = for_healing.upgrade() {
             cluster.let_go();
         }
@@ -243,80 +242,80 @@ async fn set_up(setting: &Setting<'_>, notes: &mut Notes) -> anyhow::Result<Arc<
     Ok(cluster)
 }
 
-fn note_programs(setting: &Setting<'_>, notes: &mut Notes) {
-    notes.fact("target version", &*setting.program.version);
+fn note_programs(run: &RunContext<'_>, notes: &mut Notes) {
+    notes.fact("target version", &*run.program.version);
     // The version is enough for the program that was found.
-    if setting.plan.binary.is_some() || setting.other.is_some() {
-        notes.fact("program", identity::of(setting.program));
+    if run.plan.binary.is_some() || run.other.is_some() {
+        notes.fact("program", program_checksum::of(run.program));
     }
-    if let Some(other) = setting.other {
-        let told = format!("{}, {}", identity::of(other), other.version);
+    if let Some(other) = run.other {
+        let told = format!("{}, {}", program_checksum::of(other), other.version);
         notes.fact("other program", told);
     }
 }
 
 /// Starts the nodes, and prepares everything that works on them. Returns `None` if the run is interrupted meanwhile.
 async fn start(
-    setting: &Setting<'_>,
+    run: &RunContext<'_>,
     cluster: &Arc<Cluster>,
     tap: Tap,
     invariants: Option<&Invariants>,
     notes: &mut Notes,
-) -> anyhow::Result<Option<Stage>> {
-    let plan = setting.plan;
-    setting.progress.phase("starting");
-    let _lap = setting.times.lap("start");
+) -> anyhow::Result<Option<LiveCluster>> {
+    let plan = run.plan;
+    run.progress.phase("starting");
+    let _lap = run.times.lap("start");
     let nodes = Arc::new(members(cluster, plan));
-    let target = ClusterTarget::new(setting.target);
+    let target = ClusterTarget::new(run.target);
     let observer = target
         .observer(&nodes, cluster.control_source(), STATUS_TIMEOUT)
         .map_err(anyhow::Error::from_boxed)?;
-    let watch = Arc::new(Watch::new(observer, Arc::clone(&nodes), &*target));
-    let starter = Starter {
+    let watch = Arc::new(StatusPoller::new(observer, Arc::clone(&nodes), &*target));
+    let launcher = Launcher {
         target: target.clone(),
-        program: setting.program.clone(),
-        other: setting.other.cloned(),
+        program: run.program.clone(),
+        other: run.other.cloned(),
         options: Options {
             steps: invariants.map(|invariants| invariants.file.clone()),
-            ..setting.options.clone()
+            ..run.options.clone()
         },
         nodes: Arc::clone(&nodes),
-        directory: setting.directory.to_owned(),
+        directory: run.directory.to_owned(),
     };
-    if starting::start(setting, cluster, &starter, &watch).await? == Start::Interrupted {
+    if startup::start(run, cluster, &launcher, &watch).await? == Start::Interrupted {
         return Ok(None);
     }
     cluster.settle_disks();
     if let Some(lacks) = watch.lacks() {
-        setting.progress.line(&format!("{STATUS}: {lacks}"));
+        run.progress.line(&format!("{STATUS}: {lacks}"));
         notes.fact(STATUS, lacks);
     }
-    let ground = Ground {
+    let faults = FaultContext {
         cluster: Arc::clone(cluster),
-        observer: Arc::<Watch>::clone(&watch),
-        administrator: Some(Arc::new(Operator::new(cluster, starter)?)),
+        observer: Arc::<StatusPoller>::clone(&watch),
+        administrator: Some(Arc::new(Operator::new(cluster, launcher)?)),
     };
 
     let prefix = prefix(plan);
     let options = ClientOptions {
-        object: setting.workload.object(),
+        object: run.workload.object(),
         reads: plan.reads,
         isolation: plan.isolation,
         timeout: Duration::from_millis(plan.operation_timeout_ms),
     };
     let started = tokio::select! {
-        started = Started::new(&target, &nodes, &prefix, plan.concurrency, options) => started?,
-        () = setting.progress.interrupted() => return Ok(None),
+        started = ReadyClients::new(&target, &nodes, &prefix, plan.concurrency, options) => started?,
+        () = run.progress.interrupted() => return Ok(None),
     };
 
-    let recorder = Arc::new(Recorder::new(setting.directory).context("can't create the history")?);
+    let recorder = Arc::new(Recorder::new(run.directory).context("can't create the history")?);
     let zero = SystemTime::now();
     notes.observed.time_zero_us = Some(microseconds(zero));
     notes.fact(
         partita_reports::TIME_ZERO,
         format_rfc3339_micros(zero).to_string(),
     );
-    let since_command = setting.began.elapsed().as_millis();
+    let since_command = run.began.elapsed().as_millis();
     notes.fact("time to first operation", format!("{since_command} ms"));
     if !prefix.is_empty() {
         notes.fact("names of keys begin with", prefix.clone());
@@ -328,15 +327,10 @@ async fn start(
         concurrency: plan.concurrency,
         options,
         started,
-        operations: Arc::new(Operations::new(
-            plan,
-            setting.workload,
-            Arc::clone(&recorder),
-            tap,
-        )),
+        operations: Arc::new(Operations::new(plan, run.workload, Arc::clone(&recorder), tap)),
     };
-    Ok(Some(Stage {
-        ground,
+    Ok(Some(LiveCluster {
+        faults,
         watch,
         clients,
         recorder,
@@ -362,10 +356,10 @@ pub(super) fn members(cluster: &Cluster, plan: &Plan) -> Vec<Node> {
 ///
 /// # Errors
 /// When one can't be stopped, or when nodes ended because the machine failed them.
-async fn tear_down(setting: &Setting<'_>, cluster: &Cluster, notes: &mut Notes) -> anyhow::Result<()> {
-    let _lap = setting.times.lap("end of the nodes");
-    notes.observed.unexpected_exits = exits::told(cluster);
-    let machine_failed = exits::machine_failed(cluster, setting.directory);
+async fn tear_down(run: &RunContext<'_>, cluster: &Cluster, notes: &mut Notes) -> anyhow::Result<()> {
+    let _lap = run.times.lap("end of the nodes");
+    notes.observed.unexpected_exits = processes::told(cluster);
+    let machine_failed = processes::machine_failed(cluster, run.directory);
     notes.facts.extend(cluster.facts().clone());
     let excused = cluster.excused_exits();
     if !excused.is_empty() {
@@ -383,45 +377,39 @@ async fn tear_down(setting: &Setting<'_>, cluster: &Cluster, notes: &mut Notes) 
 
 /// Waits for both checkers, and puts the verdict into the summary.
 async fn verdict(
-    setting: &Setting<'_>,
+    run: &RunContext<'_>,
     recorded: Recorded,
-    follower: Follower,
+    online: OnlineChecker,
     mut notes: Notes,
     summary: &mut Summary,
-) -> anyhow::Result<Story> {
-    setting.progress.phase("checking");
-    let Judged {
+) -> anyhow::Result<PendingExplanation> {
+    run.progress.phase("checking");
+    let OfflineResult {
         history,
         analysis,
         explained,
         waiting,
     } = recorded.judging.judged().await?;
-    let followed = follower.finish(recorded.tap, SECOND_OPINION).await?;
-    let phases = setting.times.phases();
+    let followed = online.finish(recorded.tap, SECOND_OPINION).await?;
+    let phases = run.times.phases();
     if let Some(check) = phases.iter().find(|phase| phase.name == CHECK) {
         notes.fact("checker time", format!("{} ms", check.ms));
     }
     notes.fact("online checker", followed.told());
     let agreed = followed.agree(&analysis);
-    judge::judge(
+    checks::judge(
         summary,
-        setting.plan,
-        setting.workload,
+        run.plan,
+        run.workload,
         &history,
         &notes.observed,
         analysis,
     );
-    useless::tell(
-        summary,
-        setting.plan,
-        &history,
-        &notes.observed,
-        setting.directory,
-    );
+    broken_clients::tell(summary, run.plan, &history, &notes.observed, run.directory);
     summary.facts.extend(notes.facts);
     agreed?;
     drop(waiting);
-    Ok(Story {
+    Ok(PendingExplanation {
         history,
         explained,
         followed,
@@ -429,13 +417,13 @@ async fn verdict(
 }
 
 /// What follows the verdict: the explanation of violations.
-pub(crate) struct Story {
+pub(crate) struct PendingExplanation {
     history: Arc<History>,
     explained: oneshot::Receiver<Analysis>,
-    followed: Followed,
+    followed: OnlineResult,
 }
 
-impl Story {
+impl PendingExplanation {
     /// Waits for the explanation, puts it into the summary, and returns the history.
     ///
     /// # Errors
@@ -444,7 +432,7 @@ impl Story {
         match self.explained.await {
             Ok(analysis) => {
                 self.followed.agree(&analysis)?;
-                judge::explain(summary, &self.history, analysis);
+                checks::explain(summary, &self.history, analysis);
             }
             Err(_) => {
                 let told = "could not be explained, because the checker panicked; the verdict stands";

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 
-use super::service::Service;
+use super::outages::OutageTracker;
 
 /// Records events, and counts them.
 ///
@@ -26,7 +26,7 @@ struct Inner {
     line: Vec<u8>,
     index: u64,
     counts: Counts,
-    service: Service,
+    service: OutageTracker,
     broken: Option<String>,
 }
 
@@ -49,7 +49,7 @@ impl Recorder {
             line: Vec::new(),
             index: 0,
             counts: Counts::default(),
-            service: Service::default(),
+            service: OutageTracker::default(),
             broken: None,
         };
         Ok(Recorder {
@@ -111,7 +111,7 @@ impl Recorder {
     }
 
     /// How writes were served so far.
-    pub(super) fn service(&self) -> Service {
+    pub(super) fn service(&self) -> OutageTracker {
         self.lock().service.clone()
     }
 

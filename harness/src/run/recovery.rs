@@ -9,10 +9,10 @@ use partita_nemesis::fault::{self, Capability};
 use partita_nemesis::schedule;
 use tokio::sync::watch;
 
-use super::judge::VIOLATION;
-use super::online::Follower;
-use super::phases::{Notes, Setting, Stage};
-use super::unread::Unread;
+use super::checks::VIOLATION;
+use super::failed_reads::FailedReads;
+use super::online_checker::OnlineChecker;
+use super::phases::{LiveCluster, Notes, RunContext};
 use crate::plan::OnViolation;
 
 /// How often nodes are restarted that ended because of what a fault left behind.
@@ -25,49 +25,49 @@ const GRACE: Duration = Duration::from_secs(3);
 
 /// Lets the cluster recover, and reads everything. `next` is the number of the next process.
 pub(super) async fn run(
-    setting: &Setting<'_>,
-    stage: &Stage,
-    follower: &Follower,
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
     next: u64,
     notes: &mut Notes,
 ) -> anyhow::Result<()> {
-    let mut violated = pin!(violated(setting, stage, follower));
+    let mut violated = pin!(violated(run, live, online));
     tokio::select! {
-        recovered = recover(setting, stage, notes) => recovered?,
+        recovered = recover(run, live, notes) => recovered?,
         () = &mut violated => {
             notes.observed.ended = VIOLATION.into();
             return Ok(());
         }
     }
-    final_reads(setting, stage, follower, next, violated, notes).await
+    final_reads(run, live, online, next, violated, notes).await
 }
 
 /// Ends soon after the run is certainly invalid, if it is to stop then. A cluster that others use must recover all the same.
-async fn violated(setting: &Setting<'_>, stage: &Stage, follower: &Follower) {
-    if setting.plan.on_violation != OnViolation::Stop || !setting.plan.attach.is_empty() {
+async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) {
+    if run.plan.on_violation != OnViolation::Stop || !run.plan.attach.is_empty() {
         return std::future::pending().await;
     }
     let ended = async {
-        while stage.ground.cluster.unexpected_exits().is_empty() {
+        while live.faults.cluster.unexpected_exits().is_empty() {
             tokio::time::sleep(RESTART_EVERY).await;
         }
     };
     tokio::select! {
-        _ = follower.alarm() => {}
+        _ = online.alarm() => {}
         () = ended => {}
     }
     tokio::time::sleep(GRACE).await;
 }
 
 /// Heals everything that is not healed yet, and waits until the cluster is healthy.
-async fn recover(setting: &Setting<'_>, stage: &Stage, notes: &mut Notes) -> anyhow::Result<()> {
-    setting.progress.phase("recovering");
-    let _lap = setting.times.lap("recovery");
+async fn recover(run: &RunContext<'_>, live: &LiveCluster, notes: &mut Notes) -> anyhow::Result<()> {
+    run.progress.phase("recovering");
+    let _lap = run.times.lap("recovery");
     let recovering = Instant::now();
-    let cluster = &stage.ground.cluster;
+    let cluster = &live.faults.cluster;
     cluster.final_heal()?;
-    if setting.plan.asked().iter().any(|(name, _)| changes_members(name)) {
-        let done = fault::restore_members(&stage.ground).await;
+    if run.plan.asked().iter().any(|(name, _)| changes_members(name)) {
+        let done = fault::restore_members(&live.faults).await;
         if !done.is_empty() {
             notes.fact("members restored", done.join("; "));
         }
@@ -82,11 +82,11 @@ async fn recover(setting: &Setting<'_>, stage: &Stage, notes: &mut Notes) -> any
     };
     // A node that ended by itself is not started again, so the cluster can't become whole.
     let limit = match cluster.unexpected_exits().is_empty() {
-        true => setting.target.recovery_limit(),
+        true => run.target.recovery_limit(),
         false => GRACE,
     };
     notes.observed.not_recovered = tokio::select! {
-        ready = stage.watch.ready(limit, || None) => ready.err(),
+        ready = live.watch.ready(limit, || None) => ready.err(),
         error = restarting => return Err(error.into()),
     };
     // A node that ended by itself is a finding. Anything else that isn't as before is our own failure.
@@ -116,27 +116,27 @@ enum Unfinished {
 
 /// Reads everything that was used, until each read is answered, time is up, or `violated` ends.
 async fn final_reads(
-    setting: &Setting<'_>,
-    stage: &Stage,
-    follower: &Follower,
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
     next: u64,
     violated: impl Future<Output = ()>,
     notes: &mut Notes,
 ) -> anyhow::Result<()> {
-    setting.progress.phase("final reads");
-    let _lap = setting.times.lap("final reads");
-    let operations = &stage.clients.operations;
-    operations.finally(Pace::new(setting.plan.seed, FINAL_RATE));
+    run.progress.phase("final reads");
+    let _lap = run.times.lap("final reads");
+    let operations = &live.clients.operations;
+    operations.finally(Pace::new(run.plan.seed, FINAL_RATE));
     let (stop, stopped) = watch::channel(false);
-    let limit = setting.target.recovery_limit();
+    let limit = run.target.recovery_limit();
     let observed = &mut notes.observed;
     let is_certain = || {
         observed.not_recovered.is_some()
-            || follower.is_alarmed()
-            || !stage.ground.cluster.unexpected_exits().is_empty()
+            || online.is_alarmed()
+            || !live.faults.cluster.unexpected_exits().is_empty()
     };
     let stalled = async {
-        let period = GRACE.max(stage.clients.options.timeout);
+        let period = GRACE.max(live.clients.options.timeout);
         loop {
             let before = operations.unread(|unread| unread.succeeded);
             tokio::time::sleep(period).await;
@@ -145,7 +145,7 @@ async fn final_reads(
             }
         }
     };
-    let mut work = pin!(stage.clients.work(next, &stopped));
+    let mut work = pin!(live.clients.work(next, &stopped));
     let unfinished = tokio::select! {
         biased;
         done = &mut work => return done.map(drop),
@@ -155,7 +155,7 @@ async fn final_reads(
     };
     stop.send_replace(true);
     work.await?;
-    let unread = operations.unread(Unread::clone).unwrap_or_default();
+    let unread = operations.unread(FailedReads::clone).unwrap_or_default();
     match unfinished {
         Unfinished::Late if observed.not_recovered.is_none() => {
             observed.not_recovered = Some(format!("after {} s {}", limit.as_secs(), unread.in_words()));

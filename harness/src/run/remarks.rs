@@ -77,7 +77,7 @@ pub(super) fn record(summary: &mut Summary, remarks: &[Remark]) {
 
 /// Those that the verdict's own sentence does not hold, for the terminal.
 pub(crate) fn shown(summary: &Summary) -> impl Iterator<Item = (&'static str, &String)> {
-    let facts = [BREACH, HINT, NOTE, super::judge::DOUBT].into_iter();
+    let facts = [BREACH, HINT, NOTE, super::checks::DOUBT].into_iter();
     let facts = facts.filter_map(|name| Some((name, summary.facts.get(name)?)));
     facts.filter(|(_, text)| !summary.reason.contains(*text))
 }

@@ -14,9 +14,9 @@ use tokio::runtime::Runtime;
 use super::super::{print, print_painted, say, terminal, units};
 use crate::plan::quoted;
 use crate::progress::{self, Progress};
-use crate::run::phases::Story;
-use crate::run::times::Times;
-use crate::run::{directory, holes, messages, remarks, useless};
+use crate::run::phases::PendingExplanation;
+use crate::run::timings::Timings;
+use crate::run::{broken_clients, directory, message_diagram, remarks, sparse_files};
 
 /// The progress message while only the report is missing.
 const STILL_TO_COME: &str = "still to come: the report";
@@ -48,7 +48,7 @@ pub(super) struct Ending<'a> {
     pub(super) json: bool,
     pub(super) quiet: bool,
     pub(super) keep_data: bool,
-    pub(super) times: &'a Times,
+    pub(super) times: &'a Timings,
     pub(super) progress: &'a Progress,
     pub(super) runtime: &'a Runtime,
 }
@@ -61,7 +61,7 @@ impl Ending<'_> {
     pub(super) fn finish(
         &self,
         mut summary: Summary,
-        ran: anyhow::Result<Option<Story>>,
+        ran: anyhow::Result<Option<PendingExplanation>>,
     ) -> anyhow::Result<Verdict> {
         let explained = ran.and_then(|story| {
             let Some(story) = story else { return Ok(None) };
@@ -140,7 +140,7 @@ impl Ending<'_> {
             self.progress.make_room();
             print(&terminal::fitted(&format!("  {name}: {text}\n\n")));
         }
-        for name in useless::FACTS {
+        for name in broken_clients::FACTS {
             if let Some(fact) = run.summary.facts.get(name).filter(|_| !self.json) {
                 // A CI's log takes a line that begins with `::` for a command, also behind blanks.
                 let lines = fact
@@ -185,7 +185,7 @@ impl Ending<'_> {
     /// Writes what was learned since the verdict, and reads what the report shows beside it, as far as that is possible.
     fn load(&self, summary: Summary, history: History) -> Run {
         self.or_warn(self.write(&summary));
-        let drawn = messages::diagram(self.directory, &summary, &history);
+        let drawn = message_diagram::diagram(self.directory, &summary, &history);
         if let Some(diagram) = self.or_warn(drawn.context("can't draw the messages")).flatten() {
             let text = serde_json::to_string(&diagram).map_err(anyhow::Error::from);
             self.or_warn(text.and_then(|text| directory::write(self.directory, "messages.json", &text)));
@@ -247,5 +247,5 @@ fn tidy_up(run: &Path, verdict: Verdict, keep_data: bool) -> anyhow::Result<()> 
     if verdict == Verdict::Valid && !keep_data {
         return directory::remove_data(run).context("can't remove the nodes' data");
     }
-    holes::dig(&run.join("nodes")).context("can't reduce the size of the nodes' data")
+    sparse_files::dig(&run.join("nodes")).context("can't reduce the size of the nodes' data")
 }

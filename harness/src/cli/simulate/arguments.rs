@@ -12,7 +12,7 @@ use partita_workloads::Workload;
 use super::workload::fits;
 use crate::cli::run::first_line;
 use crate::cli::{Failure, units};
-use crate::names;
+use crate::registry;
 
 /// Arguments of `simulate`.
 #[derive(clap::Args)]
@@ -182,7 +182,7 @@ pub(super) fn options(arguments: &Arguments, simulator: &Simulator) -> Result<Op
     options.lease_reads = arguments.lease_reads;
     options.jumps_under_leases = arguments.jumps_under_leases;
     options.clock_drift_percent = arguments.clock_drift.unwrap_or(options.clock_drift_percent);
-    let defect = arguments.defect.as_deref().map(names::defect).transpose();
+    let defect = arguments.defect.as_deref().map(registry::defect).transpose();
     options.defect = defect.map_err(Failure::Usage)?;
     if options.nodes == 0 || options.clients == 0 {
         return Err(Failure::usage(anyhow!(
@@ -210,7 +210,7 @@ pub(in crate::cli) fn options_with(simulator: &Simulator, defect: Option<&str>) 
 pub(in crate::cli) fn simulator(name: &str) -> Result<&'static Simulator, Failure> {
     Simulator::by_name(name).ok_or_else(|| {
         let names = Simulator::ALL.iter().map(|simulator| simulator.name);
-        Failure::usage(anyhow!(names::unknown("protocol", name, names)))
+        Failure::usage(anyhow!(registry::unknown("protocol", name, names)))
     })
 }
 
@@ -220,6 +220,6 @@ pub(in crate::cli) fn workload(name: &str, protocol: &str) -> Result<&'static dy
     partita_workloads::find(name).filter(fits).ok_or_else(|| {
         let all = partita_workloads::ALL.iter().copied().filter(fits);
         let kind = format!("workload for a simulation of {protocol}");
-        Failure::usage(anyhow!(names::unknown(&kind, name, all.map(Workload::name))))
+        Failure::usage(anyhow!(registry::unknown(&kind, name, all.map(Workload::name))))
     })
 }

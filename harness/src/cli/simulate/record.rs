@@ -16,7 +16,7 @@ use partita_workloads::Workload;
 use super::workload::{self, Judged};
 use super::{faults, view};
 use crate::cli::last_run;
-use crate::run::{directory, judge};
+use crate::run::{checks, directory};
 use crate::units::stamp;
 
 /// Virtual time begins here, so that the same run gives the same bytes.
@@ -206,7 +206,7 @@ fn summary(
     analysis: Option<Analysis>,
 ) -> Summary {
     let report = &recorded.report;
-    let operations = judge::outcomes(history);
+    let operations = checks::outcomes(history);
     let seconds = report.virtual_us as f64 / 1e6;
     let violation = report.violation.as_ref();
     let invariant = violation.and_then(|violation| invariant(violation, analysis.as_ref()));
@@ -246,8 +246,8 @@ fn summary(
         .to_owned(),
         rate: Rate {
             asked: 0.0,
-            invoked: judge::per_second(history.len() as u64, seconds),
-            ok: judge::per_second(operations.values().map(|count| count.ok).sum(), seconds),
+            invoked: checks::per_second(history.len() as u64, seconds),
+            ok: checks::per_second(operations.values().map(|count| count.ok).sum(), seconds),
         },
         operations,
         faults: count_faults(&history.faults),

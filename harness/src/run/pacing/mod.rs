@@ -17,8 +17,8 @@ use tokio::task::JoinSet;
 
 use self::pacer::{Hit, Limits, Measured, Moment, Pacer, Step, median};
 use super::directory;
-use super::online::Follower;
-use super::phases::{Notes, Setting, Stage};
+use super::online_checker::OnlineChecker;
+use super::phases::{LiveCluster, Notes, RunContext};
 use crate::plan::{Options, Plan};
 
 /// How often the pacer looks at the run.
@@ -26,9 +26,9 @@ const TICK: Duration = Duration::from_millis(10);
 const LEADER: &str = "leader";
 
 /// The faults of a load.
-pub(super) struct Nemesis<'a> {
-    setting: &'a Setting<'a>,
-    stage: &'a Stage,
+pub(super) struct FaultDriver<'a> {
+    run: &'a RunContext<'a>,
+    live: &'a LiveCluster,
     conductor: Conductor,
     /// None if the times in the plan hold.
     pacer: Option<Pacer>,
@@ -46,10 +46,14 @@ pub(super) struct Nemesis<'a> {
 
 type Injection = (usize, FaultValue);
 
-impl<'a> Nemesis<'a> {
+impl<'a> FaultDriver<'a> {
     /// The schedule's times count from now.
-    pub(super) fn start(setting: &'a Setting<'a>, stage: &'a Stage, conductor: Conductor) -> Nemesis<'a> {
-        let plan = setting.plan;
+    pub(super) fn start(
+        run: &'a RunContext<'a>,
+        live: &'a LiveCluster,
+        conductor: Conductor,
+    ) -> FaultDriver<'a> {
+        let plan = run.plan;
         let limits = Limits {
             shortest: plan.time_limit_ms,
             longest: plan.longest_ms(),
@@ -58,9 +62,9 @@ impl<'a> Nemesis<'a> {
             is_rate_open: plan.open.rate && !plan.target.is_ours(),
             measures: plan.target.has_leader() && !plan.target.is_ours(),
         };
-        let mut nemesis = Nemesis {
-            setting,
-            stage,
+        let mut nemesis = FaultDriver {
+            run,
+            live,
             conductor,
             pacer: plan
                 .is_paced
@@ -77,12 +81,12 @@ impl<'a> Nemesis<'a> {
     }
 
     /// Injects and heals faults until the load is to end.
-    pub(super) async fn until_the_end(&mut self, follower: &Follower) {
-        let (recorder, plan) = (&self.stage.recorder, self.setting.plan);
+    pub(super) async fn until_the_end(&mut self, online: &OnlineChecker) {
+        let (recorder, plan) = (&self.live.recorder, self.run.plan);
         if self.pacer.is_none() {
             return tokio::time::sleep_until((recorder.moment(0) + plan.time_limit()).into()).await;
         }
-        while self.result.is_ok() && self.step(follower).await {
+        while self.result.is_ok() && self.step(online).await {
             tokio::time::sleep(TICK).await;
         }
     }
@@ -99,7 +103,7 @@ impl<'a> Nemesis<'a> {
         while let Some(ended) = self.tasks.join_next().await {
             self.join(ended);
         }
-        let (plan, Some(pacer)) = (self.setting.plan, &self.pacer) else {
+        let (plan, Some(pacer)) = (self.run.plan, &self.pacer) else {
             return self.result;
         };
         if let Some(pace) = in_words(pacer.measured()) {
@@ -113,13 +117,13 @@ impl<'a> Nemesis<'a> {
             rate: notes.observed.lowered_rate.unwrap_or(plan.rate),
             ..Options::clone(plan)
         };
-        let written = directory::replace_plan(self.setting.directory, plan, carried_out);
+        let written = directory::replace_plan(self.run.directory, plan, carried_out);
         self.result.and(written)
     }
 
     /// Tells the pacer what has happened, and does what it says. Returns whether the load goes on.
-    async fn step(&mut self, follower: &Follower) -> bool {
-        let roles = self.stage.watch.roles().await;
+    async fn step(&mut self, online: &OnlineChecker) -> bool {
+        let roles = self.live.watch.roles().await;
         let leaders = roles.into_iter().filter(|(_, role)| role == LEADER);
         let leaders: Vec<String> = leaders.map(|(node, _)| node).collect();
         // A task that has ended has reported its injection before, so those are taken second.
@@ -128,14 +132,14 @@ impl<'a> Nemesis<'a> {
         let injected: Vec<_> = std::iter::from_fn(|| self.injections.1.try_recv().ok()).collect();
         let hit = |(position, value): Injection| (position, self.hit(position, &value));
         let injected: Vec<_> = injected.into_iter().map(hit).collect();
-        let recorder = &self.stage.recorder;
+        let recorder = &self.live.recorder;
         let (service, invoked) = (recorder.service(), recorder.counts().invoked);
         let moment = Moment {
             now: self.now(),
             service: &service,
             invoked,
             leaders: &leaders,
-            is_violated: follower.is_alarmed(),
+            is_violated: online.is_alarmed(),
         };
         let Some(pacer) = &mut self.pacer else {
             return false;
@@ -154,15 +158,15 @@ impl<'a> Nemesis<'a> {
         if let Some(&election) = pacer.measured().elections.first().filter(|_| !was_measured) {
             let election = seconds(election);
             let told = format!("an election takes {election}; faults keep that pace");
-            self.setting.progress.line(&told);
+            self.run.progress.line(&told);
         }
         for step in steps {
             match step {
                 Step::Inject(position) => self.inject(position),
                 Step::Rate(rate) => {
-                    let pace = Pace::new(self.setting.plan.seed, rate.into());
-                    self.stage.clients.operations.set_pace(pace);
-                    self.setting.progress.line(&lowered(rate));
+                    let pace = Pace::new(self.run.plan.seed, rate.into());
+                    self.live.clients.operations.set_pace(pace);
+                    self.run.progress.line(&lowered(rate));
                 }
                 Step::Heal(position) => drop(self.stops.get(&position).map(|stop| stop.send_replace(true))),
             }
@@ -172,7 +176,7 @@ impl<'a> Nemesis<'a> {
 
     /// Injects a fault now. It lasts until it is stopped.
     fn inject(&mut self, position: usize) {
-        let plan = self.setting.plan;
+        let plan = self.run.plan;
         let fault = PlannedFault {
             at_ms: 0,
             for_ms: plan.longest_ms(),
@@ -215,7 +219,7 @@ impl<'a> Nemesis<'a> {
     }
 
     fn hit(&self, position: usize, value: &FaultValue) -> Hit {
-        let (plan, cluster) = (self.setting.plan, &self.stage.ground.cluster);
+        let (plan, cluster) = (self.run.plan, &self.live.faults.cluster);
         let isolates = plan
             .planned()
             .nth(position)
@@ -228,7 +232,7 @@ impl<'a> Nemesis<'a> {
     }
 
     fn now(&self) -> u64 {
-        self.stage.recorder.now() / 1_000_000
+        self.live.recorder.now() / 1_000_000
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use partita_generator::faults::{PlannedFault, hits_leader};
 
-use crate::run::service::Service;
+use crate::run::outages::OutageTracker;
 
 /// The election that drawn times are meant for.
 const DRAWN_ELECTION: u64 = 1_000;
@@ -68,7 +68,7 @@ pub(super) struct Limits {
 #[derive(Clone, Copy)]
 pub(super) struct Moment<'a> {
     pub(super) now: u64,
-    pub(super) service: &'a Service,
+    pub(super) service: &'a OutageTracker,
     /// Operations started so far.
     pub(super) invoked: u64,
     /// The nodes that say that they lead.

@@ -57,7 +57,7 @@ fn takes_majority(fault: &PlannedFault) -> bool {
 
 fn run(plan: &Plan, system: System, limits: Limits) -> Ran {
     let mut pacer = Pacer::new(plan.faults.clone(), super::super::needed(plan), limits);
-    let (mut service, mut invoked, mut is_waiting) = (Service::default(), 0, false);
+    let (mut service, mut invoked, mut is_waiting) = (OutageTracker::default(), 0, false);
     // The faults that are not over, and when their healing will be.
     let mut open: Vec<(usize, Option<u64>)> = Vec::new();
     let (mut elected_at, mut term) = (0, 0);
@@ -232,7 +232,7 @@ fn a_system_that_never_comes_back_does_not_hold_the_run() {
 #[test]
 fn a_replaced_leader_returns_when_a_read_has_just_been_sent_to_it() {
     let mut pacer = Pacer::new(drawn("pause:leader", 1).faults[..1].to_vec(), 1, OPEN);
-    let mut service = Service::default();
+    let mut service = OutageTracker::default();
     let healed = (0..20_000).step_by(TICK as usize).find(|&now| {
         let mut note = |kind, f| {
             service.note(&OpEvent {

@@ -13,8 +13,8 @@ use partita_checker::{Analysis, Before, Model, Verdict};
 use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
-use super::phases::Setting;
-use super::times::Lap;
+use super::phases::RunContext;
+use super::timings::PhaseTimer;
 use crate::plan::Plan;
 
 /// How long a violation may be explained: as much as a person waits for who knows the verdict. What is not found in this
@@ -25,37 +25,37 @@ const EXPLANATION_LIMIT: Duration = Duration::from_secs(3);
 pub(super) const CHECK: &str = "check";
 
 /// The thread that judges, from outside.
-pub(crate) struct Judging {
+pub(crate) struct OfflineChecker {
     judged: oneshot::Receiver<anyhow::Result<(Arc<History>, Analysis)>>,
     explained: oneshot::Receiver<Analysis>,
-    waiting: Lap,
+    waiting: PhaseTimer,
 }
 
 /// A history, and whether it is linearizable.
-pub(crate) struct Judged {
+pub(crate) struct OfflineResult {
     pub(crate) history: Arc<History>,
     /// Without anomalies.
     pub(crate) analysis: Analysis,
     /// What is still to come from the checker.
     pub(crate) explained: oneshot::Receiver<Analysis>,
     /// Goes on from the last operation to the verdict of the run.
-    pub(crate) waiting: Lap,
+    pub(crate) waiting: PhaseTimer,
 }
 
-impl Judging {
+impl OfflineChecker {
     /// Begins to judge what was recorded, which must be whole.
     ///
     /// # Errors
     /// When there can't be a thread for it.
-    pub(crate) fn begin(setting: &Setting<'_>) -> anyhow::Result<Judging> {
-        let waiting = setting.times.lap("verdict");
+    pub(crate) fn begin(run: &RunContext<'_>) -> anyhow::Result<OfflineChecker> {
+        let waiting = run.times.lap("verdict");
         let (tell_judged, judged) = oneshot::channel();
         let (tell_explained, explained) = oneshot::channel();
-        let model = model(setting)?;
-        let options = checker_options(setting.plan);
-        let patience = Duration::from_millis(setting.plan.checker_time_ms);
-        let path = setting.directory.join("history.jsonl");
-        let (progress, times) = (setting.progress.clone(), setting.times.clone());
+        let model = model(run)?;
+        let options = checker_options(run.plan);
+        let patience = Duration::from_millis(run.plan.checker_time_ms);
+        let path = run.directory.join("history.jsonl");
+        let (progress, times) = (run.progress.clone(), run.times.clone());
         let work = move || {
             let lap = times.lap("reading back");
             let history = match read_history(&path) {
@@ -69,7 +69,7 @@ impl Judging {
                 Ok(judged) => judged,
                 Err(error) if error.is_not_understood() => {
                     let analysis = Analysis {
-                        checker: super::useless::ANSWERS.to_owned(),
+                        checker: super::broken_clients::ANSWERS.to_owned(),
                         model: model.name.to_owned(),
                         verdict: Verdict::NotExercised,
                         reason: format!("nothing could be judged: {error}"),
@@ -100,7 +100,7 @@ impl Judging {
             .name("checker".to_owned())
             .spawn(work)
             .context("can't start the checker's thread")?;
-        Ok(Judging {
+        Ok(OfflineChecker {
             judged,
             explained,
             waiting,
@@ -111,9 +111,9 @@ impl Judging {
     ///
     /// # Errors
     /// When the history can't be read back, makes no sense to the model, or the checker panicked.
-    pub(crate) async fn judged(self) -> anyhow::Result<Judged> {
+    pub(crate) async fn judged(self) -> anyhow::Result<OfflineResult> {
         let (history, analysis) = self.judged.await.context("the checker panicked")??;
-        Ok(Judged {
+        Ok(OfflineResult {
             history,
             analysis,
             explained: self.explained,
@@ -138,8 +138,8 @@ fn read_history(path: &Path) -> anyhow::Result<History> {
 }
 
 /// The model of the workload.
-pub(super) fn model(setting: &Setting<'_>) -> anyhow::Result<&'static Model> {
-    let name = setting.workload.model();
+pub(super) fn model(run: &RunContext<'_>) -> anyhow::Result<&'static Model> {
+    let name = run.workload.model();
     Model::by_name(name).with_context(|| format!("the workload's model `{name}` is not there"))
 }
 

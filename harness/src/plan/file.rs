@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use super::options::FORMAT;
 use super::{FAULTS_MAX, Options, Plan};
-use crate::names;
+use crate::registry;
 
 impl Options {
     /// Parses a `plan.toml`, whatever it asks for.
@@ -80,7 +80,7 @@ impl Plan {
                 self.faults.len()
             );
         }
-        let ground = self.ground(|fault| fault.impossible());
+        let constraints = self.constraints(|fault| fault.impossible());
         let mut ids = BTreeSet::new();
         for (fault, planned) in self.planned() {
             let PlannedFault { id, shape, .. } = planned;
@@ -90,12 +90,12 @@ impl Plan {
             if let Some(late) = late(planned, self.time_limit_ms) {
                 bail!("the fault with the id {id}, `{}:{shape}`, {late}", fault.name());
             }
-            if let Err(wrong) = names::check_settings(fault, &planned.settings) {
+            if let Err(wrong) = registry::check_settings(fault, &planned.settings) {
                 bail!("the fault with the id {id}: settings: {wrong}");
             }
-            let condition = ground.check_condition(planned.when.as_ref());
+            let condition = constraints.check_condition(planned.when.as_ref());
             condition.with_context(|| format!("the fault with the id {id}"))?;
-            ground.kinds(&[format!("{}:{shape}", fault.name())])?;
+            constraints.kinds(&[format!("{}:{shape}", fault.name())])?;
         }
         Ok(())
     }

@@ -11,8 +11,8 @@ use partita_generator::tracks::{self, NoTime, Order};
 use partita_nemesis::fault;
 use serde::{Deserialize, Serialize};
 
-use super::nemesis::{Drawn, Ground};
-use super::written::{Length, faults, milliseconds};
+use super::nemesis::{Constraints, Drawn};
+use super::schedule_values::{Length, faults, milliseconds};
 use super::{FAULTS_MAX, Options};
 
 /// One table: a sequence of faults.
@@ -118,7 +118,7 @@ pub(super) fn draw(
     seed: u64,
     asked: &[Track],
     file: Option<&Path>,
-    ground: &Ground<'_>,
+    constraints: &Constraints<'_>,
     load_ms: u64,
 ) -> anyhow::Result<Drawn> {
     let in_table = |number: usize| {
@@ -133,7 +133,7 @@ pub(super) fn draw(
     // The names of each track's faults in the file.
     let mut listed = Vec::new();
     for (number, track) in (1..).zip(asked) {
-        let resolved = track.resolve(ground, load_ms, &mut drawn.left_out);
+        let resolved = track.resolve(constraints, load_ms, &mut drawn.left_out);
         let (resolved, names) = resolved.with_context(|| in_table(number))?;
         tracks.push(resolved);
         listed.push(names);
@@ -163,7 +163,7 @@ impl Track {
     /// The track that faults are drawn from, and the names of its faults.
     fn resolve(
         &self,
-        ground: &Ground<'_>,
+        constraints: &Constraints<'_>,
         load_ms: u64,
         left_out: &mut BTreeMap<String, String>,
     ) -> anyhow::Result<(tracks::Track, Vec<String>)> {
@@ -171,7 +171,7 @@ impl Track {
             bail!("`faults` is empty; name a fault, or leave the table out");
         }
         // Not each once: a sequence may list a fault twice, in two shapes or in one.
-        let (each, without) = ground.each(&self.faults)?;
+        let (each, without) = constraints.each(&self.faults)?;
         left_out.extend(without);
         if each.is_empty() {
             bail!(
@@ -206,7 +206,7 @@ impl Track {
         for asked in &each {
             fault::check(asked.fault, &self.settings).map_err(|wrong| anyhow!("settings: {wrong}"))?;
         }
-        ground.check_condition(self.when.as_ref())?;
+        constraints.check_condition(self.when.as_ref())?;
         let for_ms = self.lengths_ms(at_ms, until_ms)?;
         let spare = each
             .iter()

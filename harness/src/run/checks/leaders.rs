@@ -48,7 +48,7 @@ impl Claim {
 
 /// The leaders of terms, as far as nodes told.
 #[derive(Debug, Default)]
-pub(super) struct Leaders {
+pub(crate) struct Leaders {
     by_term: BTreeMap<u64, String>,
     /// The first two of one term, in words.
     apart: Option<String>,
@@ -58,7 +58,7 @@ pub(super) struct Leaders {
 
 impl Leaders {
     /// A node has told its status.
-    pub(super) fn hear(&mut self, node: &str, status: &Status) {
+    pub(crate) fn hear(&mut self, node: &str, status: &Status) {
         // A status without a term has 0.
         let leads = status.role == "leader" && status.term > 0;
         if let Some(claim) = self
@@ -92,7 +92,7 @@ impl Leaders {
     }
 
     /// The first two leaders of one term, in words, when nobody is asked any more.
-    pub(super) fn apart(&mut self) -> Option<String> {
+    pub(crate) fn apart(&mut self) -> Option<String> {
         for (node, claim) in std::mem::take(&mut self.claims) {
             if claim.counts(Then::Nothing) {
                 self.note(&node, claim.term);
@@ -115,7 +115,7 @@ impl Leaders {
     ///
     /// # Errors
     /// When the log can't be read.
-    pub(super) fn read(&mut self, node: &str, log: &Path) -> io::Result<()> {
+    pub(crate) fn read(&mut self, node: &str, log: &Path) -> io::Result<()> {
         let mut lines = match File::open(log) {
             Ok(log) => BufReader::new(log),
             // It was never started.

@@ -25,9 +25,9 @@ const FILE: &str = ".steps";
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// The check, while it goes on.
-pub(super) struct Invariants {
+pub(crate) struct Invariants {
     /// Where nodes record their steps.
-    pub(super) file: PathBuf,
+    pub(crate) file: PathBuf,
     is_broken: watch::Receiver<bool>,
     /// Dropped when no more steps come.
     running: mpsc::Sender<()>,
@@ -39,7 +39,7 @@ impl Invariants {
     ///
     /// # Errors
     /// When the file or the thread can't be made.
-    pub(super) fn follow(protocol: ProtocolKind, directory: &Path) -> anyhow::Result<Invariants> {
+    pub(crate) fn follow(protocol: ProtocolKind, directory: &Path) -> anyhow::Result<Invariants> {
         let file = directory.join(FILE);
         let steps = File::create_new(&file).with_context(|| format!("can't create {}", file.display()))?;
         let (running, ended) = mpsc::channel();
@@ -65,7 +65,7 @@ impl Invariants {
     }
 
     /// Ends when an invariant is broken.
-    pub(super) async fn broken(&self) {
+    pub(crate) async fn broken(&self) {
         if self.is_broken.clone().wait_for(|&is| is).await.is_err() {
             std::future::pending().await
         }
@@ -75,7 +75,7 @@ impl Invariants {
     ///
     /// # Errors
     /// When the steps can't be read or repeated.
-    pub(super) async fn finish(self) -> anyhow::Result<Analysis> {
+    pub(crate) async fn finish(self) -> anyhow::Result<Analysis> {
         drop(self.running);
         fs::remove_file(&self.file).with_context(|| format!("can't remove {}", self.file.display()))?;
         let joined = tokio::task::spawn_blocking(|| self.thread.join()).await?;

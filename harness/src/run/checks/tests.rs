@@ -223,7 +223,7 @@ fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
         (None, Verdict::Invalid),
         (Some("new".into()), Verdict::NotExercised),
     ] {
-        let mut unread = Unread::default();
+        let mut unread = FailedReads::default();
         unread.note(&OpEvent {
             key,
             error: Some("HTTP 404".into()),

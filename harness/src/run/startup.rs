@@ -9,10 +9,11 @@ use partita_nemesis::Cluster;
 use partita_nemesis::lab::NetworkKind;
 use partita_targets::{Node, Remark, Target};
 
-use super::operator::Starter;
-use super::phases::Setting;
-use super::watch::Watch;
-use super::{exits, remarks};
+use super::checks::processes;
+use super::node_status::StatusPoller;
+use super::operator::Launcher;
+use super::phases::RunContext;
+use super::remarks;
 
 /// How long one attempt to create what clients need may take, and how long to wait before the next.
 const FOUND_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,44 +35,44 @@ pub(super) enum Start {
 /// # Errors
 /// When they don't: the reason, and the last lines of the logs.
 pub(super) async fn start(
-    setting: &Setting<'_>,
+    run: &RunContext<'_>,
     cluster: &Cluster,
-    starter: &Starter,
-    watch: &Watch,
+    launcher: &Launcher,
+    watch: &StatusPoller,
 ) -> anyhow::Result<Start> {
     let is_attached = cluster.kind() == NetworkKind::Attached;
     for node in 0..cluster.len() {
         if is_attached {
-            starter.attach(node);
+            launcher.attach(node);
         } else {
-            starter.prepare(node)?;
-            cluster.start(node, starter.command(node, partita_targets::Start::Member)?)?;
+            launcher.prepare(node)?;
+            cluster.start(node, launcher.command(node, partita_targets::Start::Member)?)?;
         }
     }
     let has_warned = AtomicBool::new(false);
     let given_up = || {
-        for remark in starter.target.remarks() {
+        for remark in launcher.target.remarks() {
             match remark {
                 Remark::NoStart(why) => return Some(why),
-                Remark::Note(text) if !has_warned.swap(true, Relaxed) => setting.progress.line(&text),
+                Remark::Note(text) if !has_warned.swap(true, Relaxed) => run.progress.line(&text),
                 _ => {}
             }
         }
-        exits::told(cluster).into_iter().next()
+        processes::told(cluster).into_iter().next()
     };
     let founded = async {
         found(
-            &*starter.target,
-            &starter.nodes,
+            &*launcher.target,
+            &launcher.nodes,
             cluster.control_source(),
             given_up,
         )
         .await?;
-        watch.ready(starter.target.start_limit(), given_up).await
+        watch.ready(launcher.target.start_limit(), given_up).await
     };
     let ready = tokio::select! {
         ready = founded => ready,
-        () = setting.progress.interrupted() => return Ok(Start::Interrupted),
+        () = run.progress.interrupted() => return Ok(Start::Interrupted),
     };
     if let Err(why) = ready {
         if is_attached {
@@ -88,8 +89,8 @@ pub(super) async fn start(
             .collect();
         bail!(
             "{} did not start: {why}\n{}{}",
-            setting.target.name(),
-            remarks::of_failed_start(cluster, &starter.target.remarks()),
+            run.target.name(),
+            remarks::of_failed_start(cluster, &launcher.target.remarks()),
             tails.join("\n")
         );
     }

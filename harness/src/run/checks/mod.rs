@@ -1,6 +1,11 @@
 //! The verdict of a run: what the checkers say, whether nodes stood and came back, and whether enough was
 //! done to say so.
 
+pub(super) mod invariants;
+pub(super) mod leaders;
+pub(super) mod processes;
+pub(super) mod replicas;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_checker::{Analysis, Finding, FindingKind, Verdict};
@@ -10,8 +15,8 @@ use partita_reports::run::{Outcomes, Rate, Summary, count_faults};
 use partita_targets::Remark;
 use partita_workloads::Workload;
 
-use super::unread::Unread;
-use super::{remarks, useless};
+use super::failed_reads::FailedReads;
+use super::{broken_clients, remarks};
 use crate::child::INTERRUPTED;
 use crate::plan::Plan;
 
@@ -52,7 +57,7 @@ pub(crate) struct Observed {
     /// Why the cluster did not recover when all faults were healed; none if it did.
     pub(crate) not_recovered: Option<String>,
     /// What could not be read, if that is all that kept it from it.
-    pub(crate) unread: Option<Unread>,
+    pub(crate) unread: Option<FailedReads>,
     /// What was unread when the final reads were given up, because the run was invalid anyway.
     pub(crate) given_up: Option<String>,
 }
@@ -87,13 +92,14 @@ pub(crate) fn judge(
     let is_defined = plan.target.definition().is_some();
     let recovery = if remarks::breach(&observed.remarks).is_some() {
         remarks::recovery()
-    } else if is_defined && observed.unread.is_some() && useless::is_among(plan, history, observed) {
-        useless::recovery()
+    } else if is_defined && observed.unread.is_some() && broken_clients::is_among(plan, history, observed) {
+        broken_clients::recovery()
     } else {
         recovery(observed, history, has_leader)
     };
     // The checker may have found the same, and says it first.
-    let answers = useless::answers(history).filter(|_| linearizability.checker != useless::ANSWERS);
+    let answers =
+        broken_clients::answers(history).filter(|_| linearizability.checker != broken_clients::ANSWERS);
     summary.checks = vec![linearizability];
     summary.checks.extend(answers);
     summary.checks.extend(observed.invariants.clone());
@@ -293,7 +299,7 @@ fn leaders(apart: &Option<String>) -> Analysis {
 
 /// A cluster that does not come back when all faults are gone is a finding, and so is one that stops serving without any.
 fn recovery(observed: &Observed, history: &History, has_leader: bool) -> Analysis {
-    let never_worked = |unread: &Unread| unread.never_worked(history);
+    let never_worked = |unread: &FailedReads| unread.never_worked(history);
     let had_faults = history
         .faults
         .iter()
@@ -357,7 +363,7 @@ fn reason(summary: &Summary) -> String {
             .iter()
             .filter(|check| check.verdict == summary.verdict)
             // Answers that were not understood are why the others had too little to judge.
-            .min_by_key(|check| check.checker != useless::ANSWERS)
+            .min_by_key(|check| check.checker != broken_clients::ANSWERS)
         && summary.verdict != Verdict::Valid
     {
         return check.reason.clone();

@@ -9,7 +9,7 @@ const OUTAGE_MS_MIN: u64 = 500;
 
 /// How writes were served so far. Times are in milliseconds since the start of the run.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Service {
+pub(super) struct OutageTracker {
     /// Writes that have not ended.
     open: u32,
     /// Since when writes were asked for and none was answered.
@@ -24,7 +24,7 @@ pub(super) struct Service {
     last_reads: BTreeMap<String, u64>,
 }
 
-impl Service {
+impl OutageTracker {
     /// An operation began or ended.
     pub(super) fn note(&mut self, event: &OpEvent) {
         let now = event.time / 1_000_000;
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn an_outage_lasts_from_the_first_write_that_waits_to_the_next_answer() {
-        let mut service = Service::default();
+        let mut service = OutageTracker::default();
         let mut note = |ms: u64, kind, f| {
             service.note(&OpEvent {
                 time: ms * 1_000_000,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use partita_checker::{Analysis, Verdict};
 use partita_targets::Checksum;
 
-use super::watch::Watch;
+use crate::run::node_status::StatusPoller;
 
 /// How long nodes may take to reach the same position after the last operation.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -20,16 +20,16 @@ const REMEMBERED: usize = 10_000;
 
 /// What nodes have applied, as they told while they worked. A restart may undo a difference before the states are compared.
 #[derive(Debug, Default)]
-pub(super) struct Applied {
+pub(crate) struct Applied {
     /// The sum of each block by its last position, and the first node that told it.
     blocks: BTreeMap<u64, (String, String)>,
     /// The first difference, in words.
-    pub(super) apart: Option<String>,
+    pub(crate) apart: Option<String>,
 }
 
 impl Applied {
     /// A node has told the sums of some blocks.
-    pub(super) fn note(&mut self, node: &str, sums: Vec<Checksum>) {
+    pub(crate) fn note(&mut self, node: &str, sums: Vec<Checksum>) {
         for Checksum { position, sum } in sums {
             match self.blocks.get(&position) {
                 None => drop(self.blocks.insert(position, (sum, node.to_owned()))),
@@ -48,7 +48,7 @@ impl Applied {
 }
 
 /// Compares all nodes once they are at the same position; `None` if the target has no checksums.
-pub(crate) async fn compare(watch: &Watch, names: &[String]) -> Option<Analysis> {
+pub(crate) async fn compare(watch: &StatusPoller, names: &[String]) -> Option<Analysis> {
     let deadline = tokio::time::Instant::now() + LIMIT;
     loop {
         let told = watch.checksums().await;

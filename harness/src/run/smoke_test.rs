@@ -9,10 +9,10 @@ use partita_nemesis::Cluster;
 use partita_targets::{ClientOptions, ClusterTarget, Completion, Node, Reads, Request};
 
 use super::clients::prefixed;
-use super::operator::Starter;
-use super::phases::{STATUS_TIMEOUT, STOP_LIMIT, Setting, members, network, prefix};
-use super::starting::{self, Start};
-use super::watch::Watch;
+use super::node_status::StatusPoller;
+use super::operator::Launcher;
+use super::phases::{RunContext, STATUS_TIMEOUT, STOP_LIMIT, members, network, prefix};
+use super::startup::{self, Start};
 
 /// What to do to an object of each type that nobody has touched yet: the function, its argument, and the result, or
 /// nothing if it is to be refused.
@@ -91,7 +91,7 @@ const STEPS: &[(&str, Steps)] = &[
 ];
 
 /// One operation that was tried.
-pub(crate) struct Tried {
+pub(crate) struct Attempt {
     pub(crate) object: &'static str,
     /// The node of the client.
     pub(crate) node: String,
@@ -104,42 +104,42 @@ pub(crate) struct Tried {
 }
 
 /// What was seen of the system.
-pub(crate) struct Seen {
+pub(crate) struct SmokeTest {
     /// What each node says of itself.
     pub(crate) nodes: Vec<String>,
-    pub(crate) tried: Vec<Tried>,
+    pub(crate) tried: Vec<Attempt>,
 }
 
 /// Starts the cluster, tries each function, and ends it.
 ///
 /// # Errors
 /// When the nodes do not start, with the ends of their logs, or the harness broke.
-pub(crate) async fn attempt(setting: &Setting<'_>) -> anyhow::Result<Seen> {
-    let cluster = network(setting).await?;
-    let seen = with_cluster(setting, &cluster).await;
+pub(crate) async fn attempt(run: &RunContext<'_>) -> anyhow::Result<SmokeTest> {
+    let cluster = network(run).await?;
+    let seen = with_cluster(run, &cluster).await;
     cluster.stop_all(STOP_LIMIT).await;
     seen
 }
 
-async fn with_cluster(setting: &Setting<'_>, cluster: &Arc<Cluster>) -> anyhow::Result<Seen> {
-    let nodes = Arc::new(members(cluster, setting.plan));
-    let target = setting.target;
+async fn with_cluster(run: &RunContext<'_>, cluster: &Arc<Cluster>) -> anyhow::Result<SmokeTest> {
+    let nodes = Arc::new(members(cluster, run.plan));
+    let target = run.target;
     let observer = target
         .observer(&nodes, cluster.control_source(), STATUS_TIMEOUT)
         .map_err(anyhow::Error::from_boxed)?;
-    let watch = Watch::new(observer, Arc::clone(&nodes), target);
-    let starter = Starter {
+    let watch = StatusPoller::new(observer, Arc::clone(&nodes), target);
+    let launcher = Launcher {
         target: ClusterTarget::new(target),
-        program: setting.program.clone(),
+        program: run.program.clone(),
         other: None,
-        options: setting.options.clone(),
+        options: run.options.clone(),
         nodes: Arc::clone(&nodes),
-        directory: setting.directory.to_owned(),
+        directory: run.directory.to_owned(),
     };
-    if starting::start(setting, cluster, &starter, &watch).await? == Start::Interrupted {
+    if startup::start(run, cluster, &launcher, &watch).await? == Start::Interrupted {
         anyhow::bail!("interrupted while the nodes started");
     }
-    let prefix = prefix(setting.plan);
+    let prefix = prefix(run.plan);
     let mut tried = Vec::new();
     for &(object, steps) in STEPS {
         let offered = target.functions(object);
@@ -147,38 +147,38 @@ async fn with_cluster(setting: &Setting<'_>, cluster: &Arc<Cluster>) -> anyhow::
         for (number, &(f, argument, expected)) in steps.enumerate() {
             // From node to node, so that each is tried.
             let node = number % nodes.len();
-            tried.push(attempt_one(setting, &prefix, &nodes, node, (object, f), argument, expected).await?);
+            tried.push(attempt_one(run, &prefix, &nodes, node, (object, f), argument, expected).await?);
         }
     }
     let answers = watch.look().await;
     let told = nodes.iter().zip(answers).map(|(node, answer)| match answer {
-        Ok(status) if target.has_leader() => format!("{}: {}", node.name, super::watch::state(&status)),
+        Ok(status) if target.has_leader() => format!("{}: {}", node.name, super::node_status::state(&status)),
         Ok(_) => format!("{}: answers", node.name),
         Err(why) => format!("{}: {why}", node.name),
     });
-    Ok(Seen {
+    Ok(SmokeTest {
         nodes: told.collect(),
         tried,
     })
 }
 
 async fn attempt_one(
-    setting: &Setting<'_>,
+    run: &RunContext<'_>,
     prefix: &str,
     nodes: &[Node],
     node: usize,
     (object, f): (&'static str, &'static str),
     argument: &str,
     expected: Option<&str>,
-) -> anyhow::Result<Tried> {
+) -> anyhow::Result<Attempt> {
     let options = ClientOptions {
         object,
         reads: Reads::Linearizable,
-        isolation: setting.plan.isolation,
-        timeout: Duration::from_millis(setting.plan.operation_timeout_ms),
+        isolation: run.plan.isolation,
+        timeout: Duration::from_millis(run.plan.operation_timeout_ms),
     };
     let name = format!("{prefix}check-{object}-{f}-{node}");
-    let mut client = setting
+    let mut client = run
         .target
         .client(nodes, node, &name, options)
         .map_err(|error| anyhow::anyhow!("a client can't be made: {error}"))?;
@@ -186,7 +186,7 @@ async fn attempt_one(
         object.into(),
         serde_json::from_str(argument).context("an argument")?,
     );
-    setting.target.exchanges();
+    run.target.exchanges();
     let completion = client
         .perform(Request {
             f,
@@ -205,12 +205,12 @@ async fn attempt_one(
         || "a refusal (fail), with the value that it saw if it tells one".to_owned(),
         |expected| format!("ok {expected}").trim_end().to_owned(),
     );
-    Ok(Tried {
+    Ok(Attempt {
         object,
         node: nodes[node].name.clone(),
         f,
         completion,
-        exchanges: setting.target.exchanges(),
+        exchanges: run.target.exchanges(),
         expected: (!is_expected).then_some(expected),
     })
 }

@@ -12,7 +12,7 @@ const FREE_BYTES_MIN: u64 = 1 << 20;
 const UNSUPPORTED: &[&str] = &["not supported", "notsup", "unsupported", "inappropriate ioctl"];
 
 /// Why the machine, and not the target, is to blame for nodes that ended; `None` if it isn't.
-pub(super) fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<String> {
+pub(crate) fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<String> {
     let exits = cluster.unexpected_exits();
     let first = exits.first()?;
     if let Some(killed) = exits.iter().find(|exit| exit.exit.signal() == Some(KILLED)) {
@@ -27,7 +27,7 @@ pub(super) fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<Stri
         UNSUPPORTED.iter().any(|name| words.contains(name))
     };
     if exits.iter().all(was_refused)
-        && let Some(refusals) = super::remarks::refusals(cluster)
+        && let Some(refusals) = crate::run::remarks::refusals(cluster)
     {
         return Some(format!(
             "{} ended, saying that something is not supported. {refusals}",
@@ -40,7 +40,7 @@ pub(super) fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<Stri
 }
 
 /// The exits that no fault caused, with the last lines of the logs.
-pub(super) fn told(cluster: &Cluster) -> Vec<String> {
+pub(crate) fn told(cluster: &Cluster) -> Vec<String> {
     let told = |exit: &UnexpectedExit| {
         let lines: Vec<_> = exit.last_words.lines().map(str::trim).collect();
         format!("{}; its log ends: {}", of(exit), lines.join(" | "))

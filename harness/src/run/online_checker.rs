@@ -51,14 +51,14 @@ impl Tap {
 }
 
 /// The thread, and what it has found so far.
-pub(crate) struct Follower {
-    thread: JoinHandle<Followed>,
+pub(crate) struct OnlineChecker {
+    thread: JoinHandle<OnlineResult>,
     alarm: watch::Receiver<Option<Alarm>>,
 }
 
 /// What came of following.
 #[derive(Debug, Default)]
-pub(crate) struct Followed {
+pub(crate) struct OnlineResult {
     /// How many operations' events were followed.
     events: u64,
     /// The first violation.
@@ -73,7 +73,7 @@ pub(crate) struct Followed {
 ///
 /// # Errors
 /// When there can't be a thread for it.
-pub(crate) fn follow(model: &Model, options: &Options) -> std::io::Result<(Tap, Follower)> {
+pub(crate) fn follow(model: &Model, options: &Options) -> std::io::Result<(Tap, OnlineChecker)> {
     let (sender, events) = sync_channel(WAITING_MAX);
     let (tell, alarm) = watch::channel(None);
     let online = Online::new(model, options);
@@ -81,15 +81,15 @@ pub(crate) fn follow(model: &Model, options: &Options) -> std::io::Result<(Tap, 
         .name("online checker".to_owned())
         .spawn(move || work(online, &events, &tell))?;
     let tap = Tap { sender: Some(sender) };
-    Ok((tap, Follower { thread, alarm }))
+    Ok((tap, OnlineChecker { thread, alarm }))
 }
 
 fn work(
     mut online: Online,
     events: &Receiver<(u32, OpEvent)>,
     tell: &watch::Sender<Option<Alarm>>,
-) -> Followed {
-    let mut followed = Followed::default();
+) -> OnlineResult {
+    let mut followed = OnlineResult::default();
     loop {
         let (position, event) = match events.try_recv() {
             Ok(told) => told,
@@ -121,7 +121,7 @@ fn work(
     followed
 }
 
-impl Follower {
+impl OnlineChecker {
     /// Waits for the first violation; for ever, if there is none.
     pub(crate) fn alarm(&self) -> impl Future<Output = Alarm> + Send + 'static {
         let mut alarm = self.alarm.clone();
@@ -143,15 +143,15 @@ impl Follower {
     ///
     /// # Errors
     /// When the checker panicked.
-    pub(crate) async fn finish(self, tap: Option<Tap>, patience: Duration) -> anyhow::Result<Followed> {
+    pub(crate) async fn finish(self, tap: Option<Tap>, patience: Duration) -> anyhow::Result<OnlineResult> {
         let fell_behind = tap.is_none_or(|tap| tap.sender.is_none());
         let began = Instant::now();
         while !self.thread.is_finished() {
             if began.elapsed() > patience {
-                return Ok(Followed {
+                return Ok(OnlineResult {
                     alarm: self.alarm.borrow().clone(),
                     failed: Some("the offline checker was done long before".to_owned()),
-                    ..Followed::default()
+                    ..OnlineResult::default()
                 });
             }
             tokio::time::sleep(PERIOD).await;
@@ -171,7 +171,7 @@ impl Follower {
     }
 }
 
-impl Followed {
+impl OnlineResult {
     /// In words, for the facts of the run.
     pub(crate) fn told(&self) -> String {
         let mut told = match &self.alarm {
@@ -284,9 +284,9 @@ mod tests {
 
     #[test]
     fn a_disagreement_between_the_checkers_is_never_hidden() {
-        let followed = |position| Followed {
+        let followed = |position| OnlineResult {
             keys: vec![(Some("x".into()), standing(position))],
-            ..Followed::default()
+            ..OnlineResult::default()
         };
         let agree = |position, verdict, prefix| followed(position).agree(&analysis(verdict, prefix));
         assert!(agree(None, Verdict::Valid, 0).is_ok());
@@ -318,8 +318,8 @@ mod tests {
     async fn a_verdict_does_not_wait_for_ever() {
         let model = Model::by_name("register").unwrap();
         // The thread goes on for as long as there is a tap.
-        let (_tap, follower) = follow(model, &Options::default()).unwrap();
-        let followed = follower.finish(None, Duration::ZERO).await.unwrap();
+        let (_tap, online) = follow(model, &Options::default()).unwrap();
+        let followed = online.finish(None, Duration::ZERO).await.unwrap();
         assert!(
             followed
                 .told()
@@ -351,7 +351,7 @@ mod tests {
         let model = Model::by_name("register").unwrap();
         let online = Online::new(model, &Options::default());
         let thread = thread::spawn(move || work(online, &events, &tell));
-        let followed = Follower { thread, alarm }
+        let followed = OnlineChecker { thread, alarm }
             .finish(Some(tap), Duration::MAX)
             .await
             .unwrap();

@@ -12,7 +12,7 @@ use super::directory;
 
 /// How much is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
-pub(crate) struct Keep {
+pub(crate) struct Retention {
     /// Keep only so many runs and nights in that directory, the newest, and remove the others
     #[arg(long, value_name = "NUMBER")]
     keep: Option<usize>,
@@ -36,7 +36,7 @@ struct Judged {
 /// What a directory must have in it to be one of ours that is over: what it did, and what came of it.
 const OVER: [(&str, &str); 2] = [("plan.toml", "verdict.json"), ("night.json", "result.json")];
 
-impl Keep {
+impl Retention {
     /// Removes what is too old. Only runs and nights that are over are ever removed, and links never followed. Our own,
     /// if this is the end of one, counts as the newest.
     ///
@@ -151,7 +151,7 @@ mod tests {
         fs::create_dir(runs.join("going-on")).unwrap();
         fs::write(runs.join("going-on/plan.toml"), "").unwrap();
         std::os::unix::fs::symlink(runs.join("old"), runs.join("latest")).unwrap();
-        let keep = |keep, keep_failures| Keep { keep, keep_failures };
+        let keep = |keep, keep_failures| Retention { keep, keep_failures };
         assert!(keep(None, false).remove_old(runs, None).unwrap().is_empty());
         let removed = keep(Some(2), true).remove_old(runs, None).unwrap();
         assert_eq!(removed.len(), 2);
@@ -175,7 +175,7 @@ mod tests {
             file
         };
         let _locks = [lock("own"), lock("taken-up")];
-        let keep = Keep {
+        let keep = Retention {
             keep: Some(2),
             keep_failures: false,
         };

@@ -15,15 +15,15 @@ use partita_targets::{BoxFuture, Checksum, Node, Observer, Status, Target};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::leaders::Leaders;
+use super::checks::leaders::Leaders;
+use super::checks::replicas::Applied;
 use super::recorder::Recorder;
-use super::replicas::Applied;
 
 /// How often nodes are asked: several times within an election timeout.
 const PERIOD: Duration = Duration::from_millis(200);
 
 /// Asks the nodes for their status, and remembers the latest.
-pub(crate) struct Watch {
+pub(crate) struct StatusPoller {
     observer: Box<dyn Observer>,
     cluster: Arc<Vec<Node>>,
     /// Whether a healthy cluster has a leader.
@@ -55,11 +55,11 @@ impl Recording {
     }
 }
 
-impl Watch {
+impl StatusPoller {
     /// No node was asked yet.
     pub(crate) fn new(observer: Box<dyn Observer>, cluster: Arc<Vec<Node>>, target: &dyn Target) -> Self {
         let nodes = cluster.len();
-        Watch {
+        StatusPoller {
             observer,
             cluster,
             has_leader: target.has_leader(),
@@ -260,7 +260,7 @@ impl Watch {
     }
 }
 
-impl fault::Observer for Watch {
+impl fault::Observer for StatusPoller {
     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> {
         Box::pin(async { self.roles_known() })
     }
@@ -276,7 +276,7 @@ impl fault::Observer for Watch {
 
     fn look(&self) -> BoxFuture<'_, Vec<Option<Status>>> {
         Box::pin(async {
-            Watch::look(self)
+            StatusPoller::look(self)
                 .await
                 .into_iter()
                 .map(|answer| answer.ok().map(sorted))
@@ -478,7 +478,7 @@ mod tests {
     #[test]
     fn installed_snapshots_are_counted_across_restarts() {
         let raft = partita_targets::find("raft").unwrap();
-        let watch = Watch::new(Box::new(Nobody), Arc::new(cluster()), raft);
+        let watch = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), raft);
         let tell = |node, installed| {
             let status = Status {
                 snapshots_installed: installed,
@@ -500,7 +500,7 @@ mod tests {
     fn two_leaders_of_one_term_are_seen_where_there_may_be_one() {
         let seen = |target: &str, told: &[(&str, &str, u64)]| {
             let target = partita_targets::find(target).unwrap();
-            let watch = Watch::new(Box::new(Nobody), Arc::new(cluster()), target);
+            let watch = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), target);
             for &(node, role, term) in told {
                 let status = Status {
                     role: role.into(),

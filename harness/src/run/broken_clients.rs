@@ -11,7 +11,7 @@ use partita_reports::run::Summary;
 use partita_targets::Completion;
 use partita_workloads::OK_MIN;
 
-use super::judge::Observed;
+use super::checks::Observed;
 use crate::child::INTERRUPTED;
 use crate::plan::Plan;
 

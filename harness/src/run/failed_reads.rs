@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::{EventType, History, OpEvent, Operation, Outcome, Value};
 
-use super::service::is_answer;
+use super::outages::is_answer;
 
 /// How many keys are named.
 const KEYS_MAX: usize = 3;
 
 /// Follows the final reads.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Unread {
+pub(crate) struct FailedReads {
     /// The failures since each key was last answered.
     keys: BTreeMap<Option<Value>, Failures>,
     /// How many operations succeeded.
@@ -25,7 +25,7 @@ struct Failures {
     errors: BTreeMap<String, u64>,
 }
 
-impl Unread {
+impl FailedReads {
     /// An operation began or ended.
     pub(super) fn note(&mut self, event: &OpEvent) {
         match event.kind {
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn it_names_the_keys_that_are_still_unread_their_nodes_and_the_most_frequent_error() {
-        let mut unread = Unread::default();
+        let mut unread = FailedReads::default();
         for (kind, key, node, error) in [
             (EventType::Info, "r0", "n3", Some("timed out")),
             (EventType::Ok, "r0", "n1", None),

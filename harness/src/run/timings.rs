@@ -7,7 +7,7 @@ use partita_reports::run::Phase;
 
 /// What was measured so far.
 #[derive(Clone)]
-pub(crate) struct Times(Arc<Inner>);
+pub(crate) struct Timings(Arc<Inner>);
 
 struct Inner {
     /// When the command was given.
@@ -16,34 +16,34 @@ struct Inner {
 }
 
 /// A phase that goes on until this is dropped.
-pub(crate) struct Lap {
-    times: Times,
+pub(crate) struct PhaseTimer {
+    times: Timings,
     name: &'static str,
     from: Instant,
 }
 
-impl Times {
+impl Timings {
     /// The command was given at `began`.
-    pub(crate) fn new(began: Instant) -> Times {
-        Times(Arc::new(Inner {
+    pub(crate) fn new(began: Instant) -> Timings {
+        Timings(Arc::new(Inner {
             began,
             phases: Mutex::default(),
         }))
     }
 
     /// A phase begins.
-    pub(crate) fn lap(&self, name: &'static str) -> Lap {
+    pub(crate) fn lap(&self, name: &'static str) -> PhaseTimer {
         self.lap_from(name, Instant::now())
     }
 
     /// The first phase, which began with the command.
-    pub(crate) fn first(&self, name: &'static str) -> Lap {
+    pub(crate) fn first(&self, name: &'static str) -> PhaseTimer {
         self.lap_from(name, self.0.began)
     }
 
-    fn lap_from(&self, name: &'static str, from: Instant) -> Lap {
+    fn lap_from(&self, name: &'static str, from: Instant) -> PhaseTimer {
         let times = self.clone();
-        Lap { times, name, from }
+        PhaseTimer { times, name, from }
     }
 
     /// The phases that are over, in the order in which they began.
@@ -59,7 +59,7 @@ impl Times {
     }
 }
 
-impl Drop for Lap {
+impl Drop for PhaseTimer {
     fn drop(&mut self) {
         let Inner { began, phases } = &*self.times.0;
         let ms = |from: Instant, to: Instant| {
@@ -83,7 +83,7 @@ mod tests {
     #[test]
     fn phases_come_in_the_order_in_which_they_began() {
         let began = Instant::now();
-        let times = Times::new(began);
+        let times = Timings::new(began);
         let whole = times.first("whole");
         drop(times.lap_from("part", began + Duration::from_millis(1)));
         assert_eq!(times.phases().len(), 1);
