@@ -20,6 +20,7 @@ use serde::de::DeserializeOwned;
 
 use crate::plan::{Options, Plan};
 use crate::program;
+use crate::verdict::{CheckKind, EndReason};
 
 /// How long a run may take beside its load and its checker: to start, to recover, to be reported.
 const BESIDE_LOAD: Duration = Duration::from_secs(180);
@@ -33,12 +34,6 @@ const COMPLAINT_BYTES_MAX: usize = 4_000;
 /// The environment variable with the file that GitHub Actions shows as a step's summary.
 pub(crate) const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
-/// How a run ended that somebody broke off.
-pub(crate) const INTERRUPTED: &str = "interrupted";
-
-/// The check of `--invariants`.
-pub(crate) const INVARIANTS: &str = "invariants";
-
 /// What is of interest in the JSON of `partita run`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
@@ -47,7 +42,7 @@ pub(crate) struct Outcome {
     pub(crate) reason: String,
     pub(crate) anomalies: Vec<Anomaly>,
     pub(crate) checks: Vec<Check>,
-    pub(crate) ended: String,
+    pub(crate) ended: EndReason,
     pub(crate) duration_ms: u64,
     pub(crate) ops: BTreeMap<String, Outcomes>,
     pub(crate) rate: Rate,
@@ -73,42 +68,28 @@ struct Refused {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Check {
-    pub(crate) checker: String,
+    pub(crate) checker: CheckKind,
     pub(crate) verdict: Verdict,
 }
 
-/// What can be found by looking at the nodes: properties of safety, whatever a bug is expected to show clients.
-pub(crate) const FOUND_BY_NODES: [&str; 3] =
-    ["replicas disagree", "two leaders in one term", "broken invariant"];
-
-impl Check {
-    /// The name of what was found by looking at the nodes, and not at what clients saw.
-    fn found(&self) -> Option<&'static str> {
-        match self.checker.as_str() {
-            _ if self.verdict != Verdict::Invalid => None,
-            "replicas" => Some(FOUND_BY_NODES[0]),
-            "leaders" => Some(FOUND_BY_NODES[1]),
-            INVARIANTS => Some(FOUND_BY_NODES[2]),
-            _ => None,
-        }
-    }
-}
-
 impl Outcome {
+    /// The checks that found a violation.
+    fn failed(&self) -> impl Iterator<Item = CheckKind> {
+        let failed = self
+            .checks
+            .iter()
+            .filter(|check| check.verdict == Verdict::Invalid);
+        failed.map(|check| check.checker)
+    }
+
     /// Did a step of a node break an invariant of its protocol?
     pub(crate) fn breaks_invariant(&self) -> bool {
-        self.checks
-            .iter()
-            .any(|check| check.checker == INVARIANTS && check.verdict == Verdict::Invalid)
+        self.failed().any(|check| check == CheckKind::Invariants)
     }
 
     /// Is all that is wrong that the cluster did not recover in time? On a busy machine a correct one may need longer.
     pub(crate) fn is_only_late(&self) -> bool {
-        let mut wrong = self
-            .checks
-            .iter()
-            .filter(|check| check.verdict == Verdict::Invalid);
-        self.verdict == Verdict::Invalid && wrong.all(|check| check.checker == "recovery")
+        self.verdict == Verdict::Invalid && self.failed().all(|check| check == CheckKind::Recovery)
     }
 
     /// What was found, by name; in a violation without an anomaly, such as a node that ended by itself, in words.
@@ -117,7 +98,10 @@ impl Outcome {
             return Vec::new();
         }
         let names = self.anomalies.iter().map(|anomaly| anomaly.name.clone());
-        let by_nodes = self.checks.iter().filter_map(Check::found).map(str::to_owned);
+        let by_nodes = self
+            .failed()
+            .filter_map(CheckKind::node_violation)
+            .map(str::to_owned);
         let mut names: Vec<_> = names.chain(by_nodes).collect();
         names.sort();
         names.dedup();
@@ -275,11 +259,12 @@ mod tests {
 
     #[test]
     fn what_is_only_late_is_told_from_what_is_wrong() {
-        let outcome = |wrong: &[&str]| Outcome {
+        use CheckKind::{Linearizability, Recovery};
+        let outcome = |wrong: &[CheckKind]| Outcome {
             verdict: Verdict::Invalid,
-            checks: ["linearizability", "recovery"]
+            checks: [Linearizability, Recovery]
                 .map(|checker| Check {
-                    checker: checker.into(),
+                    checker,
                     verdict: match wrong.contains(&checker) {
                         true => Verdict::Invalid,
                         false => Verdict::Valid,
@@ -288,9 +273,9 @@ mod tests {
                 .into(),
             ..Outcome::default()
         };
-        assert!(outcome(&["recovery"]).is_only_late());
-        assert!(!outcome(&["linearizability"]).is_only_late());
-        assert!(!outcome(&["recovery", "linearizability"]).is_only_late());
+        assert!(outcome(&[Recovery]).is_only_late());
+        assert!(!outcome(&[Linearizability]).is_only_late());
+        assert!(!outcome(&[Recovery, Linearizability]).is_only_late());
         assert!(!Outcome::default().is_only_late());
     }
 

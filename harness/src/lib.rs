@@ -50,6 +50,7 @@ mod cli;
 mod compare;
 mod console;
 mod failure;
+mod files;
 #[cfg(test)]
 mod formats;
 mod html;
@@ -65,6 +66,7 @@ mod shrink;
 mod statistics;
 mod testing;
 mod units;
+mod verdict;
 
 use std::process::ExitCode;
 

@@ -286,6 +286,15 @@ impl Plan {
         asked.collect()
     }
 
+    /// The planned faults of this name, and of this shape if there is one.
+    pub(crate) fn faults_of(
+        &self,
+        (name, shape): (&str, Option<&str>),
+    ) -> impl Iterator<Item = &PlannedFault> {
+        let faults = self.faults.iter();
+        faults.filter(move |fault| fault.fault == name && shape.is_none_or(|shape| fault.shape == shape))
+    }
+
     /// The faults that were asked for by name, not as part of a set.
     pub(crate) fn asked_by_name(&self) -> impl Iterator<Item = &'static dyn Fault> {
         // No set has the name of a fault.
@@ -296,15 +305,10 @@ impl Plan {
 
     /// The faults that were asked for but did not fit into the time limit, in words.
     pub(crate) fn no_time(&self) -> Option<String> {
-        let is_planned = |(name, shape): &(&str, Option<&str>)| {
-            self.faults
-                .iter()
-                .any(|fault| fault.fault == *name && shape.is_none_or(|shape| fault.shape == shape))
-        };
         let mut names: Vec<String> = self
             .asked()
             .into_iter()
-            .filter(|asked| !is_planned(asked))
+            .filter(|&asked| self.faults_of(asked).next().is_none())
             .map(|(name, shape)| shape.map_or(format!("`{name}`"), |shape| format!("`{name}:{shape}`")))
             .collect();
         let last = names.pop().filter(|_| self.is_as_drawn())?;
@@ -326,7 +330,7 @@ impl Plan {
     }
 
     /// Is a fault planned that changes the clocks of nodes?
-    pub(crate) fn bends_clocks(&self) -> bool {
+    pub(crate) fn changes_clocks(&self) -> bool {
         self.planned().any(|(fault, _)| fault.bends_clocks())
     }
 }

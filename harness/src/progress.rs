@@ -8,8 +8,6 @@ use partita_history::{FaultOutcome, FaultPhase, FaultValue, clock};
 use tokio::sync::watch;
 
 use crate::console;
-use crate::run::online_checker::Alarm;
-use crate::run::recorder::{Counts, Recorder};
 use crate::units;
 
 /// Tells how a run goes, on standard error; knows whether it was asked to end.
@@ -20,11 +18,21 @@ struct Inner {
     quiet: bool,
     terminal: bool,
     interrupted: watch::Receiver<bool>,
-    ending: Arc<Mutex<Ending>>,
+    ending: Arc<Mutex<OnInterrupt>>,
+}
+
+/// How many events were recorded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Counts {
+    pub(crate) invoked: u64,
+    pub(crate) ok: u64,
+    pub(crate) fail: u64,
+    pub(crate) info: u64,
+    pub(crate) faults_took: u64,
 }
 
 /// What Ctrl-C does.
-pub(crate) struct Ending {
+pub(crate) struct OnInterrupt {
     /// What the first one does, in words.
     pub(crate) early: &'static str,
     /// What is to be done on the second, before everything ends; gives the exit code.
@@ -33,11 +41,11 @@ pub(crate) struct Ending {
 
 impl Progress {
     /// Listens for Ctrl-C, SIGTERM and SIGHUP from now on: the first ends the load early, the second ends everything at
-    /// once. What else they do may change ([`Progress::end_with`]).
+    /// once. What else they do may change ([`Progress::on_interrupt`]).
     ///
     /// # Errors
     /// When signals can't be listened for.
-    pub(crate) fn new(quiet: bool, ending: Ending) -> io::Result<Self> {
+    pub(crate) fn new(quiet: bool, ending: OnInterrupt) -> io::Result<Self> {
         use tokio::signal::unix::{SignalKind, signal};
         let (told, interrupted) = watch::channel(false);
         let terminal = io::stderr().is_terminal();
@@ -72,12 +80,12 @@ impl Progress {
     }
 
     /// From now on, Ctrl-C does this.
-    pub(crate) fn end_with(&self, ending: Ending) {
+    pub(crate) fn on_interrupt(&self, ending: OnInterrupt) {
         *self.0.ending.lock().unwrap_or_else(PoisonError::into_inner) = ending;
     }
 
-    /// Has this done first when Ctrl-C ends everything at once, until that is [changed](Progress::end_with).
-    pub(crate) fn before_the_end(&self, work: impl Fn() + Send + 'static) {
+    /// Has this done first when Ctrl-C ends everything at once, until that is [changed](Progress::on_interrupt).
+    pub(crate) fn before_exit(&self, work: impl Fn() + Send + 'static) {
         let mut ending = self.0.ending.lock().unwrap_or_else(PoisonError::into_inner);
         let at_once = std::mem::replace(&mut ending.at_once, Box::new(|| 0));
         ending.at_once = Box::new(move || {
@@ -135,13 +143,8 @@ impl Progress {
         }
     }
 
-    /// The online checker saw a violation.
-    pub(crate) fn violation(&self, alarm: &Alarm) {
-        self.line(&alarm.told());
-    }
-
-    /// Tells how much was done, again and again.
-    pub(crate) async fn show(&self, recorder: &Recorder) {
+    /// Shows the time of the run (in nanoseconds) and the counts, again and again.
+    pub(crate) async fn show(&self, counts: impl Fn() -> (u64, Counts)) {
         let period = if self.0.terminal {
             Duration::from_millis(250)
         } else {
@@ -151,7 +154,8 @@ impl Progress {
         ticks.tick().await;
         loop {
             ticks.tick().await;
-            self.for_now(&of_work(recorder.now(), &recorder.counts()));
+            let (time, counts) = counts();
+            self.for_now(&of_work(time, &counts));
         }
     }
 

@@ -20,7 +20,6 @@ use crate::calibrate::schedules::Aimed;
 use crate::calibrate::speedup::{GUIDED, Speedup, UNGUIDED};
 use crate::calibrate::time_to_find;
 use crate::calibrate::trial::{Row, Trial};
-use crate::child;
 use crate::hunt::search::Search;
 use crate::hunt::setting::{Hunt, VARIED};
 use crate::plan::{self, Plan, missing_function};
@@ -378,7 +377,9 @@ fn in_processes(
 
 /// Does a defect, if there is one, lead to this in real processes?
 fn is_expected_in_processes(defect: Option<&Defect>, found: &str) -> bool {
-    defect.is_some_and(|defect| defect.anomalies.contains(&found) || child::FOUND_BY_NODES.contains(&found))
+    defect.is_some_and(|defect| {
+        defect.anomalies.contains(&found) || crate::verdict::CheckKind::is_node_violation(found)
+    })
 }
 
 /// Trials that choose their own faults.

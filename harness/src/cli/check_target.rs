@@ -2,24 +2,24 @@
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::time::{Instant, SystemTime};
+use std::time::Instant;
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use partita_checker::Verdict;
 use partita_history::Outcome;
 use partita_nemesis::lab;
 use partita_targets::{Completion, Options, Target};
 
-use super::{Failure, print, run};
+use super::{Failure, print};
 use crate::plan::{self, Plan};
 use crate::program;
-use crate::progress::{self, Progress};
+use crate::progress::OnInterrupt;
 use crate::registry;
 use crate::run::broken_clients;
-use crate::run::directory;
-use crate::run::phases::RunContext;
+use crate::run::context::RunContext;
+use crate::run::deployment;
+use crate::run::programs::Programs;
 use crate::run::smoke_test::{self, Attempt, SmokeTest};
-use crate::run::timings::Timings;
 
 /// Arguments of `check-target`.
 #[derive(clap::Args)]
@@ -62,11 +62,12 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let target = calm.target;
     let own: Vec<_> = target.faults().iter().map(|fault| fault.name).collect();
     // Asked first, as it tells what is wrong before anything starts.
-    let possible = match (calm.attach.is_empty(), own.is_empty()) {
-        (true, true) => plan("all")?,
-        (true, false) => plan(&format!("all,{}", own.join(",")))?,
-        (false, true) => plan("none")?,
-        (false, false) => plan(&own.join(","))?,
+    let built_in = (!deployment::of(&calm).is_shared()).then_some("all");
+    let faults: Vec<_> = built_in.into_iter().chain(own).collect();
+    let possible = if faults.is_empty() {
+        plan("none")?
+    } else {
+        plan(&faults.join(","))?
     };
     let plan = calm;
     let options = Options {
@@ -74,43 +75,24 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         binary: plan.binary.clone(),
         ..Options::default()
     };
-    let program = match plan.attach.is_empty() {
-        true => target.locate(&options),
-        false => Ok(run::attached_program()),
+    let first = deployment::of(&plan).program(target, &options);
+    let programs = Programs {
+        first: first.map_err(|wrong| Failure::usage(anyhow!(wrong)))?,
+        options,
+        other: None,
     };
-    let program = program.map_err(|wrong| Failure::usage(anyhow!(wrong)))?;
     let folder = std::env::temp_dir().join(format!("partita-check-target-{}", std::process::id()));
     let lab = lab::enter(plan.wishes()).map_err(|error| Failure::Harness(error.into()))?;
-    run::check_lab(&plan, &lab).map_err(Failure::Usage)?;
-    let (directory, lock) = directory::create(&folder, &plan, SystemTime::now()).map_err(Failure::Usage)?;
-    let runtime = tokio::runtime::Runtime::new().context("the controller's threads can't be made")?;
-    let inside = runtime.enter();
-    let ending = progress::Ending {
+    let run = RunContext::new(&plan, programs, lab, &folder, began, true, |_| OnInterrupt {
         early: "ending early",
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
-    };
-    let progress = Progress::new(true, ending).context("signals can't be listened for")?;
-    drop(inside);
-    let run = RunContext {
-        plan: &plan,
-        target,
-        workload: plan.workload,
-        options: &options,
-        program: &program,
-        other: None,
-        lab: &lab,
-        directory: &directory,
-        began,
-        times: &Timings::new(began),
-        progress: &progress,
-    };
-    let seen = runtime.block_on(smoke_test::attempt(&run));
-    let complaints = complaints(&directory);
-    drop(lock);
+    })?;
+    let seen = run.runtime.block_on(smoke_test::attempt(&run));
+    let complaints = complaints(&run.directory);
     // What can't be removed is in nobody's way.
     let _ = std::fs::remove_dir_all(&folder);
     let seen = seen.map_err(Failure::Harness)?;
-    print(&told(target, &program.version, &seen, &possible));
+    print(&told(target, &run.programs.first.version, &seen, &possible));
     let amiss = seen.tried.iter().filter(|tried| tried.expected.is_some()).count();
     if amiss > 0 {
         let is_status = |tried: &Attempt, which: &str| {

@@ -12,7 +12,7 @@ use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
 
 use self::told::{Ended, begins, json, line, text};
-use super::{Failure, last_run, print, run, say, units};
+use super::{Failure, last_run, print, say, units};
 use crate::hunt::confirm::{Confirmed, confirm};
 use crate::hunt::place::Place;
 use crate::hunt::search::{Finding, Search};
@@ -109,7 +109,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             // Whatever is wrong with the options is told before anything is written.
             let plan = Plan::new(arguments.options.clone()).map_err(Failure::Usage)?;
             jobs(asked, &plan)?;
-            run::programs(&plan)?;
+            crate::run::programs::Programs::locate(&plan)?;
             taken_up(arguments).map_err(Failure::Usage)?
         }
     };
@@ -161,7 +161,7 @@ const OURS_A_CORE: usize = 4;
 
 /// How many clusters run at a time. One that has too little of the machine times out instead of working.
 fn jobs(asked: Option<usize>, plan: &Plan) -> Result<usize, Failure> {
-    if plan.attach.is_empty() {
+    if !crate::run::deployment::of(plan).is_shared() {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let usual = match plan.target.is_ours() {
             true => OURS_A_CORE * cores,
@@ -261,9 +261,9 @@ fn stamped(directory: &Path) -> PathBuf {
 }
 
 /// What a second Ctrl-C does. The nodes of an episode end with this process.
-fn at_once(place: &Place) -> progress::Ending {
+fn at_once(place: &Place) -> progress::OnInterrupt {
     let runs = place.runs();
-    progress::Ending {
+    progress::OnInterrupt {
         early: "ending after this episode",
         at_once: Box::new(move || {
             directory::remove_unfinished(&runs);

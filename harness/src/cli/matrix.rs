@@ -10,6 +10,7 @@ use partita_checker::Verdict;
 use super::clean::remove_old;
 use super::{Failure, print, say, simulate, terminal, units};
 use crate::console;
+use crate::files;
 use crate::matrix::cell::{Cell, Kind};
 use crate::matrix::config::{self, Shard};
 use crate::matrix::store::{Night, NightDir, RESULT};
@@ -17,7 +18,6 @@ use crate::matrix::summary::{Tally, telling};
 use crate::matrix::{html, junit, markdown, scheduler};
 use crate::plan;
 use crate::registry;
-use crate::run::directory;
 use crate::run::retention::Retention;
 use crate::units::stamp;
 
@@ -191,7 +191,7 @@ fn write(place: &NightDir, tally: &Tally) -> anyhow::Result<()> {
         ("summary.md", markdown::markdown(place, tally)),
         (RESULT, serde_json::to_string_pretty(&json(place, tally))?),
     ] {
-        directory::write(&place.directory, name, &text)?;
+        files::write(&place.directory, name, &text)?;
     }
     Ok(())
 }
@@ -259,7 +259,7 @@ fn told(place: &NightDir, tally: &Tally) -> String {
 
 /// The size of all files in a directory, in bytes.
 fn size_of(directory: &Path) -> anyhow::Result<u64> {
-    crate::run::directory::size(directory).with_context(|| anyhow!("`{}`", directory.display()))
+    crate::files::size(directory).with_context(|| anyhow!("`{}`", directory.display()))
 }
 
 #[cfg(test)]

@@ -1,29 +1,22 @@
 //! `partita run [TARGET]`: one test.
 
-mod finish;
+mod output;
 
 use std::path::{Path, PathBuf};
-use std::time::{Instant, SystemTime};
+use std::time::Instant;
 
-use anyhow::{Context, anyhow, bail};
-use humantime::format_rfc3339_seconds;
+use anyhow::anyhow;
 use partita_checker::Verdict;
-use partita_nemesis::fault;
-use partita_nemesis::lab::{self, EnterError, Lab, NetworkKind};
+use partita_nemesis::lab::{self, EnterError};
 use partita_reports::run::Summary;
-use partita_targets::{Compatibility, Program, Target};
 
 use super::{Failure, config_file, last_run, say, terminal};
+use crate::files;
 pub(super) use crate::plan::first_line;
 use crate::plan::{Options, Plan};
-use crate::program;
-use crate::progress::Progress;
-use crate::run::directory;
-use crate::run::phases::{self, RunContext};
-use crate::run::timings::Timings;
-
-/// The controller must leave the cores to the nodes.
-const CONTROLLER_THREADS: usize = 2;
+use crate::run::context::RunContext;
+use crate::run::phases;
+use crate::run::programs::Programs;
 
 /// Arguments of `run`: the options that affect the run, and where and how its results appear.
 #[derive(clap::Args)]
@@ -49,7 +42,6 @@ pub(super) struct Arguments {
 
 pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let began = Instant::now();
-    let started = SystemTime::now();
     let quiet = arguments.quiet || arguments.json;
     if arguments.runs_dir.to_str().is_none() {
         return Err(Failure::usage(anyhow!(
@@ -61,7 +53,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         None => Plan::new(arguments.options),
     }
     .map_err(Failure::Usage)?;
-    let (options, program, other) = programs(&plan)?;
+    let programs = Programs::locate(&plan)?;
     tracing_subscriber::fmt()
         .with_max_level(terminal::log_level())
         .with_writer(|| crate::console::Log)
@@ -72,171 +64,32 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         EnterError::Impossible { .. } => Failure::usage(error),
         error => Failure::Harness(error.into()),
     })?;
-    check_lab(&plan, &lab).map_err(Failure::Usage)?;
-    let made = directory::create(&arguments.runs_dir, &plan, started);
-    let (directory, _lock) = made.map_err(Failure::Usage)?;
-    last_run::remember(&directory);
-    let mut summary = Summary {
-        format: partita_reports::run::FORMAT,
-        run: directory
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned(),
-        command: plan.command(&directory.join("plan.toml")),
-        seed: plan.seed,
-        target: plan.target.name().to_owned(),
-        workload: plan.workload.name().to_owned(),
-        defect: plan.defect.map(|defect| defect.name.to_owned()),
-        nodes: plan.nodes.clone(),
-        network: format!("{}: {}", lab.kind(), lab.why()),
-        started: format_rfc3339_seconds(started).to_string(),
-        facts: lab.facts(),
-        ..Summary::default()
-    };
+    let on_interrupt = |directory: &Path| output::without_verdict(directory, quiet);
+    let run = RunContext::new(
+        &plan,
+        programs,
+        lab,
+        &arguments.runs_dir,
+        began,
+        quiet,
+        on_interrupt,
+    )?;
+    last_run::remember(&run.directory);
+    let mut summary = run.summary();
     if config_file::change_runs() {
         summary.command.push_str(" --no-config");
     }
     if !quiet {
-        announce(&plan, &summary, &directory);
+        announce(&plan, &summary, &run.directory);
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(CONTROLLER_THREADS)
-        .enable_all()
-        .build()
-        .context("can't start the controller's threads")?;
-    let inside = runtime.enter();
-    let progress =
-        Progress::new(quiet, finish::without_verdict(&directory, quiet)).context("can't handle signals")?;
-    drop(inside);
-    let times = Timings::new(began);
-    let run = RunContext {
-        plan: &plan,
-        target: plan.target,
-        workload: plan.workload,
-        options: &options,
-        program: &program,
-        other: other.as_ref(),
-        lab: &lab,
-        directory: &directory,
-        began,
-        times: &times,
-        progress: &progress,
-    };
-    let ran = runtime.block_on(phases::run(&run, &mut summary));
-    let ending = finish::Ending {
-        directory: &directory,
+    let ran = run.runtime.block_on(phases::execute(&run, &mut summary));
+    let output = output::Output {
+        run: &run,
         json: arguments.json,
         quiet: arguments.quiet,
         keep_data: arguments.keep_data,
-        times: &times,
-        progress: &progress,
-        runtime: &runtime,
     };
-    ending.finish(summary, ran).map_err(Failure::Harness)
-}
-
-/// Finds the programs that the nodes of a plan run, and the options for them. The second is that of `--binary-b`.
-pub(super) fn programs(plan: &Plan) -> Result<(partita_targets::Options, Program, Option<Program>), Failure> {
-    let options = partita_targets::Options {
-        own_program: program::path()?,
-        binary: plan.binary.clone(),
-        defect: plan.defect.map(|defect| defect.name.to_owned()),
-        snapshot_entries: plan.snapshot_entries,
-        lease_reads: plan.lease_reads,
-        steps: None,
-        isolation: plan.isolation.map(str::to_owned),
-    };
-    let program = match plan.attach.is_empty() {
-        true => locate(plan.target, &options, "--binary")?,
-        false => attached_program(),
-    };
-    let other = other_program(plan, &options, &program)?;
-    Ok((options, program, other))
-}
-
-/// What is known of the program of a cluster that already runs.
-pub(super) fn attached_program() -> Program {
-    Program {
-        path: PathBuf::new(),
-        version: "unknown, because the cluster already ran".to_owned(),
-    }
-}
-
-/// Finds the nodes' program, which an option may have named.
-fn locate(target: &dyn Target, options: &partita_targets::Options, option: &str) -> Result<Program, Failure> {
-    let Some(path) = &options.binary else {
-        return target
-            .locate(options)
-            .map_err(|error| Failure::Harness(anyhow!(error)));
-    };
-    if path.components().count() > 1 && !path.exists() {
-        let path = path.display();
-        return Err(Failure::usage(anyhow!("{option}: there is no file `{path}`")));
-    }
-    target
-        .locate(options)
-        .map_err(|error| Failure::usage(anyhow!("{option}: {error}")))
-}
-
-/// Finds the program of `--binary-b`, and checks that nodes can change to it if that was asked for.
-fn other_program(
-    plan: &Plan,
-    options: &partita_targets::Options,
-    program: &Program,
-) -> Result<Option<Program>, Failure> {
-    let Some(binary) = &plan.binary_b else {
-        return Ok(None);
-    };
-    let options = partita_targets::Options {
-        binary: Some(binary.clone()),
-        ..options.clone()
-    };
-    let other = locate(plan.target, &options, "--binary-b")?;
-    if plan.asked_by_name().any(|fault| fault.needs_other_program()) {
-        let compatibility = Compatibility::of(plan.target, program, &other);
-        compatibility
-            .upgrade
-            .map_err(|why| Failure::usage(anyhow!("--binary-b: {why}")))?;
-    }
-    Ok(Some(other))
-}
-
-/// Checks that everything in the plan is possible in this lab.
-pub(super) fn check_lab(plan: &Plan, lab: &Lab) -> anyhow::Result<()> {
-    for fault in plan.asked_by_name() {
-        if !fault.networks().contains(&lab.kind()) {
-            bail!(
-                "fault `{}` is not possible here: {} ({}); or leave it out",
-                fault.name(),
-                fault::not_over(fault, lab.kind()),
-                lab.why()
-            );
-        }
-    }
-    if plan.target.needs_own_addresses() && lab.kind() == NetworkKind::Proxy {
-        bail!(
-            "target `{}` needs an address for each node, which requires network namespaces, and here: {}",
-            plan.target.name(),
-            lab.why()
-        );
-    }
-    let disk_faults = plan.disk_faults();
-    if !disk_faults.is_empty()
-        && let Some(obstacle) = partita_nemesis::disk::obstacle(lab)
-    {
-        let names = disk_faults.into_iter().collect::<Vec<_>>().join(", ");
-        bail!("{names}: not possible here: {obstacle}; or leave them out of --nemesis");
-    }
-    for (fault, planned) in plan.planned() {
-        if let Some(why) = fault.impossible_with(&planned.settings) {
-            bail!(
-                "fault `{}` is not possible here with these settings: {why}",
-                fault.name()
-            );
-        }
-    }
-    Ok(())
+    output.finish(summary, ran).map_err(Failure::Harness)
 }
 
 /// Says what is about to run, and where its results will be.
@@ -278,7 +131,7 @@ fn json(summary: &Summary, directory: &Path) -> serde_json::Value {
         "tested": summary.tested,
         "snapshots_installed": summary.snapshots_installed,
         "not_exercised": summary.not_exercised,
-        "bytes": directory::size(directory).ok(),
+        "bytes": files::size(directory).ok(),
         "run_dir": directory.display().to_string(),
         "report": directory.join("report.html").display().to_string(),
         "target": summary.target,

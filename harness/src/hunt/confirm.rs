@@ -57,7 +57,7 @@ pub(crate) fn confirm(
         })
     });
     // These runs say no more than the counts do. What stays of them only takes room, and the finding stands.
-    let _ = crate::run::directory::remove(&trials.runs_dir);
+    let _ = crate::files::remove(&trials.runs_dir);
     let small = shrunk.map(|shrunk| {
         let file = directory.join("small-plan.toml");
         let text = toml::to_string(&shrunk.plan).context("can't write the plan as TOML")?;

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 
 use super::corpus::Corpus;
-use crate::run::directory;
+use crate::files;
 
 /// What was learned.
 pub(crate) const FILE: &str = "corpus.json";
@@ -97,7 +97,7 @@ impl Place {
     /// When something can't be written or removed.
     pub(crate) fn save(&mut self) -> anyhow::Result<()> {
         let text = serde_json::to_string(&self.corpus)?;
-        directory::write(&self.directory, FILE, &text)?;
+        files::write(&self.directory, FILE, &text)?;
         self.remove_ended()
             .with_context(|| format!("can't remove old runs in `{}`", self.runs().display()))
     }
@@ -123,7 +123,7 @@ impl Place {
         let kept: BTreeSet<&str> = self.corpus.runs().collect();
         for run in self.ended.extract_if(.., |run| !kept.contains(run.as_str())) {
             // What stays only takes room, which is no reason to end a hunt.
-            let _ = directory::remove(&runs.join(run));
+            let _ = files::remove(&runs.join(run));
         }
         // It may have pointed to one of these.
         let latest = runs.join("latest");

@@ -16,9 +16,10 @@ use super::choice;
 use super::corpus::{Corpus, Found, Lesson, Schedule};
 use super::observations::observe;
 use super::setting::Hunt;
-use crate::child::{self, INTERRUPTED, Outcome};
+use crate::child::{self, Outcome};
 use crate::plan::Plan;
 use crate::run::{directory, message_diagram};
+use crate::verdict::EndReason;
 
 /// After so many episodes in a row that broke, the next one will, too.
 const BROKEN_MAX: usize = 3;
@@ -257,7 +258,7 @@ impl Shared<'_> {
             }));
         }
         // One that was broken off shows less than it would have.
-        if outcome.ended == INTERRUPTED {
+        if outcome.ended == EndReason::Interrupted {
             place.save()?;
             return Ok(None);
         }

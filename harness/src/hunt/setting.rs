@@ -126,7 +126,7 @@ fn space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Result<Space> {
     let usual = plan.nodes.len();
     let mut sizes = BTreeSet::from([usual]);
     // One or two nodes are another kind of system.
-    if is_varied("nodes") && plan.attach.is_empty() && usual >= NODES[0] {
+    if is_varied("nodes") && !crate::run::deployment::of(plan).is_shared() && usual >= NODES[0] {
         sizes.extend(NODES);
     }
     let clusters = sizes.into_iter().map(|nodes| {

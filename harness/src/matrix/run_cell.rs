@@ -7,10 +7,11 @@ use partita_checker::Verdict;
 use serde::Deserialize;
 
 use super::cell::{Attempt, Cell, Done, Kind};
-use crate::child::{self, INTERRUPTED, Outcome};
+use crate::child::{self, Outcome};
 use crate::plan::{Options, command};
 use crate::run::directory;
 use crate::units;
+use crate::verdict::EndReason;
 
 /// The members needed from the JSON of `partita simulate`.
 #[derive(Deserialize)]
@@ -117,7 +118,7 @@ fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Atte
     let patience = child::patience_with(&Options::parse(words)?);
     let outcome: Outcome = child::json(child, patience)?;
     // A violation found before the interruption counts.
-    if outcome.ended == INTERRUPTED && outcome.verdict != Verdict::Invalid {
+    if outcome.ended == EndReason::Interrupted && outcome.verdict != Verdict::Invalid {
         return Ok(None);
     }
     // The nodes' data is large, and useful only to find an unknown bug.

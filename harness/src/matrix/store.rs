@@ -17,6 +17,7 @@ use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
 
 use super::cell::{Cell, Done};
+use crate::files;
 use crate::run::directory;
 
 /// The version of `night.json` and of the cells.
@@ -172,7 +173,7 @@ impl NightDir {
             .to_string_lossy()
             .into_owned();
         let text = serde_json::to_string_pretty(&done)?;
-        directory::write(&self.directory.join("cells"), &name, &text)?;
+        files::write(&self.directory.join("cells"), &name, &text)?;
         self.done.insert(number, done);
         Ok(())
     }

@@ -5,18 +5,15 @@ use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
-use partita_checker::{Analysis, Verdict};
-use partita_history::{History, Operation, Outcome, Value, counted};
+use partita_checker::Verdict;
+use partita_history::{History, Operation, Outcome, counted};
 use partita_reports::run::Summary;
 use partita_targets::Completion;
 use partita_workloads::OK_MIN;
 
-use super::checks::Observed;
-use crate::child::INTERRUPTED;
+use super::observations::Observations;
 use crate::plan::Plan;
-
-/// The check that every read had a result.
-pub(super) const ANSWERS: &str = "answers";
+use crate::verdict::EndReason;
 
 const UNCLEAR: &str = "answers not understood";
 const MOST_FREQUENT: &str = "most frequent error";
@@ -29,7 +26,7 @@ const COMPLAINT_LINES: usize = 15;
 const COMPLAINT_BYTES: u64 = 2_000;
 
 /// The seats of the clients that never succeeded under load.
-fn seats(plan: &Plan, history: &History, observed: &Observed) -> BTreeSet<u64> {
+pub(super) fn never_succeeded(plan: &Plan, history: &History, observed: &Observations) -> BTreeSet<u64> {
     let clients = u64::from(plan.concurrency);
     let mut succeeded: BTreeMap<u64, bool> = BTreeMap::new();
     for operation in history.operations() {
@@ -41,65 +38,15 @@ fn seats(plan: &Plan, history: &History, observed: &Observed) -> BTreeSet<u64> {
     succeeded.into_keys().collect()
 }
 
-/// Did one of the clients never succeed, with faults or without, or not find the result of a read? Then it says nothing of the
-/// system that it could not read in the end, either.
-pub(super) fn is_among(plan: &Plan, history: &History, observed: &Observed) -> bool {
-    !seats(plan, history, observed).is_empty() || without_result(history).next().is_some()
-}
-
-/// What recovery then comes to, where Partita knows the system from a definition alone.
-pub(super) fn recovery() -> Analysis {
-    Analysis {
-        checker: "recovery".into(),
-        verdict: Verdict::NotExercised,
-        reason: "not judged: some clients did not get through, with faults or without; `partita check-target` shows what is \
-                 sent and answered"
-            .into(),
-        ..Analysis::default()
-    }
-}
-
-/// The reads in whose answers no result was found, each with its answer.
-fn without_result(history: &History) -> impl Iterator<Item = (&str, &str)> {
-    let gave_a_value = |operation: &Operation| {
-        let is_empty = matches!(operation.output, Value::List(items) if items.is_empty());
-        operation.outcome == Outcome::Ok
-            && !is_empty
-            && !matches!(operation.output, Value::Null | Value::Int(0))
-    };
-    let proven = history.operations().filter(gave_a_value);
-    let proven: BTreeSet<_> = proven.map(|operation| operation.f).collect();
-    history.operations().filter_map(move |operation| {
-        let error = operation.error?;
-        let answer = match error.strip_prefix(Completion::NO_RESULT_YET) {
-            Some(_) if proven.contains(operation.f) => return None,
-            Some(answer) => answer,
-            None => error.strip_prefix(Completion::NO_RESULT)?,
-        };
-        Some((operation.f, answer.trim_start_matches(": ")))
-    })
-}
-
-/// Such a read may have been the one that shows a violation, so there is no pass. None if there is no such read.
-pub(super) fn answers(history: &History) -> Option<Analysis> {
-    let (f, first) = without_result(history).next()?;
-    let count = without_result(history).filter(|(other, _)| *other == f).count();
-    Some(Analysis {
-        checker: ANSWERS.into(),
-        verdict: Verdict::NotExercised,
-        reason: format!(
-            "the definition is at fault, or its client: no result was found in {} to `{f}`. The first was `{first}`. Say where \
-             the result stands (`value`, `observed`), or that such an answer means that there is nothing (`null`) or is an \
-             error (`info`); `partita check-target` shows what is sent and answered",
-            counted(count as u64, "answer")
-        ),
-        ..Analysis::default()
-    })
-}
-
 /// Adds to a summary that has its verdict how many answers were not understood and, where clients did not get through, what
 /// they said.
-pub(super) fn tell(summary: &mut Summary, plan: &Plan, history: &History, observed: &Observed, run: &Path) {
+pub(super) fn diagnose(
+    summary: &mut Summary,
+    plan: &Plan,
+    history: &History,
+    observed: &Observations,
+    run: &Path,
+) {
     let is_unclear = |operation: &Operation| {
         operation
             .error
@@ -118,10 +65,10 @@ pub(super) fn tell(summary: &mut Summary, plan: &Plan, history: &History, observ
 
     // A load that was cut short had no time to succeed.
     let is_cut_short = summary.verdict == Verdict::Invalid && observed.not_recovered.is_none();
-    if is_cut_short || observed.ended == INTERRUPTED {
+    if is_cut_short || observed.ended == EndReason::Interrupted {
         return;
     }
-    let seats = seats(plan, history, observed);
+    let seats = never_succeeded(plan, history, observed);
     let is_stuck = |operation: &Operation| {
         let is_rare = summary
             .operations
@@ -179,7 +126,7 @@ pub(crate) fn complaints(run: &Path) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use partita_history::{Event, EventType, OpEvent};
+    use partita_history::{Event, EventType, OpEvent, Value};
 
     use super::*;
     use crate::plan::tests::plan;
@@ -195,11 +142,11 @@ mod tests {
     fn a_client_that_never_succeeded_is_known_by_what_it_did_under_load() {
         let mut plan = plan("none");
         plan.concurrency = 2;
-        let observed = Observed {
+        let observed = Observations {
             load_seconds: 1.0,
-            ..Observed::default()
+            ..Observations::default()
         };
-        let useless = |outcomes: &[(u64, u64, EventType)]| {
+        let is_broken = |outcomes: &[(u64, u64, EventType)]| {
             let mut history = History::default();
             for &(process, time, outcome) in outcomes {
                 for kind in [EventType::Invoke, outcome] {
@@ -218,25 +165,25 @@ mod tests {
                     history.push(Event::Op(event)).unwrap();
                 }
             }
-            is_among(&plan, &history, &observed)
+            !never_succeeded(&plan, &history, &observed).is_empty()
         };
         let late = 2_000_000_000;
-        assert!(!useless(&[
+        assert!(!is_broken(&[
             (0, 1, EventType::Ok),
             (1, 2, EventType::Fail),
             (1, 3, EventType::Ok)
         ]));
-        assert!(!useless(&[
+        assert!(!is_broken(&[
             (0, 1, EventType::Ok),
             (1, 2, EventType::Info),
             (3, 3, EventType::Ok)
         ]));
-        assert!(useless(&[
+        assert!(is_broken(&[
             (0, 1, EventType::Ok),
             (1, 2, EventType::Fail),
             (1, 3, EventType::Fail)
         ]));
-        assert!(!useless(&[
+        assert!(!is_broken(&[
             (0, 1, EventType::Ok),
             (4, late, EventType::Ok),
             (5, late, EventType::Fail)

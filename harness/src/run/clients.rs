@@ -2,80 +2,58 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
-use partita_generator::Client;
 use partita_history::{Outcome, Value};
-use partita_targets::{ClientOptions, ClusterTarget, Node, Request};
+use partita_targets::{Client, ClientOptions, ClusterTarget, Node, Request};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::lock;
 use super::operations::Operations;
+use super::outages::is_answer;
 
-/// The clients of a run.
-#[derive(Clone)]
-pub(super) struct Clients {
-    /// The system under test.
+/// Creates clients of one cluster.
+pub(super) struct ClientFactory {
     pub(super) target: ClusterTarget,
-    /// Its nodes.
-    pub(super) cluster: Arc<Vec<Node>>,
-    /// What the names of clients and keys begin with in the cluster, but not in the history.
+    pub(super) nodes: Arc<Vec<Node>>,
+    /// The prefix of the names of clients and keys in the cluster. The history has them without it.
     pub(super) prefix: String,
-    /// How many work at a time.
-    pub(super) concurrency: u32,
-    /// How each works.
     pub(super) options: ClientOptions,
-    /// What they do.
-    pub(super) operations: Arc<Operations>,
-    /// Those that were started before the clock.
-    pub(super) started: ReadyClients,
 }
 
-/// Clients that are ready for their first operation, by process.
-#[derive(Clone)]
-pub(super) struct ReadyClients(Arc<Mutex<BTreeMap<u64, Box<dyn partita_targets::Client>>>>);
+/// Clients by their logical process.
+type ByProcess = BTreeMap<u64, Box<dyn Client>>;
 
-impl ReadyClients {
-    /// Starts the clients of the first processes, and waits until all are ready: a program may need seconds for that.
-    ///
-    /// # Errors
-    /// When one can't be created.
-    pub(super) async fn new(
-        target: &ClusterTarget,
-        cluster: &[Node],
-        prefix: &str,
-        concurrency: u32,
-        options: ClientOptions,
-    ) -> anyhow::Result<ReadyClients> {
-        let mut clients = BTreeMap::new();
+impl ClientFactory {
+    fn create(&self, home: usize, process: u64) -> anyhow::Result<Box<dyn Client>> {
+        let name = format!("{}client-{process}", self.prefix);
+        let client = self.target.client(&self.nodes, home, &name, self.options);
+        client.map_err(|error| anyhow!("can't create a client: {error}"))
+    }
+
+    /// Creates the clients of the first processes, and waits until all are ready: a program may need seconds for that.
+    pub(super) async fn first_clients(&self, concurrency: u32) -> anyhow::Result<ByProcess> {
+        let mut clients = ByProcess::new();
         for number in 0..concurrency {
-            let (process, home) = (u64::from(number), number as usize % cluster.len());
-            clients.insert(process, create(target, cluster, home, prefix, process, options)?);
+            let (process, home) = (u64::from(number), number as usize % self.nodes.len());
+            clients.insert(process, self.create(home, process)?);
         }
         join_all(clients.values_mut().map(|client| client.ready())).await;
-        Ok(ReadyClients(Arc::new(Mutex::new(clients))))
-    }
-
-    fn take(&self, process: u64) -> Option<Box<dyn partita_targets::Client>> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .remove(&process)
+        Ok(clients)
     }
 }
 
-fn create(
-    target: &ClusterTarget,
-    cluster: &[Node],
-    home: usize,
-    prefix: &str,
-    process: u64,
-    options: ClientOptions,
-) -> anyhow::Result<Box<dyn partita_targets::Client>> {
-    let client = target.client(cluster, home, &format!("{prefix}client-{process}"), options);
-    client.map_err(|error| anyhow!("can't create a client: {error}"))
+/// The clients of a run.
+pub(super) struct Clients {
+    pub(super) factory: ClientFactory,
+    /// How many work at a time.
+    pub(super) concurrency: u32,
+    /// Those that were created before the run's clock started.
+    pub(super) ready: Mutex<ByProcess>,
+    pub(super) operations: Operations,
 }
 
 impl Clients {
@@ -84,8 +62,12 @@ impl Clients {
     ///
     /// # Errors
     /// When an event can't be recorded or a client can't be created, which makes the run worthless.
-    pub(super) async fn work(&self, first: u64, stop: &watch::Receiver<bool>) -> anyhow::Result<u64> {
-        let work = |number| worker(self.clone(), number, first, stop.clone());
+    pub(super) async fn work(
+        self: &Arc<Self>,
+        first: u64,
+        stop: &watch::Receiver<bool>,
+    ) -> anyhow::Result<u64> {
+        let work = |number| worker(Arc::clone(self), number, first, stop.clone());
         let mut workers: JoinSet<anyhow::Result<u64>> = (0..self.concurrency).map(work).collect();
         let mut next = first;
         // The first that fails ends all: dropping the set aborts the others.
@@ -99,18 +81,19 @@ impl Clients {
 /// Plays process `first + number`, and after each unknown outcome the one that is `concurrency` later. In the final
 /// reads it also plays one for each further node that it turns to.
 async fn worker(
-    clients: Clients,
+    clients: Arc<Clients>,
     number: u32,
     first: u64,
     mut stop: watch::Receiver<bool>,
 ) -> anyhow::Result<u64> {
-    let (cluster, operations) = (&clients.cluster, &clients.operations);
+    let (factory, operations) = (&clients.factory, &clients.operations);
+    let cluster = &factory.nodes;
     let concurrency = u64::from(clients.concurrency);
     let mut home = number as usize % cluster.len();
     let seat = number / u32::try_from(cluster.len())?;
     let mut next = first + u64::from(number);
     // The processes that can go on, by their node: a new client may have to start or to log in first.
-    let mut idle: BTreeMap<usize, (u64, Box<dyn partita_targets::Client>)> = BTreeMap::new();
+    let mut idle: BTreeMap<usize, (u64, Box<dyn Client>)> = BTreeMap::new();
     loop {
         if *stop.borrow() {
             return Ok(next);
@@ -120,17 +103,8 @@ async fn worker(
             None => {
                 let process = next;
                 next += concurrency;
-                let new = || {
-                    create(
-                        &clients.target,
-                        cluster,
-                        home,
-                        &clients.prefix,
-                        process,
-                        clients.options,
-                    )
-                };
-                (process, clients.started.take(process).map_or_else(new, Ok)?)
+                let ready = lock(&clients.ready).remove(&process);
+                (process, ready.map_or_else(|| factory.create(home, process), Ok)?)
             }
         };
         let turn = async {
@@ -143,15 +117,15 @@ async fn worker(
             () = turn => {}
         }
         let node = client.asks_its_own_node().then_some(cluster[home].name.as_str());
-        let invoked = operations.invoke(Client { process, seat }, node);
+        let invoked = operations.invoke(partita_generator::Client { process, seat }, node);
         let Some(op) = invoked.context(CANNOT_RECORD)? else {
             return Ok(next);
         };
-        let group = Value::Str(clients.prefix.clone());
+        let group = Value::Str(factory.prefix.clone());
         let key = match &op.key {
-            Some(key) => Some(prefixed(&clients.prefix, key)),
+            Some(key) => Some(prefixed(&factory.prefix, key)),
             // Its objects are in its value; see `Request::key`.
-            None => (!clients.prefix.is_empty()).then_some(Cow::Borrowed(&group)),
+            None => (!factory.prefix.is_empty()).then_some(Cow::Borrowed(&group)),
         };
         let request = Request {
             f: op.f,
@@ -161,9 +135,13 @@ async fn worker(
         // `stop` does not cut this short: an operation that was begun is awaited, to its end or its timeout.
         let completion = client.perform(request).await;
         let unknown = completion.outcome == Outcome::Info;
-        let is_refused = completion.error.is_some() && completion.observed.is_none();
+        let answered = is_answer(
+            completion.outcome,
+            completion.observed.is_some(),
+            completion.error.is_some(),
+        );
         // The last client that has something left to read must not keep asking a node that serves nobody.
-        let moves_on = (unknown || is_refused) && operations.are_final();
+        let moves_on = !answered && operations.are_final();
         let recorded = operations.complete(process, op, node, completion);
         recorded.context(CANNOT_RECORD)?;
         // Otherwise the operation may still take effect, so no other may be performed in the name of this process.

@@ -2,12 +2,12 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Context;
 
+use crate::files::{DYING, remove};
 use crate::plan::{Options, Plan};
 use crate::units::stamp;
 
@@ -124,59 +124,6 @@ pub(crate) fn remove_data(run: &Path) -> io::Result<()> {
     removed.into_iter().collect()
 }
 
-/// Removes a file, or a directory with all that nodes have left in it. Links are not followed.
-///
-/// # Errors
-/// When something stays.
-pub(crate) fn remove(path: &Path) -> io::Result<()> {
-    let deadline = Instant::now() + DYING;
-    let mut is_unlocked = false;
-    loop {
-        let removed = match fs::symlink_metadata(path) {
-            Ok(found) if found.is_dir() => fs::remove_dir_all(path),
-            found => found.and_then(|_| fs::remove_file(path)),
-        };
-        let Err(error) = removed else { return Ok(()) };
-        match error.kind() {
-            io::ErrorKind::NotFound => return Ok(()),
-            // A node that is just being killed may still make a file.
-            io::ErrorKind::DirectoryNotEmpty if Instant::now() < deadline => {}
-            io::ErrorKind::PermissionDenied if !is_unlocked => {
-                unlock(path);
-                is_unlocked = true;
-            }
-            _ => return Err(error),
-        }
-    }
-}
-
-/// Lets us change a directory and those in it, as far as they are ours: some systems make their snapshots read-only.
-fn unlock(directory: &Path) {
-    if fs::symlink_metadata(directory).is_ok_and(|found| found.is_dir()) {
-        // Who removes it hears of what stays.
-        let _ = fs::set_permissions(directory, fs::Permissions::from_mode(0o700));
-        for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-            unlock(&entry.path());
-        }
-    }
-}
-
-/// What all files in a directory take, in bytes, but for their holes. Links are not followed, and what can't be looked at in it
-/// counts as nothing.
-pub(crate) fn size(directory: &Path) -> io::Result<u64> {
-    let of = |entry: fs::DirEntry| match entry.metadata().ok()? {
-        found if found.is_dir() => size(&entry.path()).ok(),
-        file => Some(file.len().min(file.blocks() * BLOCK_BYTES)),
-    };
-    Ok(fs::read_dir(directory)?.flatten().filter_map(of).sum())
-}
-
-/// What `stat` counts in, whatever the file system (stat(2)).
-pub(super) const BLOCK_BYTES: u64 = 512;
-
-/// How long a controller that was killed may take to be gone: the kernel lets go of its lock only then.
-const DYING: Duration = Duration::from_secs(2);
-
 /// The runs that began and were killed before they had a verdict. A plan alone is no run.
 pub(crate) fn killed(runs: &Path) -> Vec<PathBuf> {
     let deadline = Instant::now() + DYING;
@@ -213,16 +160,10 @@ pub(crate) fn remove_unfinished(run: &Path) {
     }
 }
 
-/// Writes a file so that it is never seen half written.
-pub(crate) fn write(run: &Path, name: &str, contents: &str) -> anyhow::Result<()> {
-    let new = run.join(format!(".{name}"));
-    fs::write(&new, contents)
-        .and_then(|()| fs::rename(&new, run.join(name)))
-        .with_context(|| format!("`{}` can't be written", run.join(name).display()))
-}
-
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
     use super::*;
 
     #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::{EventType, History, OpEvent, Operation, Outcome, Value};
 
-use super::outages::is_answer;
+use super::outages::is_answer_event;
 
 /// How many keys are named.
 const KEYS_MAX: usize = 3;
@@ -34,11 +34,11 @@ impl FailedReads {
                 self.succeeded += 1;
                 self.keys.remove(&event.key);
             }
-            kind => {
+            EventType::Fail | EventType::Info => {
                 let failures = self.keys.entry(event.key.clone()).or_default();
                 failures.functions.insert(event.f.clone());
                 failures.nodes.extend(event.node.clone());
-                let error = match is_answer(kind, event.observed.is_some(), event.error.is_some()) {
+                let error = match is_answer_event(event) {
                     true => format!("`{}` was refused", event.f),
                     false => event.error.clone().unwrap_or_else(|| "no answer".into()),
                 };
@@ -49,7 +49,7 @@ impl FailedReads {
 
     /// Whether what fails now has never succeeded. Then the client is as likely to blame as the system: it may not
     /// understand "no such key", for example.
-    pub(super) fn never_worked(&self, history: &History) -> bool {
+    pub(super) fn never_succeeded(&self, history: &History) -> bool {
         let is_unread = |operation: &Operation<'_>| {
             let failures = self.keys.get(&operation.key.cloned());
             failures.is_some_and(|failures| failures.functions.contains(operation.f))
@@ -61,7 +61,7 @@ impl FailedReads {
     }
 
     /// What could not be read, as a clause.
-    pub(super) fn in_words(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         let name = |key: &Value| match key {
             Value::Str(name) => name.clone(),
             other => other.to_string(),
@@ -116,7 +116,7 @@ mod tests {
             });
         }
         assert_eq!(
-            unread.in_words(),
+            unread.describe(),
             "key r1 could not be read at n1, n2; 2 of 3 tries ended with: no quorum"
         );
     }

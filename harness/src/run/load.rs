@@ -5,95 +5,77 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use futures_util::future::OptionFuture;
 use partita_nemesis::schedule::Conductor;
 use tokio::sync::watch;
 
-use super::checks::VIOLATION;
-use super::checks::invariants::Invariants;
-use super::directory;
+use super::checks::invariants::InvariantChecker;
+use super::context::RunContext;
+use super::observations::Observations;
 use super::online_checker::{Alarm, OnlineChecker};
 use super::pacing::FaultDriver;
-use super::phases::{LiveCluster, Notes, RunContext};
-use crate::child::INTERRUPTED;
+use super::startup::LiveCluster;
+use crate::files;
 use crate::plan::OnViolation;
+use crate::verdict::EndReason;
 
 /// Runs the load until the time limit, an interruption, or a violation if the plan says so. When this returns, all faults
 /// are healed. Returns the number of the next process.
-pub(super) async fn run(
+pub(super) async fn apply(
     run: &RunContext<'_>,
     live: &LiveCluster,
     online: &OnlineChecker,
-    invariants: Option<&Invariants>,
-    notes: &mut Notes,
+    invariants: Option<&InvariantChecker>,
+    observed: &mut Observations,
 ) -> anyhow::Result<u64> {
     let _lap = run.times.lap("load");
     let cpu_before = cpu();
-    let next = under_faults(run, live, online, invariants, notes).await?;
-    let spent = (cpu() - cpu_before).as_micros();
-    if let Some(each) = spent.checked_div(u128::from(notes.observed.load.invoked)) {
-        notes.fact("controller CPU per operation", format!("{each} us"));
-    }
-    Ok(next)
-}
-
-async fn under_faults(
-    run: &RunContext<'_>,
-    live: &LiveCluster,
-    online: &OnlineChecker,
-    invariants: Option<&Invariants>,
-    notes: &mut Notes,
-) -> anyhow::Result<u64> {
-    let (recorder, observed) = (&live.recorder, &mut notes.observed);
+    let recorder = &live.recorder;
     let (stop, stopped) = watch::channel(false);
     let mut work = {
-        let clients = live.clients.clone();
+        let clients = Arc::clone(&live.clients);
         tokio::spawn(async move { clients.work(0, &stopped).await })
     };
     let mut nemesis = FaultDriver::start(run, live, conductor(run, live));
-    let violated = async {
-        let alarm = online.alarm().await;
-        match run.plan.on_violation {
-            OnViolation::Stop => alarm,
-            OnViolation::Continue => std::future::pending().await,
-        }
-    };
-    let broken = async {
-        match (invariants, run.plan.on_violation) {
-            (Some(invariants), OnViolation::Stop) => invariants.broken().await,
-            _ => std::future::pending().await,
-        }
-    };
-    let mut frozen = Ok(());
-    let early = tokio::select! {
-        () = run.progress.show(recorder) => unreachable!("progress is shown until the load ends"),
-        () = nemesis.until_the_end(online) => { observed.ended = "time limit".into(); None }
-        () = run.progress.interrupted() => { observed.ended = INTERRUPTED.into(); None }
-        () = broken => { observed.ended = VIOLATION.into(); None }
-        alarm = violated => {
+    let stops = run.plan.on_violation == OnViolation::Stop;
+    let broken = OptionFuture::from(invariants.map(InvariantChecker::broken));
+    let (mut saved, mut early) = (Ok(()), None);
+    observed.ended = tokio::select! {
+        () = run.progress.show(|| (recorder.now(), recorder.counts())) => unreachable!("progress is shown until the load ends"),
+        () = nemesis.until_the_end(online) => EndReason::TimeLimit,
+        () = run.progress.interrupted() => EndReason::Interrupted,
+        Some(()) = broken, if stops => EndReason::Violation,
+        alarm = online.alarm(), if stops => {
             // Clients begin nothing new, but faults stay in force until the nodes' state is saved.
             stop.send_replace(true);
-            observed.ended = VIOLATION.into();
-            frozen = freeze(run, live, &alarm).await;
-            None
+            saved = save_violation(run, live, &alarm).await;
+            EndReason::Violation
         }
-        // Clients end before they are told to only if something broke.
-        ended = &mut work => Some(ended),
+        // Clients end by themselves only if something broke.
+        ended = &mut work => {
+            early = Some(ended);
+            EndReason::Unknown
+        }
     };
     observed.load_seconds = recorder.now() as f64 / 1e9;
     observed.load = recorder.counts();
     stop.send_replace(true);
-    let nemesis = nemesis.finish(notes).await;
+    let nemesis = nemesis.finish(observed).await;
     let next = match early {
         Some(ended) => ended,
         None => work.await,
     };
     let next = next.context("the clients panicked")??;
     nemesis?;
-    frozen?;
-    match recorder.broken() {
-        Some(error) => bail!("can't write the history: {error}"),
-        None => Ok(next),
+    saved?;
+    if let Some(error) = recorder.broken() {
+        bail!("can't write the history: {error}");
     }
+    let spent = (cpu() - cpu_before).as_micros();
+    if let Some(each) = spent.checked_div(u128::from(observed.load.invoked)) {
+        observed.fact("controller CPU per operation", format!("{each} us"));
+    }
+    Ok(next)
 }
 
 /// Injects faults into the cluster, and records and shows them.
@@ -111,11 +93,11 @@ fn conductor(run: &RunContext<'_>, live: &LiveCluster) -> Conductor {
 }
 
 /// Saves the state of the nodes while the faults that led to a violation are still in force.
-async fn freeze(run: &RunContext<'_>, live: &LiveCluster, alarm: &Alarm) -> anyhow::Result<()> {
+async fn save_violation(run: &RunContext<'_>, live: &LiveCluster, alarm: &Alarm) -> anyhow::Result<()> {
     let cluster = &live.faults.cluster;
     let logs = (0..cluster.len()).map(|node| {
-        let log = cluster.folder(node).join("node.log");
-        let bytes = std::fs::metadata(log).map_or(0, |log| log.len());
+        let log = run.deployment.log(cluster, node);
+        let bytes = log.and_then(|log| log.metadata().ok()).map_or(0, |log| log.len());
         (cluster.name(node).to_owned(), bytes)
     });
     let moment = serde_json::json!({
@@ -125,10 +107,10 @@ async fn freeze(run: &RunContext<'_>, live: &LiveCluster, alarm: &Alarm) -> anyh
         "position": alarm.violation.position,
         "culprit": alarm.violation.culprit,
         "log_bytes": logs.collect::<BTreeMap<_, _>>(),
-        "nodes": live.watch.statuses(&live.recorder).await,
+        "nodes": live.status.statuses(&live.recorder).await,
     });
     let text = serde_json::to_string_pretty(&moment)?;
-    directory::write(run.directory, "violation.json", &text)
+    files::write(&run.directory, "violation.json", &text)
 }
 
 /// The processor time that the controller has used so far.

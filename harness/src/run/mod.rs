@@ -1,45 +1,51 @@
-//! One run, from the plan to the verdict.
+//! One run, from the plan to the verdict. Start with [`phases::execute`], which has the steps in order.
 //!
-//! ```text
-//! plan -> network and nodes start -> clients work while faults are injected
-//!      -> all faults are healed -> the cluster recovers -> final reads -> checkers -> verdict -> report
-//! ```
-//! Start with [`phases::run`], which shows these steps in order.
-//! - [`startup`]: the nodes form a cluster. [`operator`]: how nodes are started, and what an operator can change.
-//! - [`load`]: clients work while faults are injected. [`clients`]: the clients. [`operations`]: what they do.
-//! - [`pacing`]: faults keep the pace of the system. [`outages`]: whether it serves writes.
-//! - [`recorder`]: every event, in order, on disk before the next depends on it. [`online_checker`]: the online checker.
-//! - [`node_status`]: the status of the nodes. [`checks::processes`]: nodes that ended by themselves.
-//! - [`checks::invariants`]: the steps of our own servers are repeated and checked.
-//! - [`recovery`]: the cluster recovers, and everything is read once more. [`failed_reads`]: what could not be.
-//! - [`checks::replicas`]: the nodes are compared.
-//! - [`offline_checker`]: the history is checked, and violations are explained. [`checks`]: the verdict of the run.
-//! - [`smoke_test`]: a cluster without faults, to try each function once. [`broken_clients`]: clients that don't get through.
-//! - [`message_diagram`]: draws the messages between nodes, if the target recorded them.
-//! - [`directory`]: the run directory. [`sparse_files`]: saves disk space in it. [`retention`]: which old runs are kept.
-//! - [`timings`]: how long each phase took. [`program_checksum`]: which program was tested.
+//! | step | modules |
+//! |---|---|
+//! | before anything starts | [`context`], [`programs`], [`directory`] |
+//! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`operator`]: starts and reconfigures nodes |
+//! | clients work under faults | [`load`], [`clients`], [`operations`], [`recorder`]; [`pacing`] and [`outages`]: when faults come |
+//! | meanwhile | [`online_checker`], [`node_status`], [`timings`]; all that is seen goes into [`observations`] |
+//! | the cluster recovers | [`recovery`], [`failed_reads`], [`teardown`] |
+//! | the verdict | [`offline_checker`] and [`checks`], joined by [`crate::verdict`] |
+//! | after the verdict | [`explanation`], [`broken_clients`], [`remarks`]; [`artifacts`], [`message_diagram`], [`sparse_files`] |
+//!
+//! Beside runs: [`smoke_test`] tries each function once without faults, and [`retention`] removes old runs.
 
+pub(crate) mod artifacts;
 pub(crate) mod broken_clients;
-pub(crate) mod checks;
+mod checks;
 mod clients;
+pub(crate) mod context;
+pub(crate) mod deployment;
 pub(crate) mod directory;
+pub(crate) mod explanation;
 mod failed_reads;
 mod load;
 pub(crate) mod message_diagram;
-pub(crate) mod node_status;
+mod node_status;
+mod observations;
 mod offline_checker;
-pub(crate) mod online_checker;
+mod online_checker;
 mod operations;
 mod operator;
 mod outages;
 mod pacing;
 pub(crate) mod phases;
-mod program_checksum;
-pub(crate) mod recorder;
+pub(crate) mod programs;
+mod recorder;
 mod recovery;
 pub(crate) mod remarks;
 pub(crate) mod retention;
 pub(crate) mod smoke_test;
-pub(crate) mod sparse_files;
+mod sparse_files;
 mod startup;
-pub(crate) mod timings;
+mod teardown;
+mod timings;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Locks even a poisoned mutex: a panic elsewhere must not cost the rest of the history.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -16,26 +16,35 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::checks::leaders::Leaders;
-use super::checks::replicas::Applied;
+use super::checks::replicas::AppliedBlocks;
+use super::lock;
 use super::recorder::Recorder;
+use crate::verdict::CheckResult;
 
 /// How often nodes are asked: several times within an election timeout.
 const PERIOD: Duration = Duration::from_millis(200);
 
-/// Asks the nodes for their status, and remembers the latest.
+/// Asks the nodes for their status, and keeps what it learns.
 pub(crate) struct StatusPoller {
-    observer: Box<dyn Observer>,
+    pub(super) observer: Box<dyn Observer>,
     cluster: Arc<Vec<Node>>,
     /// Whether a healthy cluster has a leader.
     has_leader: bool,
-    last: Mutex<Vec<Option<Status>>>,
-    /// How many snapshots each node has installed since its last start, and the total.
-    installed: Mutex<(Vec<u64>, Option<u64>)>,
-    /// The leader of each term.
-    leaders: Mutex<Leaders>,
-    /// Whether a term that nodes report has at most one.
-    has_one_leader_a_term: bool,
-    applied: Mutex<Applied>,
+    /// Whether a term has at most one leader: by the nodes' status, and by their logs.
+    unique_leader_by_status: bool,
+    unique_leader_by_logs: bool,
+    seen: Mutex<Seen>,
+}
+
+#[derive(Default)]
+struct Seen {
+    /// Each node's latest status, if it answered.
+    last: Vec<Option<Status>>,
+    /// How many snapshots each node has installed since its last start.
+    installed: BTreeMap<usize, u64>,
+    installed_in_all: Option<u64>,
+    leaders: Leaders,
+    applied: AppliedBlocks,
 }
 
 /// Metrics that are being recorded.
@@ -58,72 +67,62 @@ impl Recording {
 impl StatusPoller {
     /// No node was asked yet.
     pub(crate) fn new(observer: Box<dyn Observer>, cluster: Arc<Vec<Node>>, target: &dyn Target) -> Self {
-        let nodes = cluster.len();
+        let seen = Seen {
+            last: vec![None; cluster.len()],
+            ..Seen::default()
+        };
         StatusPoller {
             observer,
             cluster,
             has_leader: target.has_leader(),
-            last: Mutex::new(vec![None; nodes]),
-            installed: Mutex::new((vec![0; nodes], None)),
-            leaders: Mutex::default(),
-            has_one_leader_a_term: target.has_one_leader_a_term(),
-            applied: Mutex::default(),
+            unique_leader_by_status: target.has_one_leader_a_term(),
+            unique_leader_by_logs: target.logs_one_leader_a_term(),
+            seen: Mutex::new(seen),
         }
     }
 
     /// How many snapshots nodes have installed from others, if they report it. The last ones of a killed node may be missing.
     pub(crate) fn snapshots_installed(&self) -> Option<u64> {
-        self.installed.lock().unwrap_or_else(PoisonError::into_inner).1
+        lock(&self.seen).installed_in_all
     }
 
-    fn count_installed(&self, node: usize, status: Option<&Status>) {
-        if let Some(now) = status.and_then(|status| status.snapshots_installed) {
-            let (nodes, all) = &mut *self.installed.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Records a status that was polled.
+    fn note(&self, node: usize, status: &Status) {
+        let mut seen = lock(&self.seen);
+        if let Some(now) = status.snapshots_installed {
+            let before = seen.installed.insert(node, now).unwrap_or(0);
             // A restarted node counts from zero.
-            *all.get_or_insert(0) += now.checked_sub(nodes[node]).unwrap_or(now);
-            nodes[node] = now;
+            *seen.installed_in_all.get_or_insert(0) += now.checked_sub(before).unwrap_or(now);
+        }
+        if self.unique_leader_by_status {
+            seen.leaders.note_status(&self.cluster[node].name, status);
         }
     }
 
-    /// Two nodes that reported being the leader of one term, in words; `None` if there were none, or if that is allowed.
-    pub(crate) fn leaders_apart(&self) -> Option<String> {
-        self.leaders
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .apart()
-    }
-
-    fn note_leader(&self, node: &str, status: Option<&Status>) {
-        if let Some(status) = status.filter(|_| self.has_one_leader_a_term) {
-            let mut leaders = self.leaders.lock().unwrap_or_else(PoisonError::into_inner);
-            leaders.hear(node, status);
-        }
-    }
-
-    /// Has the nodes' logs tell of leaders as well, each in its node's folder.
+    /// Whether every term had at most one leader, by the statuses so far and the logs that are within reach. Returns `None`
+    /// if the target may have several, or nothing shows its leaders.
     ///
     /// # Errors
-    /// When one can't be read.
-    pub(crate) fn read_logs(&self, folder: impl Fn(usize) -> PathBuf) -> anyhow::Result<()> {
-        let mut leaders = self.leaders.lock().unwrap_or_else(PoisonError::into_inner);
+    /// When a log can't be read.
+    pub(super) fn check_leaders(
+        &self,
+        log: impl Fn(usize) -> Option<PathBuf>,
+    ) -> anyhow::Result<Option<CheckResult>> {
+        let leaders = &mut lock(&self.seen).leaders;
+        let mut applies = self.unique_leader_by_status;
         for (at, node) in self.cluster.iter().enumerate() {
-            let log = folder(at).join("node.log");
-            leaders
-                .read(&node.name, &log)
-                .with_context(|| format!("can't read {}", log.display()))?;
+            if let Some(log) = log(at).filter(|_| self.unique_leader_by_logs) {
+                applies = true;
+                let read = leaders.read_log(&node.name, &log);
+                read.with_context(|| format!("can't read {}", log.display()))?;
+            }
         }
-        Ok(())
+        Ok(applies.then(|| leaders.check()))
     }
 
-    /// Two nodes that applied different operations at the same positions, in words, if any did.
-    pub(crate) fn applied_apart(&self) -> Option<String> {
-        let applied = self.applied.lock().unwrap_or_else(PoisonError::into_inner);
-        applied.apart.clone()
-    }
-
-    /// What is missing from the status of the nodes, in words.
-    pub(crate) fn lacks(&self) -> Option<String> {
-        self.observer.lacks()
+    /// Describes two nodes that applied different operations at the same position, if any did.
+    pub(crate) fn divergence(&self) -> Option<String> {
+        lock(&self.seen).applied.divergence.clone()
     }
 
     /// The checksum of each node's state.
@@ -133,15 +132,8 @@ impl StatusPoller {
 
     /// Asks all nodes at once.
     pub(crate) async fn look(&self) -> Vec<Result<Status, String>> {
-        let asked: Vec<_> = (0..self.cluster.len())
-            .map(|node| self.observer.status(node))
-            .collect();
-        let answers = join_all(asked).await;
-        let known = answers
-            .iter()
-            .map(|answer| answer.as_ref().ok().cloned())
-            .collect();
-        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = known;
+        let answers = join_all((0..self.cluster.len()).map(|node| self.observer.status(node))).await;
+        lock(&self.seen).last = answers.iter().map(|answer| answer.clone().ok()).collect();
         answers
     }
 
@@ -157,29 +149,20 @@ impl StatusPoller {
     /// Starts to record metrics.
     pub(super) fn start_recording(self: &Arc<Self>, directory: &Path, recorder: &Arc<Recorder>) -> Recording {
         let (stop, stopped) = watch::channel(false);
-        let (watch, recorder, directory) = (Arc::clone(self), Arc::clone(recorder), directory.to_owned());
-        let task = tokio::spawn(async move { watch.record(&directory, &recorder, stopped).await });
+        let (poller, recorder) = (Arc::clone(self), Arc::clone(recorder));
+        let path = directory.join("metrics.jsonl");
+        let task = tokio::spawn(async move {
+            let file = File::create_new(path).context("can't create metrics.jsonl")?;
+            // Each node is polled separately, so that one that does not answer doesn't delay the others.
+            let polls =
+                (0..poller.cluster.len()).map(|node| poller.poll(node, &file, &recorder, stopped.clone()));
+            try_join_all(polls).await.context("can't write metrics.jsonl")?;
+            Ok(())
+        });
         Recording { stop, task }
     }
 
-    /// Writes metrics until `stop` becomes true. Each node is polled separately, so that one that does not answer doesn't
-    /// delay the others.
-    ///
-    /// # Errors
-    /// When they can't be written.
-    async fn record(
-        &self,
-        directory: &Path,
-        recorder: &Recorder,
-        stop: watch::Receiver<bool>,
-    ) -> anyhow::Result<()> {
-        let file = File::create_new(directory.join("metrics.jsonl")).context("can't create metrics.jsonl")?;
-        let nodes = (0..self.cluster.len()).map(|node| self.follow(node, &file, recorder, stop.clone()));
-        try_join_all(nodes).await.context("can't write metrics.jsonl")?;
-        Ok(())
-    }
-
-    async fn follow(
+    async fn poll(
         &self,
         node: usize,
         mut file: &File,
@@ -194,15 +177,13 @@ impl StatusPoller {
                 _ = ticks.tick() => {}
             }
             let status = self.observer.status(node).await.ok();
-            self.count_installed(node, status.as_ref());
-            self.note_leader(&self.cluster[node].name, status.as_ref());
-            if status.is_some()
-                && let Ok(sums) = self.observer.applied(node).await
-            {
-                let mut applied = self.applied.lock().unwrap_or_else(PoisonError::into_inner);
-                applied.note(&self.cluster[node].name, sums);
+            if let Some(status) = &status {
+                self.note(node, status);
+                if let Ok(sums) = self.observer.applied(node).await {
+                    lock(&self.seen).applied.note(&self.cluster[node].name, sums);
+                }
             }
-            self.last.lock().unwrap_or_else(PoisonError::into_inner)[node].clone_from(&status);
+            lock(&self.seen).last[node].clone_from(&status);
             let metric = metric(recorder.now(), &self.cluster[node].name, status);
             let mut line = serde_json::to_vec(&metric)?;
             line.push(b'\n');
@@ -213,24 +194,24 @@ impl StatusPoller {
     /// Waits until every node answers, and all report the same leader if the target has one.
     ///
     /// # Errors
-    /// After `limit`, with what is wrong; or as soon as `given_up` gives a reason to stop waiting.
+    /// After `limit`, with what is wrong; or as soon as `hopeless` gives a reason to stop waiting.
     pub(crate) async fn ready(
         &self,
         limit: Duration,
-        given_up: impl Fn() -> Option<String>,
+        hopeless: impl Fn() -> Option<String>,
     ) -> Result<(), String> {
         let deadline = tokio::time::Instant::now() + limit;
         loop {
             let answers = self.look().await;
-            match amiss(&self.cluster, &answers, self.has_leader) {
+            match unhealthy(&self.cluster, &answers, self.has_leader) {
                 None => return Ok(()),
-                Some(amiss) if tokio::time::Instant::now() >= deadline => {
+                Some(unhealthy) if tokio::time::Instant::now() >= deadline => {
                     let states = states(&self.cluster, &answers);
-                    return Err(format!("after {} s: {amiss} ({states})", limit.as_secs()));
+                    return Err(format!("after {} s: {unhealthy} ({states})", limit.as_secs()));
                 }
                 Some(_) => {}
             }
-            if let Some(why) = given_up() {
+            if let Some(why) = hopeless() {
                 return Err(why);
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -240,7 +221,7 @@ impl StatusPoller {
     /// The role of every node that answered the last question. If several claim to lead, only the one with the highest term is
     /// the leader.
     fn roles_known(&self) -> BTreeMap<String, String> {
-        let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = &lock(&self.seen).last;
         let leading = last
             .iter()
             .flatten()
@@ -295,7 +276,7 @@ fn sorted(mut status: Status) -> Status {
 }
 
 /// Why the cluster is not healthy; `None` if it is.
-fn amiss(cluster: &[Node], answers: &[Result<Status, String>], has_leader: bool) -> Option<String> {
+fn unhealthy(cluster: &[Node], answers: &[Result<Status, String>], has_leader: bool) -> Option<String> {
     let silent = cluster
         .iter()
         .zip(answers)
@@ -421,7 +402,7 @@ mod tests {
     #[test]
     fn a_cluster_is_whole_when_all_know_one_leader_and_all_members() {
         let all = Some(&["n1", "n2", "n3"][..]);
-        let look = |answers: [Result<Status, String>; 3]| amiss(&cluster(), &answers, true);
+        let look = |answers: [Result<Status, String>; 3]| unhealthy(&cluster(), &answers, true);
         assert_eq!(look([says("n1", all), says("n1", all), says("n1", all)]), None);
         assert_eq!(
             look([says("n1", None), says("n1", None), says("n1", None)]),
@@ -429,8 +410,8 @@ mod tests {
             "not every target tells"
         );
         let told = |answers, expected: &str| {
-            let amiss = look(answers).unwrap_or_default();
-            assert!(amiss.contains(expected), "{amiss}");
+            let unhealthy = look(answers).unwrap_or_default();
+            assert!(unhealthy.contains(expected), "{unhealthy}");
         };
         let fewer = Some(&["n1", "n3"][..]);
         told(
@@ -478,29 +459,29 @@ mod tests {
     #[test]
     fn installed_snapshots_are_counted_across_restarts() {
         let raft = partita_targets::find("raft").unwrap();
-        let watch = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), raft);
+        let poller = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), raft);
         let tell = |node, installed| {
             let status = Status {
                 snapshots_installed: installed,
                 ..Status::default()
             };
-            watch.count_installed(node, Some(&status));
+            poller.note(node, &status);
         };
         tell(0, None);
-        assert_eq!(watch.snapshots_installed(), None, "nobody has told");
+        assert_eq!(poller.snapshots_installed(), None, "nobody has told");
         for installed in [0, 2, 2, 3, 1] {
             tell(0, Some(installed));
         }
         tell(1, Some(5));
-        watch.count_installed(1, None);
-        assert_eq!(watch.snapshots_installed(), Some(3 + 1 + 5));
+        tell(1, None);
+        assert_eq!(poller.snapshots_installed(), Some(3 + 1 + 5));
     }
 
     #[test]
     fn two_leaders_of_one_term_are_seen_where_there_may_be_one() {
         let seen = |target: &str, told: &[(&str, &str, u64)]| {
             let target = partita_targets::find(target).unwrap();
-            let watch = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), target);
+            let poller = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), target);
             for &(node, role, term) in told {
                 let status = Status {
                     role: role.into(),
@@ -508,10 +489,13 @@ mod tests {
                     ..Status::default()
                 };
                 for _ in 0..2 {
-                    watch.note_leader(node, Some(&status));
+                    poller.note(cluster().iter().position(|it| it.name == node).unwrap(), &status);
                 }
             }
-            watch.leaders_apart()
+            match poller.check_leaders(|_| None).unwrap() {
+                Some(CheckResult::Invalid(why)) => Some(why),
+                _ => None,
+            }
         };
         let fine = [
             ("n1", "leader", 1),

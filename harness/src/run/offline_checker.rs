@@ -13,7 +13,7 @@ use partita_checker::{Analysis, Before, Model, Verdict};
 use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
-use super::phases::RunContext;
+use super::context::RunContext;
 use super::timings::PhaseTimer;
 use crate::plan::Plan;
 
@@ -69,7 +69,7 @@ impl OfflineChecker {
                 Ok(judged) => judged,
                 Err(error) if error.is_not_understood() => {
                     let analysis = Analysis {
-                        checker: super::broken_clients::ANSWERS.to_owned(),
+                        checker: crate::verdict::CheckKind::Answers.name().to_owned(),
                         model: model.name.to_owned(),
                         verdict: Verdict::NotExercised,
                         reason: format!("nothing could be judged: {error}"),

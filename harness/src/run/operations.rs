@@ -1,16 +1,16 @@
 //! Which operations clients perform, and when.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use partita_generator::pace::Pace;
 use partita_generator::{Client, Generator, Op, Random, UntilOk, random};
 use partita_history::{EventType, OpEvent, Outcome};
 use partita_targets::Completion;
-use partita_workloads::Workload;
 
 use super::failed_reads::FailedReads;
+use super::lock;
 use super::online_checker::Tap;
 use super::recorder::Recorder;
 use crate::plan::Plan;
@@ -30,18 +30,18 @@ struct Inner {
     rng: Random,
     tap: Option<Tap>,
     /// None before the final reads.
-    unread: Option<FailedReads>,
+    failed_reads: Option<FailedReads>,
 }
 
 impl Operations {
     /// The operations of the workload, at the plan's rate.
-    pub(super) fn new(plan: &Plan, workload: &dyn Workload, recorder: Arc<Recorder>, tap: Tap) -> Operations {
+    pub(super) fn new(plan: &Plan, recorder: Arc<Recorder>, tap: Tap) -> Operations {
         let inner = Inner {
-            generator: workload.generator_with(&plan.settings()),
+            generator: plan.workload.generator_with(&plan.settings()),
             pace: Pace::new(plan.seed, plan.rate),
             rng: random(plan.seed, "operations"),
             tap: Some(tap),
-            unread: None,
+            failed_reads: None,
         };
         Operations {
             recorder,
@@ -52,28 +52,21 @@ impl Operations {
     /// When the next operation is to begin.
     pub(super) fn next_begin(&self) -> Instant {
         let now = self.recorder.now();
-        let begin = self.lock().pace.next(now);
+        let begin = lock(&self.inner).pace.next(now);
         self.recorder.moment(begin)
     }
 
     /// Draws an operation for `client` and records that it begins now; `None` when there are no more.
     pub(super) fn invoke(&self, client: Client, node: Option<&str>) -> io::Result<Option<Op>> {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         let inner = &mut *inner;
         let Some(op) = inner.generator.next(client, &mut inner.rng) else {
             return Ok(None);
         };
         let invocation = OpEvent {
-            index: 0,
-            time: 0,
-            process: client.process,
-            kind: EventType::Invoke,
-            f: op.f.to_owned(),
             key: op.key.clone(),
-            value: op.value.clone(),
-            observed: None,
             node: node.map(str::to_owned),
-            error: None,
+            ..OpEvent::new(client.process, EventType::Invoke, op.f, op.value.clone())
         };
         inner.record(&self.recorder, invocation)?;
         Ok(Some(op))
@@ -87,57 +80,48 @@ impl Operations {
         node: Option<&str>,
         completion: Completion,
     ) -> io::Result<()> {
+        let kind = match completion.outcome {
+            Outcome::Ok => EventType::Ok,
+            Outcome::Fail => EventType::Fail,
+            Outcome::Info => EventType::Info,
+        };
         let completion = OpEvent {
-            index: 0,
-            time: 0,
-            process,
-            kind: match completion.outcome {
-                Outcome::Ok => EventType::Ok,
-                Outcome::Fail => EventType::Fail,
-                Outcome::Info => EventType::Info,
-            },
-            f: op.f.to_owned(),
             key: op.key,
-            value: completion.value,
             observed: completion.observed,
             node: completion.node.or_else(|| node.map(str::to_owned)),
             error: completion.error,
+            ..OpEvent::new(process, kind, op.f, completion.value)
         };
-        self.lock().record(&self.recorder, completion)
+        lock(&self.inner).record(&self.recorder, completion)
     }
 
     /// From now on, gives out the workload's final operations, at the pace given.
     pub(super) fn finally(&self, pace: Pace) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         let generator = std::mem::replace(&mut inner.generator, Box::new(UntilOk::new([], 0)));
         inner.generator = generator.finally();
         inner.pace = pace;
-        inner.unread = Some(FailedReads::default());
+        inner.failed_reads = Some(FailedReads::default());
     }
 
     /// From now on, operations begin at this pace.
     pub(super) fn set_pace(&self, pace: Pace) {
-        self.lock().pace = pace;
+        lock(&self.inner).pace = pace;
     }
 
     /// Looks at the final reads; `None` if they have not begun.
-    pub(super) fn unread<T>(&self, look: impl FnOnce(&FailedReads) -> T) -> Option<T> {
-        self.lock().unread.as_ref().map(look)
+    pub(super) fn failed_reads<T>(&self, look: impl FnOnce(&FailedReads) -> T) -> Option<T> {
+        lock(&self.inner).failed_reads.as_ref().map(look)
     }
 
     /// Whether the final reads have begun.
     pub(super) fn are_final(&self) -> bool {
-        self.lock().unread.is_some()
+        lock(&self.inner).failed_reads.is_some()
     }
 
     /// Ends the reports to the online checker, and returns the tap.
     pub(super) fn untap(&self) -> Option<Tap> {
-        self.lock().tap.take()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        // A panic elsewhere must not cost us the rest of the history.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.inner).tap.take()
     }
 }
 
@@ -145,8 +129,8 @@ impl Inner {
     fn record(&mut self, recorder: &Recorder, event: OpEvent) -> io::Result<()> {
         let event = recorder.operation(event)?;
         self.generator.update(&event);
-        if let Some(unread) = &mut self.unread {
-            unread.note(&event);
+        if let Some(failed_reads) = &mut self.failed_reads {
+            failed_reads.note(&event);
         }
         if let Some(tap) = &mut self.tap {
             tap.tell(event.index, event);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -12,10 +12,11 @@ use partita_nemesis::fault::Administrator;
 use partita_nemesis::{Cluster, CommandSpec};
 use partita_targets::{
     self as targets, BoxFuture, Change, Changed, ClusterTarget, CommandFault, Compatibility, Downgrade,
-    FaultCommands, Node, Options, Program, Start,
+    FaultCommands, Node, Program, Start,
 };
 
-use super::directory;
+use super::programs::Programs;
+use super::{directory, lock};
 
 /// How long one change may take. It may have to wait for an election.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -29,10 +30,7 @@ const ATTEMPTS: usize = 10;
 /// How the nodes of a run are started.
 pub(crate) struct Launcher {
     pub(crate) target: ClusterTarget,
-    pub(crate) program: Program,
-    /// The program that `upgrade` changes nodes to.
-    pub(crate) other: Option<Program>,
-    pub(crate) options: Options,
+    pub(crate) programs: Programs,
     pub(crate) nodes: Arc<Vec<Node>>,
     /// The run directory.
     pub(crate) directory: PathBuf,
@@ -44,16 +42,16 @@ impl Launcher {
     /// # Errors
     /// When the target has none.
     pub(crate) fn command(&self, node: usize, start: Start) -> anyhow::Result<CommandSpec> {
-        let other = self.other.as_ref();
+        let other = self.programs.other.as_ref();
         let other = other.map(|program| self.command_of(program, node, start));
         Ok(CommandSpec {
             other: other.transpose()?.map(Box::new),
-            ..self.command_of(&self.program, node, start)?
+            ..self.command_of(&self.programs.first, node, start)?
         })
     }
 
     fn command_of(&self, program: &Program, node: usize, start: Start) -> anyhow::Result<CommandSpec> {
-        let (options, nodes) = (&self.options, &self.nodes);
+        let (options, nodes) = (&self.programs.options, &self.nodes);
         let data = self.data(node);
         let command = self
             .target
@@ -84,20 +82,16 @@ impl Launcher {
             .with_context(|| format!("failed to write into {}", data.display()))
     }
 
-    /// Tells the target about a node that already runs.
-    pub(crate) fn attach(&self, node: usize) {
-        self.target.attach(&self.nodes[node], &self.data(node));
-    }
-
     /// Which changes to the other program the nodes support.
     fn compatibility(&self) -> Compatibility {
-        let other = self.other.as_ref();
+        let other = self.programs.other.as_ref();
         other.map_or(Compatibility::FULL, |other| {
-            Compatibility::of(&*self.target, &self.program, other)
+            Compatibility::of(&*self.target, &self.programs.first, other)
         })
     }
 
-    fn data(&self, node: usize) -> PathBuf {
+    /// A node's data directory.
+    pub(super) fn data(&self, node: usize) -> PathBuf {
         directory::node_directory(&self.directory, &self.nodes[node].name).join("data")
     }
 }
@@ -138,15 +132,15 @@ impl Operator {
     }
 
     /// Removes a node. Its program may then end by itself, if the target's programs do.
-    async fn dismiss(&self, node: usize) -> Changed {
+    async fn remove_member(&self, node: usize) -> Changed {
         if self.launcher.target.ends_when_removed() {
             self.cluster.excuse(node, Some("it was removed from the cluster"));
         }
         let changed = self.change(Change::Remove(node)).await;
         match changed {
-            Changed::Done | Changed::Unknown(_) => drop(self.perhaps_removed().insert(node)),
+            Changed::Done | Changed::Unknown(_) => drop(lock(&self.perhaps_removed).insert(node)),
             // Unless an earlier request may still take effect.
-            Changed::Rejected(_) if !self.perhaps_removed().contains(&node) => {
+            Changed::Rejected(_) if !lock(&self.perhaps_removed).contains(&node) => {
                 self.cluster.excuse(node, None)
             }
             Changed::Rejected(_) => {}
@@ -154,13 +148,7 @@ impl Operator {
         changed
     }
 
-    fn perhaps_removed(&self) -> MutexGuard<'_, BTreeSet<usize>> {
-        self.perhaps_removed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
-    async fn lose(&self, node: usize) -> anyhow::Result<usize> {
+    async fn lose_disk(&self, node: usize) -> anyhow::Result<usize> {
         let data = self.launcher.data(node);
         let files = files(&data)?;
         let wiped = wipe(data).await;
@@ -170,7 +158,7 @@ impl Operator {
         Ok(files)
     }
 
-    async fn anew(&self, node: usize) -> anyhow::Result<i32> {
+    async fn restart_empty(&self, node: usize) -> anyhow::Result<i32> {
         let command = self.launcher.command(node, Start::Joining)?;
         // This comes first, because another fault may start the node at any moment, and must not start it as a member.
         self.cluster.set_command(node, command.clone());
@@ -185,7 +173,7 @@ impl Operator {
             self.launcher.prepare(node)?;
             // If another fault has started the node meanwhile, it may have read the old data.
             if let Some(pid) = self.cluster.start(node, command.clone())? {
-                self.perhaps_removed().remove(&node);
+                lock(&self.perhaps_removed).remove(&node);
                 self.cluster.excuse(node, None);
                 return Ok(pid);
             }
@@ -200,7 +188,7 @@ impl Administrator for Operator {
     }
 
     fn remove(&self, node: usize) -> BoxFuture<'_, Changed> {
-        Box::pin(self.dismiss(node))
+        Box::pin(self.remove_member(node))
     }
 
     fn settling(&self) -> Duration {
@@ -235,7 +223,7 @@ impl Administrator for Operator {
 
     fn allow_downgrade(&self) -> BoxFuture<'_, Result<Option<String>, String>> {
         Box::pin(async move {
-            let program = &self.launcher.program;
+            let program = &self.launcher.programs.first;
             match (self.launcher.compatibility().downgrade, &self.administrator) {
                 (Downgrade::Free, _) => Ok(None),
                 (Downgrade::OnRequest, Some(administrator)) => {
@@ -251,11 +239,15 @@ impl Administrator for Operator {
     }
 
     fn wipe(&self, node: usize) -> BoxFuture<'_, Result<usize, String>> {
-        Box::pin(async move { self.lose(node).await.map_err(|error| format!("{error:#}")) })
+        Box::pin(async move { self.lose_disk(node).await.map_err(|error| format!("{error:#}")) })
     }
 
     fn start_anew(&self, node: usize) -> BoxFuture<'_, Result<i32, String>> {
-        Box::pin(async move { self.anew(node).await.map_err(|error| format!("{error:#}")) })
+        Box::pin(async move {
+            self.restart_empty(node)
+                .await
+                .map_err(|error| format!("{error:#}"))
+        })
     }
 }
 

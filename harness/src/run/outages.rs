@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use partita_history::{EventType, OpEvent};
+use partita_history::{EventType, OpEvent, Outcome};
 
 /// From this length on, a time in which writes wait is an outage, in milliseconds.
 const OUTAGE_MS_MIN: u64 = 500;
@@ -40,7 +40,7 @@ impl OutageTracker {
             return;
         }
         self.open = self.open.saturating_sub(1);
-        if is_answer(event.kind, event.observed.is_some(), event.error.is_some()) {
+        if is_answer_event(event) {
             let outage = self.outage(now);
             if outage > 0 {
                 self.past_outages += outage;
@@ -82,8 +82,17 @@ impl OutageTracker {
 }
 
 /// Whether the system did its part: it did what it was asked for, or said that the state of the object forbids it.
-pub(super) fn is_answer(kind: EventType, has_observed: bool, has_error: bool) -> bool {
-    kind == EventType::Ok || kind == EventType::Fail && (has_observed || !has_error)
+pub(super) fn is_answer(outcome: Outcome, has_observed: bool, has_error: bool) -> bool {
+    outcome == Outcome::Ok || outcome == Outcome::Fail && (has_observed || !has_error)
+}
+
+pub(super) fn is_answer_event(event: &OpEvent) -> bool {
+    let outcome = match event.kind {
+        EventType::Ok => Outcome::Ok,
+        EventType::Fail => Outcome::Fail,
+        _ => Outcome::Info,
+    };
+    is_answer(outcome, event.observed.is_some(), event.error.is_some())
 }
 
 #[cfg(test)]

@@ -3,12 +3,14 @@
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 
+use super::lock;
 use super::outages::OutageTracker;
+use crate::progress::Counts;
 
 /// Records events, and counts them.
 ///
@@ -28,16 +30,6 @@ struct Inner {
     counts: Counts,
     service: OutageTracker,
     broken: Option<String>,
-}
-
-/// How many events were recorded.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counts {
-    pub(crate) invoked: u64,
-    pub(crate) ok: u64,
-    pub(crate) fail: u64,
-    pub(crate) info: u64,
-    pub(crate) faults_took: u64,
 }
 
 impl Recorder {
@@ -70,7 +62,7 @@ impl Recorder {
 
     /// Records that a client's operation began or ended now. Sets the event's index and time, and returns it.
     pub(crate) fn operation(&self, mut event: OpEvent) -> io::Result<OpEvent> {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         (event.index, event.time) = (inner.index, self.now());
         inner.service.note(&event);
         let event = Event::Op(event);
@@ -84,7 +76,7 @@ impl Recorder {
     /// Records a phase of a fault. The nemesis has to heal the fault even if this fails, so the error is kept for
     /// [`Recorder::broken`].
     pub(crate) fn fault(&self, f: &str, value: FaultValue) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         let inner = &mut *inner;
         let event = FaultEvent {
             index: inner.index,
@@ -102,22 +94,17 @@ impl Recorder {
 
     /// Why an event could not be recorded; `None` if all were.
     pub(crate) fn broken(&self) -> Option<String> {
-        self.lock().broken.clone()
+        lock(&self.inner).broken.clone()
     }
 
     /// How many events were recorded so far.
     pub(crate) fn counts(&self) -> Counts {
-        self.lock().counts
+        lock(&self.inner).counts
     }
 
     /// How writes were served so far.
     pub(super) fn service(&self) -> OutageTracker {
-        self.lock().service.clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        // A panic elsewhere must not cost us the rest of the history.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.inner).service.clone()
     }
 }
 

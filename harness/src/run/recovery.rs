@@ -9,11 +9,13 @@ use partita_nemesis::fault::{self, Capability};
 use partita_nemesis::schedule;
 use tokio::sync::watch;
 
-use super::checks::VIOLATION;
+use super::context::RunContext;
 use super::failed_reads::FailedReads;
+use super::observations::Observations;
 use super::online_checker::OnlineChecker;
-use super::phases::{LiveCluster, Notes, RunContext};
+use super::startup::LiveCluster;
 use crate::plan::OnViolation;
+use crate::verdict::EndReason;
 
 /// How often nodes are restarted that ended because of what a fault left behind.
 const RESTART_EVERY: Duration = Duration::from_secs(1);
@@ -24,27 +26,27 @@ const FINAL_RATE: f64 = 200.0;
 const GRACE: Duration = Duration::from_secs(3);
 
 /// Lets the cluster recover, and reads everything. `next` is the number of the next process.
-pub(super) async fn run(
+pub(super) async fn heal_and_read(
     run: &RunContext<'_>,
     live: &LiveCluster,
     online: &OnlineChecker,
     next: u64,
-    notes: &mut Notes,
+    observed: &mut Observations,
 ) -> anyhow::Result<()> {
     let mut violated = pin!(violated(run, live, online));
     tokio::select! {
-        recovered = recover(run, live, notes) => recovered?,
+        recovered = recover(run, live, observed) => recovered?,
         () = &mut violated => {
-            notes.observed.ended = VIOLATION.into();
+            observed.ended = EndReason::Violation;
             return Ok(());
         }
     }
-    final_reads(run, live, online, next, violated, notes).await
+    final_reads(run, live, online, next, violated, observed).await
 }
 
 /// Ends soon after the run is certainly invalid, if it is to stop then. A cluster that others use must recover all the same.
 async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) {
-    if run.plan.on_violation != OnViolation::Stop || !run.plan.attach.is_empty() {
+    if run.plan.on_violation != OnViolation::Stop || run.deployment.is_shared() {
         return std::future::pending().await;
     }
     let ended = async {
@@ -60,7 +62,11 @@ async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineCheck
 }
 
 /// Heals everything that is not healed yet, and waits until the cluster is healthy.
-async fn recover(run: &RunContext<'_>, live: &LiveCluster, notes: &mut Notes) -> anyhow::Result<()> {
+async fn recover(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    observed: &mut Observations,
+) -> anyhow::Result<()> {
     run.progress.phase("recovering");
     let _lap = run.times.lap("recovery");
     let recovering = Instant::now();
@@ -68,9 +74,7 @@ async fn recover(run: &RunContext<'_>, live: &LiveCluster, notes: &mut Notes) ->
     cluster.final_heal()?;
     if run.plan.asked().iter().any(|(name, _)| changes_members(name)) {
         let done = fault::restore_members(&live.faults).await;
-        if !done.is_empty() {
-            notes.fact("members restored", done.join("; "));
-        }
+        observed.list("members restored", &done);
     }
     let restarting = async {
         loop {
@@ -85,8 +89,8 @@ async fn recover(run: &RunContext<'_>, live: &LiveCluster, notes: &mut Notes) ->
         true => run.target.recovery_limit(),
         false => GRACE,
     };
-    notes.observed.not_recovered = tokio::select! {
-        ready = live.watch.ready(limit, || None) => ready.err(),
+    observed.not_recovered = tokio::select! {
+        ready = live.status.ready(limit, || None) => ready.err(),
         error = restarting => return Err(error.into()),
     };
     // A node that ended by itself is a finding. Anything else that isn't as before is our own failure.
@@ -96,7 +100,7 @@ async fn recover(run: &RunContext<'_>, live: &LiveCluster, notes: &mut Notes) ->
         bail!("not everything was healed: {}", amiss.join("; "));
     }
     let took = recovering.elapsed().as_millis();
-    notes.fact("recovery time", format!("{took} ms"));
+    observed.fact("recovery time", format!("{took} ms"));
     Ok(())
 }
 
@@ -121,7 +125,7 @@ async fn final_reads(
     online: &OnlineChecker,
     next: u64,
     violated: impl Future<Output = ()>,
-    notes: &mut Notes,
+    observed: &mut Observations,
 ) -> anyhow::Result<()> {
     run.progress.phase("final reads");
     let _lap = run.times.lap("final reads");
@@ -129,18 +133,17 @@ async fn final_reads(
     operations.finally(Pace::new(run.plan.seed, FINAL_RATE));
     let (stop, stopped) = watch::channel(false);
     let limit = run.target.recovery_limit();
-    let observed = &mut notes.observed;
     let is_certain = || {
         observed.not_recovered.is_some()
             || online.is_alarmed()
             || !live.faults.cluster.unexpected_exits().is_empty()
     };
     let stalled = async {
-        let period = GRACE.max(live.clients.options.timeout);
+        let period = GRACE.max(live.clients.factory.options.timeout);
         loop {
-            let before = operations.unread(|unread| unread.succeeded);
+            let before = operations.failed_reads(|unread| unread.succeeded);
             tokio::time::sleep(period).await;
-            if is_certain() && before == operations.unread(|unread| unread.succeeded) {
+            if is_certain() && before == operations.failed_reads(|unread| unread.succeeded) {
                 return;
             }
         }
@@ -155,14 +158,14 @@ async fn final_reads(
     };
     stop.send_replace(true);
     work.await?;
-    let unread = operations.unread(FailedReads::clone).unwrap_or_default();
+    let unread = operations.failed_reads(FailedReads::clone).unwrap_or_default();
     match unfinished {
         Unfinished::Late if observed.not_recovered.is_none() => {
-            observed.not_recovered = Some(format!("after {} s {}", limit.as_secs(), unread.in_words()));
-            observed.unread = Some(unread);
+            observed.not_recovered = Some(format!("after {} s {}", limit.as_secs(), unread.describe()));
+            observed.failed_reads = Some(unread);
         }
-        Unfinished::Late | Unfinished::Stalled => observed.given_up = Some(unread.in_words()),
-        Unfinished::Violated => observed.ended = VIOLATION.into(),
+        Unfinished::Late | Unfinished::Stalled => observed.given_up = Some(unread.describe()),
+        Unfinished::Violated => observed.ended = EndReason::Violation,
     }
     Ok(())
 }

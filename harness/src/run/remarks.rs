@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use partita_checker::{Analysis, Verdict};
+use partita_checker::Verdict;
 use partita_nemesis::Cluster;
 use partita_reports::run::Summary;
 use partita_targets::Remark;
 
+use super::explanation::DOUBT;
+use crate::verdict::BREACH;
+
 /// The facts that hold them.
-pub(super) const BREACH: &str = "against the protocol";
 const NOTE: &str = "note";
 const HINT: &str = "hint";
 
@@ -50,16 +52,6 @@ fn joined(remarks: &[Remark], text: impl Fn(&Remark) -> Option<&String>) -> Opti
     (!texts.is_empty()).then(|| texts.join(" "))
 }
 
-/// What recovery comes to after a breach: who is not understood can't be seen to recover.
-pub(super) fn recovery() -> Analysis {
-    Analysis {
-        checker: "recovery".into(),
-        verdict: Verdict::NotExercised,
-        reason: "not judged, because a node did not keep to the protocol".into(),
-        ..Analysis::default()
-    }
-}
-
 /// Puts them among the facts of a run whose verdict is known.
 pub(super) fn record(summary: &mut Summary, remarks: &[Remark]) {
     let notes = joined(remarks, |remark| match remark {
@@ -70,14 +62,14 @@ pub(super) fn record(summary: &mut Summary, remarks: &[Remark]) {
         Remark::Hint(text) if summary.verdict == Verdict::Invalid => Some(text),
         _ => None,
     });
-    for (name, text) in [(BREACH, breach(remarks)), (HINT, hints), (NOTE, notes)] {
+    for (name, text) in [(HINT, hints), (NOTE, notes)] {
         summary.facts.extend(text.map(|text| (name.to_owned(), text)));
     }
 }
 
 /// Those that the verdict's own sentence does not hold, for the terminal.
 pub(crate) fn shown(summary: &Summary) -> impl Iterator<Item = (&'static str, &String)> {
-    let facts = [BREACH, HINT, NOTE, super::checks::DOUBT].into_iter();
+    let facts = [BREACH, HINT, NOTE, DOUBT].into_iter();
     let facts = facts.filter_map(|name| Some((name, summary.facts.get(name)?)));
     facts.filter(|(_, text)| !summary.reason.contains(*text))
 }

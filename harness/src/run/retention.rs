@@ -8,7 +8,7 @@ use std::time::SystemTime;
 use partita_checker::Verdict;
 use serde::Deserialize;
 
-use super::directory;
+use crate::files;
 
 /// How much is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
@@ -29,7 +29,7 @@ pub(crate) struct Removed {
 
 /// Of a verdict, what is of interest here.
 #[derive(Deserialize)]
-struct Judged {
+struct StoredVerdict {
     verdict: Verdict,
 }
 
@@ -75,7 +75,7 @@ impl Retention {
 
 /// Removes it, unless somebody has taken it up in the meantime. The size it had.
 fn remove(path: &Path) -> io::Result<Option<u64>> {
-    let Some((plan, result)) = files(path) else {
+    let Some((plan, result)) = plan_and_result(path) else {
         return Ok(None);
     };
     // Held until all is gone, so that nobody can take it up.
@@ -83,13 +83,13 @@ fn remove(path: &Path) -> io::Result<Option<u64>> {
     if lock.try_lock().is_err() || !result.is_file() {
         return Ok(None);
     }
-    let bytes = directory::size(path)?;
-    directory::remove(path)?;
+    let bytes = files::size(path)?;
+    files::remove(path)?;
     Ok(Some(bytes))
 }
 
 /// What it did and what came of it, if it is a run or a night that came to something.
-fn files(path: &Path) -> Option<(PathBuf, PathBuf)> {
+fn plan_and_result(path: &Path) -> Option<(PathBuf, PathBuf)> {
     OVER.iter()
         .map(|(plan, result)| (path.join(plan), path.join(result)))
         .find(|(plan, result)| plan.is_file() && result.is_file())
@@ -98,14 +98,14 @@ fn files(path: &Path) -> Option<(PathBuf, PathBuf)> {
 /// When a run or a night was over, and its verdict, if it can be read; nothing of one that goes on, and of what is
 /// neither.
 fn ended(path: &Path) -> Option<(SystemTime, Option<Verdict>)> {
-    let (plan, result) = files(path)?;
+    let (plan, result) = plan_and_result(path)?;
     // Whoever is at it holds its lock.
     File::open(plan).ok()?.try_lock_shared().ok()?;
     let when = fs::metadata(&result)
         .and_then(|metadata| metadata.modified())
         .ok()?;
     let text = fs::read_to_string(result).ok()?;
-    let judged: Option<Judged> = serde_json::from_str(&text).ok();
+    let judged: Option<StoredVerdict> = serde_json::from_str(&text).ok();
     Some((when, judged.map(|judged| judged.verdict)))
 }
 

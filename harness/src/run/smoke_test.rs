@@ -1,18 +1,16 @@
 //! A cluster without faults, on which each function is tried once: does Partita understand the system?
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
 use partita_history::{Outcome, Value};
 use partita_nemesis::Cluster;
-use partita_targets::{ClientOptions, ClusterTarget, Completion, Node, Reads, Request};
+use partita_targets::{ClientOptions, Completion, Reads, Request};
 
 use super::clients::prefixed;
-use super::node_status::StatusPoller;
+use super::context::RunContext;
 use super::operator::Launcher;
-use super::phases::{RunContext, STATUS_TIMEOUT, STOP_LIMIT, members, network, prefix};
-use super::startup::{self, Start};
+use super::{node_status, startup, teardown};
 
 /// What to do to an object of each type that nobody has touched yet: the function, its argument, and the result, or
 /// nothing if it is to be refused.
@@ -115,31 +113,17 @@ pub(crate) struct SmokeTest {
 /// # Errors
 /// When the nodes do not start, with the ends of their logs, or the harness broke.
 pub(crate) async fn attempt(run: &RunContext<'_>) -> anyhow::Result<SmokeTest> {
-    let cluster = network(run).await?;
+    let cluster = run.deployment.connect(run.plan, &run.lab, &run.directory).await?;
     let seen = with_cluster(run, &cluster).await;
-    cluster.stop_all(STOP_LIMIT).await;
+    cluster.stop_all(teardown::STOP_LIMIT).await;
     seen
 }
 
-async fn with_cluster(run: &RunContext<'_>, cluster: &Arc<Cluster>) -> anyhow::Result<SmokeTest> {
-    let nodes = Arc::new(members(cluster, run.plan));
-    let target = run.target;
-    let observer = target
-        .observer(&nodes, cluster.control_source(), STATUS_TIMEOUT)
-        .map_err(anyhow::Error::from_boxed)?;
-    let watch = StatusPoller::new(observer, Arc::clone(&nodes), target);
-    let launcher = Launcher {
-        target: ClusterTarget::new(target),
-        program: run.program.clone(),
-        other: None,
-        options: run.options.clone(),
-        nodes: Arc::clone(&nodes),
-        directory: run.directory.to_owned(),
-    };
-    if startup::start(run, cluster, &launcher, &watch).await? == Start::Interrupted {
-        anyhow::bail!("interrupted while the nodes started");
-    }
-    let prefix = prefix(run.plan);
+async fn with_cluster(run: &RunContext<'_>, cluster: &Cluster) -> anyhow::Result<SmokeTest> {
+    let started = startup::start_nodes(run, cluster, None).await?;
+    let (launcher, status) = started.context("interrupted while the nodes started")?;
+    let Launcher { target, nodes, .. } = &launcher;
+    let prefix = run.deployment.key_prefix();
     let mut tried = Vec::new();
     for &(object, steps) in STEPS {
         let offered = target.functions(object);
@@ -147,12 +131,12 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &Arc<Cluster>) -> anyhow::R
         for (number, &(f, argument, expected)) in steps.enumerate() {
             // From node to node, so that each is tried.
             let node = number % nodes.len();
-            tried.push(attempt_one(run, &prefix, &nodes, node, (object, f), argument, expected).await?);
+            tried.push(attempt_one(run, &prefix, &launcher, node, (object, f), argument, expected).await?);
         }
     }
-    let answers = watch.look().await;
+    let answers = status.look().await;
     let told = nodes.iter().zip(answers).map(|(node, answer)| match answer {
-        Ok(status) if target.has_leader() => format!("{}: {}", node.name, super::node_status::state(&status)),
+        Ok(status) if target.has_leader() => format!("{}: {}", node.name, node_status::state(&status)),
         Ok(_) => format!("{}: answers", node.name),
         Err(why) => format!("{}: {why}", node.name),
     });
@@ -165,7 +149,7 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &Arc<Cluster>) -> anyhow::R
 async fn attempt_one(
     run: &RunContext<'_>,
     prefix: &str,
-    nodes: &[Node],
+    Launcher { target, nodes, .. }: &Launcher,
     node: usize,
     (object, f): (&'static str, &'static str),
     argument: &str,
@@ -178,15 +162,14 @@ async fn attempt_one(
         timeout: Duration::from_millis(run.plan.operation_timeout_ms),
     };
     let name = format!("{prefix}check-{object}-{f}-{node}");
-    let mut client = run
-        .target
+    let mut client = target
         .client(nodes, node, &name, options)
-        .map_err(|error| anyhow::anyhow!("a client can't be made: {error}"))?;
+        .map_err(|error| anyhow::anyhow!("can't create a client: {error}"))?;
     let (key, value): (Value, Value) = (
         object.into(),
         serde_json::from_str(argument).context("an argument")?,
     );
-    run.target.exchanges();
+    target.exchanges();
     let completion = client
         .perform(Request {
             f,
@@ -210,7 +193,7 @@ async fn attempt_one(
         node: nodes[node].name.clone(),
         f,
         completion,
-        exchanges: run.target.exchanges(),
+        exchanges: target.exchanges(),
         expected: (!is_expected).then_some(expected),
     })
 }

@@ -24,26 +24,28 @@ const ZEROS_MAX: i64 = 64 << 20;
 ///
 /// # Errors
 /// The first file that can't be looked at or changed, after all others. A file system that can't do it is none.
-pub(crate) fn dig(directory: &Path) -> io::Result<()> {
-    let dug: Vec<_> = fs::read_dir(directory)?.map(|entry| dig_entry(&entry?)).collect();
-    dug.into_iter().collect()
+pub(crate) fn punch_holes(directory: &Path) -> io::Result<()> {
+    let punched: Vec<_> = fs::read_dir(directory)?
+        .map(|entry| punch_entry(&entry?))
+        .collect();
+    punched.into_iter().collect()
 }
 
-fn dig_entry(entry: &fs::DirEntry) -> io::Result<()> {
+fn punch_entry(entry: &fs::DirEntry) -> io::Result<()> {
     let found = entry.metadata()?;
     if found.is_dir() {
-        return dig(&entry.path());
+        return punch_holes(&entry.path());
     }
-    if !found.is_file() || found.blocks() * super::directory::BLOCK_BYTES < LEAST {
+    if !found.is_file() || found.blocks() * crate::files::BLOCK_BYTES < LEAST {
         return Ok(());
     }
-    match dig_file(&OpenOptions::new().read(true).write(true).open(entry.path())?) {
+    match punch_file(&OpenOptions::new().read(true).write(true).open(entry.path())?) {
         Err(Errno::EOPNOTSUPP | Errno::ENOSYS | Errno::EINVAL) => Ok(()),
-        dug => Ok(dug?),
+        punched => Ok(punched?),
     }
 }
 
-fn dig_file(file: &File) -> Result<(), Errno> {
+fn punch_file(file: &File) -> Result<(), Errno> {
     let flags = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
     let end = lseek(file, 0, Whence::SeekEnd)?;
     let mut at = 0;
@@ -107,7 +109,7 @@ mod tests {
         }
         let taken = || fs::metadata(&path).unwrap().blocks() * 512;
         assert!(taken() >= length as u64 / 2, "nothing was reserved");
-        dig(home.path()).unwrap();
+        punch_holes(home.path()).unwrap();
         assert!(fs::read(&path).unwrap() == expected, "its bytes are another's");
         assert!(taken() < 1 << 20, "{} bytes are still taken", taken());
     }

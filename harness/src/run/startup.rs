@@ -1,119 +1,217 @@
-//! The start of a cluster.
+//! Brings up hosts and network, starts the nodes, and waits until they form a healthy cluster.
 
-use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use anyhow::bail;
-use partita_nemesis::Cluster;
-use partita_nemesis::lab::NetworkKind;
-use partita_targets::{Node, Remark, Target};
+use anyhow::{Context, anyhow};
+use humantime::format_rfc3339_micros;
+use partita_nemesis::{Cluster, PortRole, disk, fault};
+use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
 
 use super::checks::processes;
+use super::clients::{ClientFactory, Clients};
+use super::context::RunContext;
 use super::node_status::StatusPoller;
-use super::operator::Launcher;
-use super::phases::RunContext;
-use super::remarks;
+use super::observations::Observations;
+use super::online_checker::Tap;
+use super::operations::Operations;
+use super::operator::{Launcher, Operator};
+use super::recorder::Recorder;
 
-/// How long one attempt to create what clients need may take, and how long to wait before the next.
-const FOUND_TIMEOUT: Duration = Duration::from_secs(2);
-const FOUND_PAUSE: Duration = Duration::from_millis(50);
-/// How many lines of a node's log are shown when it does not start.
-const TAIL_LINES: usize = 15;
+/// How long a node may take to report its status.
+const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long one attempt to initialize the cluster may take, and how long to wait before the next.
+const INITIALIZE_TIMEOUT: Duration = Duration::from_secs(2);
+const INITIALIZE_PAUSE: Duration = Duration::from_millis(50);
 
-/// How the start of a cluster went.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Start {
-    /// The nodes are a healthy cluster.
-    Ready,
-    /// The run was interrupted before that.
-    Interrupted,
+/// The fact that says what is missing from the nodes' status.
+const STATUS: &str = "status of the nodes";
+
+/// Creates the network, and the disks and clocks that the planned faults need.
+pub(super) async fn prepare_hosts(
+    run: &RunContext<'_>,
+    observed: &mut Observations,
+) -> anyhow::Result<Arc<Cluster>> {
+    let plan = run.plan;
+    for (name, text) in run.programs.facts() {
+        observed.fact(name, text);
+    }
+    let left_out = plan.left_out.iter().map(|(fault, why)| format!("{fault}: {why}"));
+    observed.list("left out of the faults", &Vec::from_iter(left_out));
+    let cluster = run.deployment.connect(plan, &run.lab, &run.directory).await?;
+    let for_healing = Arc::downgrade(&cluster);
+    run.progress.before_exit(move || {
+        if let Some(cluster) = for_healing.upgrade() {
+            cluster.let_go();
+        }
+    });
+    if !plan.disk_faults().is_empty() {
+        let options = disk::Options::default();
+        let disks = match cluster.mount_disks(options)? {
+            disk::Reach::Everything => format!(
+                "passed through by the controller, which can undo what was not synced: data for {} s, names for {} s",
+                options.write_back_age.as_secs(),
+                options.commit_age.as_secs()
+            ),
+            reach @ disk::Reach::Syncs => {
+                format!("plain folders: faults of syncs only, by {}", reach.means())
+            }
+        };
+        observed.fact("disks", disks);
+    }
+    if plan.changes_clocks()
+        && let Some(mechanism) = cluster.prepare_clocks()?
+    {
+        observed.fact("clocks bent by", mechanism);
+    }
+    Ok(cluster)
 }
 
-/// Starts all nodes and waits until they form a healthy cluster, or the run is interrupted.
+/// Starts all nodes and waits until they form a healthy cluster. Returns `None` if the run is interrupted first. `steps` is
+/// the file in which our own servers record their steps.
 ///
 /// # Errors
-/// When they don't: the reason, and the last lines of the logs.
-pub(super) async fn start(
+/// When they don't: with the reason, and the last lines of their logs.
+pub(super) async fn start_nodes(
     run: &RunContext<'_>,
     cluster: &Cluster,
-    launcher: &Launcher,
-    watch: &StatusPoller,
-) -> anyhow::Result<Start> {
-    let is_attached = cluster.kind() == NetworkKind::Attached;
+    steps: Option<PathBuf>,
+) -> anyhow::Result<Option<(Launcher, StatusPoller)>> {
+    let node = |(node, name): (usize, &String)| Node {
+        name: name.clone(),
+        peer_listen: cluster.listen(node, PortRole::Peer),
+        client_listen: cluster.listen(node, PortRole::Client),
+        peer: cluster.peer_address(node),
+        client: cluster.client_address(node),
+        control: cluster.control_address(node),
+    };
+    let mut launcher = Launcher {
+        target: ClusterTarget::new(run.target),
+        programs: run.programs.clone(),
+        nodes: Arc::new(run.plan.nodes.iter().enumerate().map(node).collect()),
+        directory: run.directory.clone(),
+    };
+    launcher.programs.options.steps = steps;
+    let (target, nodes, source) = (&*launcher.target, &launcher.nodes, cluster.control_source());
+    let observer = target.observer(nodes, source, STATUS_TIMEOUT);
+    let status = StatusPoller::new(
+        observer.map_err(anyhow::Error::from_boxed)?,
+        Arc::clone(nodes),
+        target,
+    );
     for node in 0..cluster.len() {
-        if is_attached {
-            launcher.attach(node);
-        } else {
-            launcher.prepare(node)?;
-            cluster.start(node, launcher.command(node, partita_targets::Start::Member)?)?;
-        }
+        run.deployment.start_node(cluster, &launcher, node)?;
     }
+
     let has_warned = AtomicBool::new(false);
-    let given_up = || {
-        for remark in launcher.target.remarks() {
+    let hopeless = || {
+        for remark in target.remarks() {
             match remark {
                 Remark::NoStart(why) => return Some(why),
                 Remark::Note(text) if !has_warned.swap(true, Relaxed) => run.progress.line(&text),
                 _ => {}
             }
         }
-        processes::told(cluster).into_iter().next()
+        processes::unexpected_exits(cluster).into_iter().next()
     };
-    let founded = async {
-        found(
-            &*launcher.target,
-            &launcher.nodes,
-            cluster.control_source(),
-            given_up,
-        )
-        .await?;
-        watch.ready(launcher.target.start_limit(), given_up).await
-    };
-    let ready = tokio::select! {
-        ready = founded => ready,
-        () = run.progress.interrupted() => return Ok(Start::Interrupted),
-    };
-    if let Err(why) = ready {
-        if is_attached {
-            bail!("the cluster that already runs is not ready: {why}");
+    let ready = async {
+        let limit = target.start_limit();
+        let deadline = Instant::now() + limit;
+        while let Err(why) = target.found(nodes, source, INITIALIZE_TIMEOUT).await {
+            if let Some(why) = hopeless() {
+                return Err(why);
+            }
+            if Instant::now() >= deadline {
+                return Err(format!("after {} s: {why}", limit.as_secs()));
+            }
+            tokio::time::sleep(INITIALIZE_PAUSE).await;
         }
-        let tails: Vec<_> = (0..cluster.len())
-            .map(|node| {
-                format!(
-                    "--- the end of {}'s log\n{}",
-                    cluster.name(node),
-                    cluster.log_tail(node, TAIL_LINES)
-                )
-            })
-            .collect();
-        bail!(
-            "{} did not start: {why}\n{}{}",
-            run.target.name(),
-            remarks::of_failed_start(cluster, &launcher.target.remarks()),
-            tails.join("\n")
-        );
+        status.ready(limit, hopeless).await
+    };
+    tokio::select! {
+        ready = ready => ready.map_err(|why| anyhow!(run.deployment.not_ready(cluster, target, &why)))?,
+        () = run.progress.interrupted() => return Ok(None),
     }
-    Ok(Start::Ready)
+    Ok(Some((launcher, status)))
 }
 
-/// Creates what clients need.
-async fn found(
-    target: &dyn Target,
-    nodes: &[Node],
-    source: Option<IpAddr>,
-    given_up: impl Fn() -> Option<String>,
-) -> Result<(), String> {
-    let limit = target.start_limit();
-    let deadline = Instant::now() + limit;
-    while let Err(why) = target.found(nodes, source, FOUND_TIMEOUT).await {
-        if let Some(why) = given_up() {
-            return Err(why);
+/// A running cluster, and everything that works on it.
+pub(super) struct LiveCluster {
+    /// What faults act on.
+    pub(super) faults: fault::Context,
+    pub(super) status: Arc<StatusPoller>,
+    pub(super) clients: Arc<Clients>,
+    pub(super) recorder: Arc<Recorder>,
+}
+
+impl LiveCluster {
+    /// [Starts the nodes](start_nodes), then the clients, and then the run's clock. Returns `None` if the run is interrupted first.
+    pub(super) async fn start(
+        run: &RunContext<'_>,
+        cluster: &Arc<Cluster>,
+        tap: Tap,
+        steps: Option<PathBuf>,
+        observed: &mut Observations,
+    ) -> anyhow::Result<Option<LiveCluster>> {
+        let plan = run.plan;
+        run.progress.phase("starting");
+        let _lap = run.times.lap("start");
+        let Some((launcher, status)) = start_nodes(run, cluster, steps).await? else {
+            return Ok(None);
+        };
+        cluster.settle_disks();
+        if let Some(lacks) = status.observer.lacks() {
+            run.progress.line(&format!("{STATUS}: {lacks}"));
+            observed.fact(STATUS, lacks);
         }
-        if Instant::now() >= deadline {
-            return Err(format!("after {} s: {why}", limit.as_secs()));
+        let factory = ClientFactory {
+            target: launcher.target.clone(),
+            nodes: Arc::clone(&launcher.nodes),
+            prefix: run.deployment.key_prefix(),
+            options: ClientOptions {
+                object: run.workload.object(),
+                reads: plan.reads,
+                isolation: plan.isolation,
+                timeout: Duration::from_millis(plan.operation_timeout_ms),
+            },
+        };
+        let status = Arc::new(status);
+        let faults = fault::Context {
+            cluster: Arc::clone(cluster),
+            observer: Arc::<StatusPoller>::clone(&status),
+            administrator: Some(Arc::new(Operator::new(cluster, launcher)?)),
+        };
+        let ready = tokio::select! {
+            ready = factory.first_clients(plan.concurrency) => ready?,
+            () = run.progress.interrupted() => return Ok(None),
+        };
+
+        let recorder = Arc::new(Recorder::new(&run.directory).context("can't create the history")?);
+        let zero = SystemTime::now();
+        let zero_us = zero.duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
+        observed.time_zero_us = Some(i64::try_from(zero_us).unwrap_or(i64::MAX));
+        observed.fact(
+            partita_reports::TIME_ZERO,
+            format_rfc3339_micros(zero).to_string(),
+        );
+        let since_command = run.times.elapsed().as_millis();
+        observed.fact("time to first operation", format!("{since_command} ms"));
+        if !factory.prefix.is_empty() {
+            observed.fact("names of keys begin with", &factory.prefix);
         }
-        tokio::time::sleep(FOUND_PAUSE).await;
+        let clients = Arc::new(Clients {
+            factory,
+            concurrency: plan.concurrency,
+            ready: ready.into(),
+            operations: Operations::new(plan, Arc::clone(&recorder), tap),
+        });
+        Ok(Some(LiveCluster {
+            faults,
+            status,
+            clients,
+            recorder,
+        }))
     }
-    Ok(())
 }

@@ -1,9 +1,11 @@
 //! How long each phase of a run took.
 
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Instant;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant, SystemTime};
 
 use partita_reports::run::Phase;
+
+use super::lock;
 
 /// What was measured so far.
 #[derive(Clone)]
@@ -12,6 +14,8 @@ pub(crate) struct Timings(Arc<Inner>);
 struct Inner {
     /// When the command was given.
     began: Instant,
+    /// The same by the wall clock.
+    started: SystemTime,
     phases: Mutex<Vec<Phase>>,
 }
 
@@ -27,8 +31,19 @@ impl Timings {
     pub(crate) fn new(began: Instant) -> Timings {
         Timings(Arc::new(Inner {
             began,
+            started: SystemTime::now() - began.elapsed(),
             phases: Mutex::default(),
         }))
+    }
+
+    /// When the command was given.
+    pub(crate) fn started(&self) -> SystemTime {
+        self.0.started
+    }
+
+    /// The time since then.
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.0.began.elapsed()
     }
 
     /// A phase begins.
@@ -48,12 +63,7 @@ impl Timings {
 
     /// The phases that are over, in the order in which they began.
     pub(crate) fn phases(&self) -> Vec<Phase> {
-        let mut phases = self
-            .0
-            .phases
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let mut phases = lock(&self.0.phases).clone();
         phases.sort_by_key(|phase| phase.from_ms);
         phases
     }
@@ -61,7 +71,7 @@ impl Timings {
 
 impl Drop for PhaseTimer {
     fn drop(&mut self) {
-        let Inner { began, phases } = &*self.times.0;
+        let Inner { began, phases, .. } = &*self.times.0;
         let ms = |from: Instant, to: Instant| {
             u64::try_from(to.saturating_duration_since(from).as_millis()).unwrap_or(u64::MAX)
         };
@@ -70,14 +80,12 @@ impl Drop for PhaseTimer {
             from_ms: ms(*began, self.from),
             ms: ms(self.from, Instant::now()),
         };
-        phases.lock().unwrap_or_else(PoisonError::into_inner).push(phase);
+        lock(phases).push(phase);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]

@@ -20,9 +20,10 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use partita_checker::Verdict;
 
-use crate::child::{self, INTERRUPTED, Outcome};
+use crate::child::{self, Outcome};
 use crate::plan::{OnViolation, Options, Plan, command};
 use crate::statistics::wilson;
+use crate::verdict::EndReason;
 
 /// How a plan is tried.
 pub(crate) struct Trials {
@@ -204,7 +205,7 @@ fn violated_ms(outcome: &Outcome, seen_by_clients: bool) -> anyhow::Result<Optio
     let alike = outcome.verdict == Verdict::Invalid && outcome.anomalies.is_empty() != seen_by_clients;
     // A broken invariant ends the run, and it is chance whether a client has seen the effect by then.
     let alike = alike || outcome.breaks_invariant();
-    if !alike && outcome.ended == INTERRUPTED {
+    if !alike && outcome.ended == EndReason::Interrupted {
         bail!("it was interrupted");
     }
     Ok(alike.then_some(outcome.duration_ms))
@@ -306,9 +307,9 @@ mod tests {
 
     #[test]
     fn a_run_that_broke_is_not_one_that_does_not_fail() {
-        let outcome = |verdict, ended: &str, names: &[&str]| Outcome {
+        let outcome = |verdict, ended, names: &[&str]| Outcome {
             verdict,
-            ended: ended.into(),
+            ended,
             duration_ms: 7,
             anomalies: names
                 .iter()
@@ -317,11 +318,17 @@ mod tests {
             ..Outcome::default()
         };
         let seen = |verdict, ended, names: &[&str]| violated_ms(&outcome(verdict, ended, names), true);
-        assert_eq!(seen(Verdict::Invalid, "violation", &["cycle"]).unwrap(), Some(7));
-        assert_eq!(seen(Verdict::Invalid, INTERRUPTED, &["cycle"]).unwrap(), Some(7));
-        assert_eq!(seen(Verdict::Invalid, "time limit", &[]).unwrap(), None);
-        assert_eq!(seen(Verdict::Valid, "time limit", &[]).unwrap(), None);
-        assert!(seen(Verdict::HarnessFailure, "", &[]).is_err());
-        assert!(seen(Verdict::NotExercised, INTERRUPTED, &[]).is_err());
+        assert_eq!(
+            seen(Verdict::Invalid, EndReason::Violation, &["cycle"]).unwrap(),
+            Some(7)
+        );
+        assert_eq!(
+            seen(Verdict::Invalid, EndReason::Interrupted, &["cycle"]).unwrap(),
+            Some(7)
+        );
+        assert_eq!(seen(Verdict::Invalid, EndReason::TimeLimit, &[]).unwrap(), None);
+        assert_eq!(seen(Verdict::Valid, EndReason::TimeLimit, &[]).unwrap(), None);
+        assert!(seen(Verdict::HarnessFailure, EndReason::Unknown, &[]).is_err());
+        assert!(seen(Verdict::NotExercised, EndReason::Interrupted, &[]).is_err());
     }
 }

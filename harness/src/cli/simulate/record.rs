@@ -8,16 +8,17 @@ use std::time::SystemTime;
 
 use anyhow::{Context, anyhow, bail};
 use partita_checker::{Analysis, Model, Verdict};
-use partita_history::{Event, FaultEvent, History, jsonl};
-use partita_reports::run::{FORMAT, Metric, Rate, Summary, count_faults};
+use partita_history::{Event, FaultEvent, History, Outcome, jsonl};
+use partita_reports::run::{FORMAT, Metric, Summary};
 use partita_simulator::{Happened, Recorded, Scenario, TraceEvent, Violation};
 use partita_workloads::Workload;
 
 use super::workload::{self, Judged};
 use super::{faults, view};
 use crate::cli::last_run;
-use crate::run::{checks, directory};
+use crate::run::directory;
 use crate::units::stamp;
+use crate::verdict::{self, EndReason, Findings};
 
 /// Virtual time begins here, so that the same run gives the same bytes.
 const TIME_ZERO: &str = "1970-01-01T00:00:00Z";
@@ -112,7 +113,7 @@ impl Place {
         let summary = Summary {
             run: name.to_string_lossy().into_owned(),
             command,
-            ..summary(scenario, recorded, &history, analysis)
+            ..summary(scenario, recorded)
         };
         let put = |name: &str, bytes: &[u8]| {
             let path = directory.join(name);
@@ -130,9 +131,8 @@ impl Place {
             fs::create_dir_all(directory.join("nodes").join(&node))?;
             put(&format!("nodes/{node}/node.log"), lines.as_bytes())?;
         }
-        put("verdict.json", serde_json::to_string_pretty(&summary)?.as_bytes())?;
-        partita_reports::compression::pack(&directory)?;
-        let report = partita_reports::write(&directory)?;
+        let findings = findings(recorded, &history, analysis);
+        let report = verdict::conclude(&directory, summary, history, findings)?;
         if self.directory.starts_with(RUNS) && self.is_new {
             directory::point_latest(Path::new(RUNS), &directory)
                 .with_context(|| format!("`{RUNS}/latest` can't be made"))?;
@@ -199,21 +199,24 @@ fn invariant(violation: &Violation, analysis: Option<&Analysis>) -> Option<Analy
     })
 }
 
-fn summary(
-    scenario: &Scenario,
-    recorded: &Recorded,
-    history: &History,
-    analysis: Option<Analysis>,
-) -> Summary {
-    let report = &recorded.report;
-    let operations = checks::outcomes(history);
-    let seconds = report.virtual_us as f64 / 1e6;
-    let violation = report.violation.as_ref();
+fn findings(recorded: &Recorded, history: &History, analysis: Option<Analysis>) -> Findings {
+    let violation = recorded.report.violation.as_ref();
     let invariant = violation.and_then(|violation| invariant(violation, analysis.as_ref()));
-    // What ended the run comes first.
-    let checks: Vec<Analysis> = invariant.into_iter().chain(analysis).collect();
-    let join = |verdict: Verdict, check: &Analysis| verdict.join(check.verdict);
-    let verdict = checks.iter().fold(Verdict::Valid, join);
+    let ok = history
+        .operations()
+        .filter(|it| it.outcome == Outcome::Ok)
+        .count();
+    let seconds = recorded.report.virtual_us as f64 / 1e6;
+    Findings {
+        // What ended the run comes first.
+        checks: invariant.into_iter().chain(analysis).collect(),
+        not_exercised: Vec::new(),
+        ended: violation.map_or(EndReason::Completed, |_| EndReason::Violation),
+        rate: verdict::rate(0.0, history.len() as u64, ok as u64, seconds),
+    }
+}
+
+fn summary(scenario: &Scenario, recorded: &Recorded) -> Summary {
     let mut facts = BTreeMap::from([
         (partita_reports::TIME_ZERO.to_owned(), TIME_ZERO.to_owned()),
         ("time".to_owned(), "virtual".to_owned()),
@@ -222,14 +225,8 @@ fn summary(
         let told = "the protocol's own; what they try again until it is acknowledged counts as one operation";
         facts.insert("clients".to_owned(), told.to_owned());
     }
-    let reason = checks.iter().find(|check| check.verdict == verdict);
     Summary {
         format: FORMAT,
-        verdict,
-        exit_code: verdict.exit_code(),
-        reason: reason.map_or("No property was violated.".to_owned(), |check| {
-            check.reason.clone()
-        }),
         seed: scenario.seed,
         time_zero_us: Some(0),
         target: scenario.protocol.clone(),
@@ -237,21 +234,7 @@ fn summary(
         defect: scenario.options.defect.map(|defect| defect.to_string()),
         nodes: nodes(recorded),
         network: "simulated".to_owned(),
-        duration_ms: report.virtual_us / 1_000,
-        ended: if report.violation.is_some() {
-            "violation"
-        } else {
-            "all was done"
-        }
-        .to_owned(),
-        rate: Rate {
-            asked: 0.0,
-            invoked: checks::per_second(history.len() as u64, seconds),
-            ok: checks::per_second(operations.values().map(|count| count.ok).sum(), seconds),
-        },
-        operations,
-        faults: count_faults(&history.faults),
-        checks,
+        duration_ms: recorded.report.virtual_us / 1_000,
         facts,
         ..Summary::default()
     }

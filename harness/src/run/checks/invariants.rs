@@ -10,14 +10,14 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use anyhow::Context;
-use partita_checker::{Analysis, Verdict};
 use partita_history::counted;
 use partita_protocols::ProtocolKind;
 use partita_replica::input_log::Reader;
 use partita_simulator::Violation;
 use tokio::sync::watch;
 
-use crate::child::INVARIANTS;
+use crate::plan::Plan;
+use crate::verdict::CheckResult;
 
 /// The steps, in the run directory. Like all that is of use only while a run goes on, its name begins with a dot.
 const FILE: &str = ".steps";
@@ -25,43 +25,42 @@ const FILE: &str = ".steps";
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// The check, while it goes on.
-pub(crate) struct Invariants {
+pub(crate) struct InvariantChecker {
     /// Where nodes record their steps.
     pub(crate) file: PathBuf,
     is_broken: watch::Receiver<bool>,
     /// Dropped when no more steps come.
     running: mpsc::Sender<()>,
-    thread: JoinHandle<anyhow::Result<Analysis>>,
+    thread: JoinHandle<anyhow::Result<CheckResult>>,
 }
 
-impl Invariants {
-    /// Begins to follow the steps of a run.
+impl InvariantChecker {
+    /// Starts to check the steps of a run, if its plan asks for that.
     ///
     /// # Errors
     /// When the file or the thread can't be made.
-    pub(crate) fn follow(protocol: ProtocolKind, directory: &Path) -> anyhow::Result<Invariants> {
+    pub(crate) fn start(plan: &Plan, directory: &Path) -> anyhow::Result<Option<InvariantChecker>> {
+        if !plan.invariants {
+            return Ok(None);
+        }
+        let protocol = plan.target.name().parse()?;
         let file = directory.join(FILE);
         let steps = File::create_new(&file).with_context(|| format!("can't create {}", file.display()))?;
         let (running, ended) = mpsc::channel();
         let (alarm, is_broken) = watch::channel(false);
         let work = move || {
-            let (verdict, reason) = check(protocol, steps, &ended)?;
-            alarm.send_replace(verdict == Verdict::Invalid);
-            Ok(Analysis {
-                checker: INVARIANTS.into(),
-                verdict,
-                reason,
-                ..Analysis::default()
-            })
+            let result = check(protocol, steps, &ended)?;
+            alarm.send_replace(matches!(result, CheckResult::Invalid(_)));
+            Ok(result)
         };
-        let thread = thread::Builder::new().name(INVARIANTS.into()).spawn(work);
+        let thread = thread::Builder::new().name("invariants".into()).spawn(work);
         let thread = thread.context("can't start the thread that checks invariants")?;
-        Ok(Invariants {
+        Ok(Some(InvariantChecker {
             file,
             is_broken,
             running,
             thread,
-        })
+        }))
     }
 
     /// Ends when an invariant is broken.
@@ -75,7 +74,7 @@ impl Invariants {
     ///
     /// # Errors
     /// When the steps can't be read or repeated.
-    pub(crate) async fn finish(self) -> anyhow::Result<Analysis> {
+    pub(crate) async fn finish(self) -> anyhow::Result<CheckResult> {
         drop(self.running);
         fs::remove_file(&self.file).with_context(|| format!("can't remove {}", self.file.display()))?;
         let joined = tokio::task::spawn_blocking(|| self.thread.join()).await?;
@@ -84,29 +83,21 @@ impl Invariants {
     }
 }
 
-fn check(
-    protocol: ProtocolKind,
-    steps: File,
-    ended: &mpsc::Receiver<()>,
-) -> anyhow::Result<(Verdict, String)> {
+fn check(protocol: ProtocolKind, steps: File, ended: &mpsc::Receiver<()>) -> anyhow::Result<CheckResult> {
     let mut steps = Reader::new(BufReader::new(steps));
     let mut cluster = partita_simulator::repeat(protocol);
     loop {
         let is_whole = ended.recv_timeout(PERIOD) == Err(RecvTimeoutError::Disconnected);
         while let Some(bytes) = steps.read()? {
             if let Some(Violation { property, what, .. }) = cluster.take(&bytes)? {
-                return Ok((
-                    Verdict::Invalid,
-                    format!("the invariant `{property}` is broken: {what}"),
-                ));
+                let why = format!("the invariant `{property}` is broken: {what}");
+                return Ok(CheckResult::Invalid(why));
             }
         }
         if is_whole {
             let steps = counted(cluster.steps(), "step");
-            return Ok((
-                Verdict::Valid,
-                format!("the protocol's invariants held after each of {steps}"),
-            ));
+            let why = format!("the protocol's invariants held after each of {steps}");
+            return Ok(CheckResult::Valid(why));
         }
     }
 }

@@ -11,6 +11,8 @@ use std::path::Path;
 
 use partita_targets::Status;
 
+use crate::verdict::CheckResult;
+
 /// So many statuses in a row, two seconds' worth, show more than a change that is under way.
 const LASTING: u32 = 10;
 
@@ -51,14 +53,14 @@ impl Claim {
 pub(crate) struct Leaders {
     by_term: BTreeMap<u64, String>,
     /// The first two of one term, in words.
-    apart: Option<String>,
+    conflict: Option<String>,
     /// What each node claims at present.
     claims: BTreeMap<String, Claim>,
 }
 
 impl Leaders {
     /// A node has told its status.
-    pub(crate) fn hear(&mut self, node: &str, status: &Status) {
+    pub(crate) fn note_status(&mut self, node: &str, status: &Status) {
         // A status without a term has 0.
         let leads = status.role == "leader" && status.term > 0;
         if let Some(claim) = self
@@ -91,21 +93,24 @@ impl Leaders {
         }
     }
 
-    /// The first two leaders of one term, in words, when nobody is asked any more.
-    pub(crate) fn apart(&mut self) -> Option<String> {
+    /// The result, once no more statuses come.
+    pub(crate) fn check(&mut self) -> CheckResult {
         for (node, claim) in std::mem::take(&mut self.claims) {
             if claim.counts(Then::Nothing) {
                 self.note(&node, claim.term);
             }
         }
-        self.apart.clone()
+        match self.conflict.clone() {
+            Some(conflict) => CheckResult::Invalid(conflict),
+            None => CheckResult::Valid("no term had two leaders".into()),
+        }
     }
 
     /// A node has led a term.
     fn note(&mut self, node: &str, term: u64) {
         let first = self.by_term.entry(term).or_insert_with(|| node.to_owned());
-        if first != node && self.apart.is_none() {
-            self.apart = Some(format!(
+        if first != node && self.conflict.is_none() {
+            self.conflict = Some(format!(
                 "{first} and {node} both reported being the leader of term {term}"
             ));
         }
@@ -115,7 +120,7 @@ impl Leaders {
     ///
     /// # Errors
     /// When the log can't be read.
-    pub(crate) fn read(&mut self, node: &str, log: &Path) -> io::Result<()> {
+    pub(crate) fn read_log(&mut self, node: &str, log: &Path) -> io::Result<()> {
         let mut lines = match File::open(log) {
             Ok(log) => BufReader::new(log),
             // It was never started.
@@ -151,11 +156,11 @@ mod tests {
                             applied: if works { time } else { 0 },
                             ..Status::default()
                         };
-                        leaders.hear(node, &status);
+                        leaders.note_status(node, &status);
                     }
                 }
             }
-            leaders.apart().is_some()
+            matches!(leaders.check(), CheckResult::Invalid(_))
         };
         let (led, follows) = (("leader", 3, 5, true), ("follower", 5, 1, true));
         assert!(!is_apart(&[led, ("leader", 4, 1, false), follows]));
@@ -187,16 +192,16 @@ mod tests {
             for (node, text) in logs {
                 let log = folder.path().join(node);
                 std::fs::write(&log, text).unwrap();
-                leaders.read(node, &log).unwrap();
+                leaders.read_log(node, &log).unwrap();
             }
-            leaders.apart()
+            leaders.check()
         };
         let ours =
             |role: &str, term: u64| format!("now {{\"role\":\"{role}\",\"term\":{term},\"leader\":null}}\n");
         let first = ours("leader", 3) + &ours("follower", 4);
         let fine = [("n1", first.as_str()), ("n2", &ours("leader", 4))];
-        assert_eq!(read(&fine), None);
-        let apart = Some("n1 and n2 both reported being the leader of term 3".to_owned());
+        assert!(matches!(read(&fine), CheckResult::Valid(_)));
+        let apart = CheckResult::Invalid("n1 and n2 both reported being the leader of term 3".to_owned());
         assert_eq!(read(&[("n1", &first), ("n2", &ours("leader", 3))]), apart);
         let etcd = |id: &str| format!("{{\"level\":\"info\",\"msg\":\"{id} became leader at term 3\"}}\n");
         assert_eq!(read(&[("n1", &etcd("8e9e")), ("n2", &etcd("91bc"))]), apart);

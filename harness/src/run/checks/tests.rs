@@ -1,13 +1,15 @@
 //! The verdict of a run, from histories and observations that are made up.
 
-use partita_history::{Event, FaultEvent, FaultValue};
+use std::collections::BTreeMap;
+
+use partita_checker::Verdict;
+use partita_generator::faults::PlannedFault;
+use partita_history::{Event, FaultEvent, FaultOutcome, FaultPhase, FaultValue};
 
 use super::*;
 use crate::plan::tests::plan;
-
-fn workload() -> &'static dyn Workload {
-    partita_workloads::find("register").unwrap()
-}
+use crate::run::failed_reads::FailedReads;
+use crate::verdict::EndReason;
 
 fn rich_history() -> History {
     use partita_history::{EventType, OpEvent, Value};
@@ -32,14 +34,14 @@ fn rich_history() -> History {
     history
 }
 
-fn verdict(plan: &Plan, history: &History, observed: &Observed, check: Verdict) -> (Verdict, String) {
+fn verdict(plan: &Plan, history: &History, observed: &Observations, check: Verdict) -> (Verdict, String) {
     let mut summary = Summary::default();
     let analysis = Analysis {
         verdict: check,
         reason: "so said the checker".into(),
         ..Analysis::default()
     };
-    judge(&mut summary, plan, workload(), history, observed, analysis);
+    judge(&mut summary, plan, history, observed, vec![analysis]);
     assert_eq!(summary.exit_code, summary.verdict.exit_code());
     (summary.verdict, summary.reason)
 }
@@ -47,9 +49,9 @@ fn verdict(plan: &Plan, history: &History, observed: &Observed, check: Verdict) 
 #[test]
 fn a_pass_is_never_given_for_work_that_was_not_done() {
     let calm = plan("none");
-    let observed = Observed {
-        ended: "time limit".into(),
-        ..Observed::default()
+    let observed = Observations {
+        ended: EndReason::TimeLimit,
+        ..Observations::default()
     };
     assert_eq!(
         verdict(&calm, &rich_history(), &observed, Verdict::Valid).0,
@@ -62,9 +64,9 @@ fn a_pass_is_never_given_for_work_that_was_not_done() {
     let (judged, why) = verdict(&plan("kill"), &rich_history(), &observed, Verdict::Valid);
     assert_eq!(judged, Verdict::NotExercised);
     assert!(why.contains("no `kill` took effect"), "{why}");
-    let interrupted = Observed {
-        ended: "interrupted".into(),
-        ..Observed::default()
+    let interrupted = Observations {
+        ended: EndReason::Interrupted,
+        ..Observations::default()
     };
     let early =
         "nothing was violated, but too little was done: the run was interrupted before its time limit";
@@ -76,7 +78,7 @@ fn a_pass_is_never_given_for_work_that_was_not_done() {
         }
     }
     let mut summary = Summary::default();
-    not_begun(&mut summary);
+    verdict::decide(&mut summary, &History::default(), crate::run::phases::not_begun());
     assert_eq!((summary.verdict, summary.exit_code), (Verdict::NotExercised, 3));
     assert!(summary.reason.ends_with("interrupted while its nodes started"));
 }
@@ -107,9 +109,9 @@ fn injected(planned: &PlannedFault, outcome: FaultOutcome) -> Event {
 fn a_fault_that_is_required_must_itself_take_effect() {
     let mut plan = plan("kill");
     plan.faults.truncate(2);
-    let observed = Observed {
-        ended: "time limit".into(),
-        ..Observed::default()
+    let observed = Observations {
+        ended: EndReason::TimeLimit,
+        ..Observations::default()
     };
     for (required, expected) in [(false, Verdict::Valid), (true, Verdict::NotExercised)] {
         plan.faults[1].required = required;
@@ -129,9 +131,9 @@ fn a_fault_that_is_required_must_itself_take_effect() {
 
 #[test]
 fn a_plan_made_by_hand_must_take_effect_as_well() {
-    let observed = Observed {
-        ended: "time limit".into(),
-        ..Observed::default()
+    let observed = Observations {
+        ended: EndReason::TimeLimit,
+        ..Observations::default()
     };
     let judged = |plan: &Plan| verdict(plan, &rich_history(), &observed, Verdict::Valid);
     let mut unasked = plan("kill");
@@ -151,9 +153,9 @@ fn every_kind_of_fault_that_was_asked_for_and_never_took_is_missed() {
     // Of all targets the one that nothing is left out for.
     let line = "viewstamped --binary-b /tmp/b --nemesis all --time-limit 900s";
     let all = crate::plan::tests::asked(line).unwrap();
-    let observed = Observed {
-        ended: "time limit".into(),
-        ..Observed::default()
+    let observed = Observations {
+        ended: EndReason::TimeLimit,
+        ..Observations::default()
     };
     let missed = |but: &str, outcome| {
         let mut history = rich_history();
@@ -182,31 +184,31 @@ fn every_kind_of_fault_that_was_asked_for_and_never_took_is_missed() {
 
 #[test]
 fn findings_outrank_a_poor_run_and_name_themselves() {
-    let observed = Observed {
-        ended: "interrupted".into(),
-        ..Observed::default()
+    let observed = Observations {
+        ended: EndReason::Interrupted,
+        ..Observations::default()
     };
     let (judged, why) = verdict(&plan("kill"), &History::default(), &observed, Verdict::Invalid);
     assert_eq!((judged, why.as_str()), (Verdict::Invalid, "so said the checker"));
-    let crashed = Observed {
-        unexpected_exits: vec!["n1: exit 101".into()],
-        ..Observed::default()
+    let crashed = Observations {
+        unexpected_exits: Some(vec!["n1: exit 101".into()]),
+        ..Observations::default()
     };
     let (judged, why) = verdict(&plan("none"), &rich_history(), &crashed, Verdict::Valid);
     assert_eq!(
         (judged, why.as_str()),
         (Verdict::Invalid, "a node ended by itself: n1: exit 101")
     );
-    let twice = Observed {
-        unexpected_exits: vec!["n1: exit 101".into(), "n2: signal 11".into()],
-        ..Observed::default()
+    let twice = Observations {
+        unexpected_exits: Some(vec!["n1: exit 101".into(), "n2: signal 11".into()]),
+        ..Observations::default()
     };
     let (_, why) = verdict(&plan("none"), &rich_history(), &twice, Verdict::Valid);
     let expected = "nodes ended by themselves, 2 times: n1: exit 101; and n2: signal 11";
     assert_eq!(why, expected, "none is only counted");
-    let stuck = Observed {
+    let stuck = Observations {
         not_recovered: Some("no leader is known".into()),
-        ..Observed::default()
+        ..Observations::default()
     };
     let (judged, why) = verdict(&plan("none"), &rich_history(), &stuck, Verdict::Valid);
     assert_eq!(judged, Verdict::Invalid);
@@ -229,10 +231,10 @@ fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
             error: Some("HTTP 404".into()),
             ..OpEvent::new(0, EventType::Info, "read", Value::Null)
         });
-        let observed = Observed {
-            not_recovered: Some(unread.in_words()),
-            unread: Some(unread),
-            ..Observed::default()
+        let observed = Observations {
+            not_recovered: Some(unread.describe()),
+            failed_reads: Some(unread),
+            ..Observations::default()
         };
         let (judged, why) = verdict(&plan("none"), &rich_history(), &observed, Verdict::Valid);
         assert_eq!(judged, expected, "{why}");

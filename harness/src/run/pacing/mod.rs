@@ -16,9 +16,11 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use self::pacer::{Hit, Limits, Measured, Moment, Pacer, Step, median};
+use super::context::RunContext;
 use super::directory;
+use super::observations::Observations;
 use super::online_checker::OnlineChecker;
-use super::phases::{LiveCluster, Notes, RunContext};
+use super::startup::LiveCluster;
 use crate::plan::{Options, Plan};
 
 /// How often the pacer looks at the run.
@@ -95,7 +97,7 @@ impl<'a> FaultDriver<'a> {
     ///
     /// # Errors
     /// When a fault panicked, or the plan can't be written.
-    pub(super) async fn finish(mut self, notes: &mut Notes) -> anyhow::Result<()> {
+    pub(super) async fn finish(mut self, observed: &mut Observations) -> anyhow::Result<()> {
         let ended = self.now();
         for stop in self.stops.values() {
             stop.send_replace(true);
@@ -106,24 +108,24 @@ impl<'a> FaultDriver<'a> {
         let (plan, Some(pacer)) = (self.run.plan, &self.pacer) else {
             return self.result;
         };
-        if let Some(pace) = in_words(pacer.measured()) {
-            notes.fact("pace of the system", pace);
+        if let Some(pace) = describe(pacer.measured()) {
+            observed.fact("pace of the system", pace);
         }
-        notes.observed.lowered_rate = pacer.measured().rate.map(f64::from);
+        observed.lowered_rate = pacer.measured().rate.map(f64::from);
         let (faults, time_limit_ms) = pacer.schedule(ended);
         let carried_out = Options {
             faults,
             time_limit_ms,
-            rate: notes.observed.lowered_rate.unwrap_or(plan.rate),
+            rate: observed.lowered_rate.unwrap_or(plan.rate),
             ..Options::clone(plan)
         };
-        let written = directory::replace_plan(self.run.directory, plan, carried_out);
+        let written = directory::replace_plan(&self.run.directory, plan, carried_out);
         self.result.and(written)
     }
 
     /// Tells the pacer what has happened, and does what it says. Returns whether the load goes on.
     async fn step(&mut self, online: &OnlineChecker) -> bool {
-        let roles = self.live.watch.roles().await;
+        let roles = self.live.status.roles().await;
         let leaders = roles.into_iter().filter(|(_, role)| role == LEADER);
         let leaders: Vec<String> = leaders.map(|(node, _)| node).collect();
         // A task that has ended has reported its injection before, so those are taken second.
@@ -227,7 +229,8 @@ impl<'a> FaultDriver<'a> {
         let mut nodes = value.nodes.iter().filter_map(|node| cluster.find(node));
         Hit {
             deposed: deposed(value, plan.nodes.len()).filter(|_| isolates),
-            restarts: plan.attach.is_empty() && nodes.any(|node| cluster.status(node).has_ended()),
+            restarts: self.run.deployment.sees_processes()
+                && nodes.any(|node| cluster.status(node).has_ended()),
         }
     }
 
@@ -257,7 +260,7 @@ fn deposed(value: &FaultValue, nodes: usize) -> Option<String> {
     (is_apart && 2 * value.nodes.len() < nodes).then(|| leader.clone())
 }
 
-fn in_words(measured: &Measured) -> Option<String> {
+fn describe(measured: &Measured) -> Option<String> {
     let told = [
         median(&measured.elections).map(|time| format!("an election took {}", seconds(time))),
         (measured.no_election).map(|time| format!("once no other node led within {}", seconds(time))),

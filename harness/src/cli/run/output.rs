@@ -1,0 +1,186 @@
+//! The end of a run: first the verdict is printed, then the explanation, then the report is written.
+
+use std::path::Path;
+
+use anyhow::Context;
+use partita_checker::Verdict;
+use partita_history::History;
+use partita_reports::run::{Summary, times};
+use partita_reports::{Part, Run};
+
+use super::super::{print, print_painted, say, terminal, units};
+use crate::plan::quoted;
+use crate::progress::OnInterrupt;
+use crate::run::context::RunContext;
+use crate::run::explanation::PendingExplanation;
+use crate::run::{artifacts, broken_clients, directory, remarks};
+use crate::{files, verdict};
+
+/// The progress message while only the report is missing.
+const STILL_TO_COME: &str = "still to come: the report";
+
+/// What Ctrl-C does before there is a verdict. The nodes end with this process.
+pub(super) fn without_verdict(directory: &Path, quiet: bool) -> OnInterrupt {
+    let directory = directory.to_owned();
+    let at_once = move || {
+        directory::remove_unfinished(&directory);
+        if !quiet {
+            let runs = directory.parent().unwrap_or(&directory);
+            let [run, runs] = [&directory, runs].map(|path| quoted(&path.display().to_string()));
+            say(&format!(
+                "\nended without a verdict\n  `partita check {run}` checks the recorded history\n  \
+                 `partita clean --runs-dir {runs}` removes the nodes' data"
+            ));
+        }
+        Verdict::HarnessFailure.exit_code()
+    };
+    OnInterrupt {
+        early: "ending early",
+        at_once: Box::new(at_once),
+    }
+}
+
+/// How the results of a run are printed.
+pub(super) struct Output<'a> {
+    pub(super) run: &'a RunContext<'a>,
+    pub(super) json: bool,
+    pub(super) quiet: bool,
+    pub(super) keep_data: bool,
+}
+
+impl Output<'_> {
+    /// Prints and writes the results.
+    ///
+    /// # Errors
+    /// When the run broke, or its verdict can't be written.
+    pub(super) fn finish(
+        &self,
+        mut summary: Summary,
+        ran: anyhow::Result<Option<PendingExplanation>>,
+    ) -> anyhow::Result<Verdict> {
+        let explained = ran.and_then(|pending| {
+            let Some(pending) = pending else { return Ok(None) };
+            self.print_verdict(&summary)?;
+            self.run.runtime.block_on(pending.wait(&mut summary)).map(Some)
+        });
+        let phases = times(&self.run.times.phases());
+        summary.facts.insert("time taken".to_owned(), phases);
+        match explained {
+            Ok(history) => self.report(summary, history),
+            Err(error) => {
+                verdict::fail(&mut summary, &error);
+                // The first error is the one to fix; that the report fails too is a consequence.
+                let _ = self.report(summary, None);
+                Err(error)
+            }
+        }
+    }
+
+    /// Prints the verdict, before anything else.
+    fn print_verdict(&self, summary: &Summary) -> anyhow::Result<()> {
+        self.print_part(
+            &artifacts::verdict_only(&self.run.directory, summary),
+            Part::Verdict,
+        );
+        verdict::write(&self.run.directory, summary)?;
+        self.run.progress.on_interrupt(self.interruption(summary.verdict));
+        self.run.progress.for_now(match summary.verdict {
+            Verdict::Invalid => "still to come: the explanation, the report",
+            _ => STILL_TO_COME,
+        });
+        Ok(())
+    }
+
+    /// What Ctrl-C does after the verdict: it stands, and everything else can be made again from the files.
+    fn interruption(&self, verdict: Verdict) -> OnInterrupt {
+        let (directory, quiet) = (self.run.directory.clone(), self.json || self.quiet);
+        let at_once = move || {
+            // Files that can't be removed stay, as at the end of any run.
+            let _ = artifacts::tidy_up(&directory, verdict, false);
+            directory::remove_unfinished(&directory);
+            if !quiet {
+                let run = quoted(&directory.display().to_string());
+                say(&format!(
+                    "\nended; the verdict stands, and `partita report {run}` writes the report"
+                ));
+            }
+            verdict.exit_code()
+        };
+        OnInterrupt {
+            early: match verdict {
+                Verdict::Invalid => "the explanation is cut short, and the report follows",
+                _ => "the report is still being written",
+            },
+            at_once: Box::new(at_once),
+        }
+    }
+
+    /// Prints everything but a verdict that was printed before, and writes the reports. There is a history if the run was
+    /// judged.
+    fn report(&self, summary: Summary, history: Option<History>) -> anyhow::Result<Verdict> {
+        let lap = self.run.times.lap("report");
+        let warn = |done: anyhow::Result<()>| {
+            if let Err(error) = done {
+                self.run.progress.make_room();
+                say(&format!("warning: {error:#}"));
+            }
+        };
+        let mut run = match history {
+            Some(history) => artifacts::load(&self.run.directory, summary, history, &warn),
+            None => {
+                verdict::write(&self.run.directory, &summary)?;
+                let run = partita_reports::load(&self.run.directory)?;
+                self.print_part(&run, Part::Verdict);
+                run
+            }
+        };
+        for (name, text) in remarks::shown(&run.summary).filter(|_| !self.json) {
+            self.run.progress.make_room();
+            print(&terminal::fitted(&format!("  {name}: {text}\n\n")));
+        }
+        for name in broken_clients::FACTS {
+            if let Some(fact) = run.summary.facts.get(name).filter(|_| !self.json) {
+                // A CI's log takes a line that begins with `::` for a command, also behind blanks.
+                let lines = fact
+                    .lines()
+                    .map(|line| format!("  | {}\n", partita_history::printable(line)));
+                self.run.progress.make_room();
+                print(&format!("  {name}:\n{}\n", lines.collect::<String>()));
+            }
+        }
+        self.print_part(&run, Part::Story);
+        self.run.progress.on_terminal(STILL_TO_COME);
+        artifacts::write(self.run, &run, lap, self.keep_data, &warn);
+        run.summary.phases = self.run.times.phases();
+        warn(verdict::write(&self.run.directory, &run.summary));
+        if self.json {
+            print(&format!("{}\n", super::json(&run.summary, &self.run.directory)));
+        } else {
+            let size = files::size(&self.run.directory).map_or_else(|_| "?".into(), units::size);
+            self.run.progress.make_room();
+            print(&format!("  {:<14}{size}\n", "size"));
+            self.print_part(&run, Part::Time);
+            self.print_part(&run, Part::Files);
+            self.print_part(&run, Part::End);
+        }
+        if !self.quiet {
+            // With --quiet this is one of many runs, which get one summary for all.
+            let added = terminal::add_to_step_summary(|| partita_reports::markdown(&run));
+            warn(added.context("can't write the step's summary"));
+        }
+        Ok(run.summary.verdict)
+    }
+
+    /// Prints a part of the summary for people.
+    fn print_part(&self, run: &Run, part: Part) {
+        if !self.json {
+            self.run.progress.make_room();
+            print_painted(&partita_reports::text_part(
+                run,
+                part,
+                terminal::width(),
+                terminal::color(),
+            ));
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Writes, removes and measures files, in the directories of runs, hunts and nights.
+
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::path::Path;
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use anyhow::Context;
+
+/// How long a killed process may take to exit. Until then it may create files, and it holds its locks.
+pub(crate) const DYING: Duration = Duration::from_secs(2);
+
+/// Writes a file so that it is never seen half written.
+pub(crate) fn write(directory: &Path, name: &str, contents: &str) -> anyhow::Result<()> {
+    let new = directory.join(format!(".{name}"));
+    fs::write(&new, contents)
+        .and_then(|()| fs::rename(&new, directory.join(name)))
+        .with_context(|| format!("`{}` can't be written", directory.join(name).display()))
+}
+
+/// Removes a file, or a directory with all that nodes have left in it. Links are not followed.
+///
+/// # Errors
+/// When something stays.
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
+    let deadline = Instant::now() + DYING;
+    let mut is_unlocked = false;
+    loop {
+        let removed = match fs::symlink_metadata(path) {
+            Ok(found) if found.is_dir() => fs::remove_dir_all(path),
+            found => found.and_then(|_| fs::remove_file(path)),
+        };
+        let Err(error) = removed else { return Ok(()) };
+        match error.kind() {
+            io::ErrorKind::NotFound => return Ok(()),
+            // A node that is just being killed may still make a file.
+            io::ErrorKind::DirectoryNotEmpty if Instant::now() < deadline => {}
+            io::ErrorKind::PermissionDenied if !is_unlocked => {
+                unlock(path);
+                is_unlocked = true;
+            }
+            _ => return Err(error),
+        }
+    }
+}
+
+/// Lets us change a directory and those in it, as far as they are ours: some systems make their snapshots read-only.
+fn unlock(directory: &Path) {
+    if fs::symlink_metadata(directory).is_ok_and(|found| found.is_dir()) {
+        // Who removes it hears of what stays.
+        let _ = fs::set_permissions(directory, fs::Permissions::from_mode(0o700));
+        for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+            unlock(&entry.path());
+        }
+    }
+}
+
+/// What all files in a directory take, in bytes, but for their holes. Links are not followed, and what can't be looked at in it
+/// counts as nothing.
+pub(crate) fn size(directory: &Path) -> io::Result<u64> {
+    let of = |entry: fs::DirEntry| match entry.metadata().ok()? {
+        found if found.is_dir() => size(&entry.path()).ok(),
+        file => Some(file.len().min(file.blocks() * BLOCK_BYTES)),
+    };
+    Ok(fs::read_dir(directory)?.flatten().filter_map(of).sum())
+}
+
+/// What `stat` counts in, whatever the file system (stat(2)).
+pub(crate) const BLOCK_BYTES: u64 = 512;

@@ -1,0 +1,77 @@
+//! The files that follow the verdict: the message diagram and the reports. The nodes' data is removed or shrunk.
+//!
+//! The verdict is already printed and written, so it stands whatever happens here: errors are only warnings.
+
+use std::panic::resume_unwind;
+use std::path::Path;
+
+use anyhow::Context;
+use partita_checker::Verdict;
+use partita_history::History;
+use partita_reports::Run;
+use partita_reports::run::Summary;
+
+use super::context::RunContext;
+use super::timings::PhaseTimer;
+use super::{directory, message_diagram, sparse_files};
+use crate::{files, verdict};
+
+/// Prints a warning, if there is an error.
+pub(crate) type Warn<'a> = &'a dyn Fn(anyhow::Result<()>);
+
+/// Writes what was learned since the verdict, and loads as much of the run as can be read.
+pub(crate) fn load(directory: &Path, summary: Summary, history: History, warn: Warn<'_>) -> Run {
+    warn(verdict::write(directory, &summary));
+    let draw = || match message_diagram::diagram(directory, &summary, &history)
+        .context("can't draw the messages")?
+    {
+        Some(diagram) => files::write(directory, "messages.json", &serde_json::to_string(&diagram)?),
+        None => Ok(()),
+    };
+    warn(draw());
+    let mut run = verdict_only(directory, &summary);
+    let loaded = partita_reports::load_judged(directory, summary, history).map(|loaded| run = loaded);
+    warn(loaded.context("the report has nothing but the verdict"));
+    if let Some(note) = partita_reports::no_failover(&run) {
+        run.summary.facts.insert("failover".to_owned(), note);
+    }
+    run
+}
+
+/// The run with nothing but its summary.
+pub(crate) fn verdict_only(directory: &Path, summary: &Summary) -> Run {
+    Run {
+        directory: directory.to_owned(),
+        summary: summary.clone(),
+        judged: true,
+        ..Run::default()
+    }
+}
+
+/// Writes the reports while the nodes' data is tidied up. `report` times the former.
+pub(crate) fn write(
+    context: &RunContext<'_>,
+    run: &Run,
+    report: PhaseTimer,
+    keep_data: bool,
+    warn: Warn<'_>,
+) {
+    let times = &context.times;
+    std::thread::scope(|scope| {
+        let tidied = scope.spawn(|| {
+            let _lap = times.lap("tidying up");
+            tidy_up(&run.directory, run.summary.verdict, keep_data)
+        });
+        warn(verdict::write_reports(run, || times.lap("packing")).map(drop));
+        drop(report);
+        warn(tidied.join().unwrap_or_else(|panic| resume_unwind(panic)));
+    });
+}
+
+/// Removes the nodes' data after a valid run unless it is to be kept, and otherwise reduces its size.
+pub(crate) fn tidy_up(run: &Path, verdict: Verdict, keep_data: bool) -> anyhow::Result<()> {
+    if verdict == Verdict::Valid && !keep_data {
+        return directory::remove_data(run).context("can't remove the nodes' data");
+    }
+    sparse_files::punch_holes(&run.join("nodes")).context("can't reduce the size of the nodes' data")
+}

@@ -1,0 +1,53 @@
+//! Checks that the clients found a result in the answer to every read. One without may have been the read that shows a
+//! violation, so there is no pass.
+//!
+//! These reads end `info`, so the history's checkers ignore them. Those judge the other case: an operation that ended `ok`
+//! with a result that can't be decoded. Both are stored as [`CheckKind::Answers`] if the client is at fault.
+
+use std::collections::BTreeSet;
+
+use partita_history::{History, Operation, Outcome, Value, counted};
+use partita_targets::Completion;
+
+use super::Evidence;
+use crate::verdict::{CheckKind, CheckResult};
+
+pub(super) fn check(run: &Evidence<'_>) -> Option<CheckResult> {
+    if run
+        .earlier
+        .iter()
+        .any(|check| CheckKind::of(check) == CheckKind::Answers)
+    {
+        return None;
+    }
+    let mut reads = without_result(run.history);
+    let (f, first) = reads.next()?;
+    let count = 1 + reads.filter(|(other, _)| *other == f).count();
+    Some(CheckResult::Undecided(format!(
+        "the definition is at fault, or its client: no result was found in {} to `{f}`. The first was `{first}`. Say where \
+         the result stands (`value`, `observed`), or that such an answer means that there is nothing (`null`) or is an \
+         error (`info`); `partita check-target` shows what is sent and answered",
+        counted(count as u64, "answer")
+    )))
+}
+
+/// The function and the answer of each read in whose answer no result was found.
+pub(super) fn without_result(history: &History) -> impl Iterator<Item = (&str, &str)> {
+    let gave_a_value = |operation: &Operation| {
+        let is_empty = matches!(operation.output, Value::List(items) if items.is_empty());
+        operation.outcome == Outcome::Ok
+            && !is_empty
+            && !matches!(operation.output, Value::Null | Value::Int(0))
+    };
+    let proven = history.operations().filter(gave_a_value);
+    let proven: BTreeSet<_> = proven.map(|operation| operation.f).collect();
+    history.operations().filter_map(move |operation| {
+        let error = operation.error?;
+        let answer = match error.strip_prefix(Completion::NO_RESULT_YET) {
+            Some(_) if proven.contains(operation.f) => return None,
+            Some(answer) => answer,
+            None => error.strip_prefix(Completion::NO_RESULT)?,
+        };
+        Some((operation.f, answer.trim_start_matches(": ")))
+    })
+}

@@ -1,0 +1,61 @@
+//! Checks that the run did what was planned: enough operations succeeded, and every fault that was asked for took effect.
+
+use std::collections::BTreeSet;
+
+use partita_generator::faults::PlannedFault;
+use partita_history::{FaultOutcome, FaultPhase};
+
+use super::Evidence;
+use crate::verdict::{CheckResult, EndReason};
+
+pub(super) fn check(
+    &Evidence {
+        plan,
+        history,
+        observed,
+        ..
+    }: &Evidence<'_>,
+) -> Option<CheckResult> {
+    let mut missing = Vec::new();
+    if observed.ended == EndReason::Interrupted {
+        // This comes first, because it may be why anything else is missing.
+        missing.push("the run was interrupted before its time limit".into());
+    }
+    missing.extend(partita_workloads::shortfalls(plan.workload, history));
+    let events = history.faults.iter().map(|event| &event.value);
+    let effective: BTreeSet<u64> = events
+        .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took))
+        .map(|value| value.id)
+        .collect();
+
+    // A plan that was written by hand may have faults that its `nemesis` does not ask for.
+    let mut expected = plan.asked();
+    let covered: BTreeSet<u64> = expected
+        .iter()
+        .flat_map(|&asked| plan.faults_of(asked))
+        .map(|fault| fault.id)
+        .collect();
+    let unasked = plan.faults.iter().filter(|fault| !covered.contains(&fault.id));
+    expected.extend(unasked.map(|fault| (fault.fault.as_str(), None)));
+    let mut reported = BTreeSet::new();
+    for (name, shape) in expected {
+        let asked = shape.map_or(name.to_owned(), |shape| format!("{name}:{shape}"));
+        let planned: BTreeSet<u64> = plan.faults_of((name, shape)).map(|fault| fault.id).collect();
+        if planned.is_empty() && !plan.is_as_drawn() {
+            missing.push(format!("the plan has no `{asked}`"));
+        } else if !planned.is_empty() && planned.is_disjoint(&effective) {
+            missing.push(format!("no `{asked}` took effect, of {} planned", planned.len()));
+            reported.extend(planned);
+        }
+    }
+    for planned @ PlannedFault { id, fault, shape, .. } in &plan.faults {
+        if planned.required && !effective.contains(id) && !reported.contains(id) {
+            let at = planned.at_ms as f64 / 1e3;
+            missing.push(format!(
+                "the `{fault}:{shape}` planned at {at} s did not take effect"
+            ));
+        }
+    }
+    missing.extend(plan.no_time());
+    Some(CheckResult::Missing(missing))
+}

@@ -1,0 +1,76 @@
+//! Where the nodes of a run come from: Partita [starts](started) them, or it [attaches](attached) to a cluster that already
+//! runs. The rest of the run does not ask which.
+
+mod attached;
+mod started;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use partita_nemesis::Cluster;
+use partita_nemesis::lab::Lab;
+use partita_targets::{BoxFuture, Options, Program, Target};
+
+use super::operator::Launcher;
+use crate::plan::Plan;
+
+/// One way to get at the nodes of a cluster.
+pub(crate) trait Deployment {
+    /// Whether others may use the cluster, too. It then gets only the faults that its definition has commands for, one run at
+    /// a time; its whole state is never read; and a run waits for it to recover even after a violation.
+    fn is_shared(&self) -> bool;
+
+    /// The program that the nodes run.
+    fn program(&self, target: &dyn Target, options: &Options) -> Result<Program, String>;
+
+    /// Brings up the hosts and the network.
+    fn connect<'a>(
+        &self,
+        plan: &'a Plan,
+        lab: &'a Lab,
+        directory: &'a Path,
+    ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>>;
+
+    /// Makes a node run, without waiting until it is ready.
+    fn start_node(&self, cluster: &Cluster, launcher: &Launcher, node: usize) -> anyhow::Result<()>;
+
+    /// The error message for a cluster that did not become ready.
+    fn not_ready(&self, cluster: &Cluster, target: &dyn Target, why: &str) -> String;
+
+    /// A prefix for the names of this run's keys and clients, so that each key starts empty.
+    fn key_prefix(&self) -> String;
+
+    /// Whether Partita sees the nodes' processes, and so knows when one exits.
+    fn sees_processes(&self) -> bool;
+
+    /// A node's log, if it is within reach.
+    fn log(&self, cluster: &Cluster, node: usize) -> Option<PathBuf>;
+}
+
+/// The deployment that a plan asks for.
+pub(crate) fn of(plan: &Plan) -> &'static dyn Deployment {
+    match plan.attach.is_empty() {
+        true => &started::Started,
+        false => &attached::Attached,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::tests::asked;
+
+    #[test]
+    fn an_attached_cluster_needs_no_program_and_gets_keys_of_its_own() {
+        let missing = Options {
+            binary: Some("/nowhere/etcd".into()),
+            ..Options::default()
+        };
+        for (line, is_attached) in [("etcd", false), ("etcd --attach n1=127.0.0.1:2379", true)] {
+            let plan = asked(line).unwrap();
+            let deployment = of(&plan);
+            assert_eq!(deployment.program(plan.target, &missing).is_ok(), is_attached);
+            assert_eq!(deployment.key_prefix().starts_with("partita-"), is_attached);
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! What follows the verdict: the explanation of violations, and the linter's findings. Neither changes the verdict.
+
+use std::sync::Arc;
+
+use partita_checker::{Analysis, Finding, FindingKind, Model, Options, Verdict};
+use partita_history::History;
+use partita_reports::run::Summary;
+use tokio::sync::oneshot;
+
+use super::online_checker::OnlineResult;
+use crate::verdict;
+
+/// The fact that the clients may have made a correct system look broken.
+pub(super) const DOUBT: &str = "look at the clients first";
+
+/// An explanation that the offline checker is still working on.
+pub(crate) struct PendingExplanation {
+    pub(super) history: Arc<History>,
+    pub(super) explained: oneshot::Receiver<Analysis>,
+    pub(super) online: OnlineResult,
+}
+
+impl PendingExplanation {
+    /// Waits for the explanation, puts it into the summary, and returns the history.
+    ///
+    /// # Errors
+    /// When the online checker disagrees.
+    pub(crate) async fn wait(self, summary: &mut Summary) -> anyhow::Result<History> {
+        if let Ok(explained) = self.explained.await {
+            self.online.agree(&explained)?;
+            lint(summary, &self.history, &explained.model);
+            let mut checks = summary.checks.iter_mut();
+            if let Some(check) = checks.find(|check| check.checker == explained.checker) {
+                *check = explained;
+            }
+            summary.reason = verdict::reason(summary);
+        } else {
+            let text = "could not be explained, because the checker panicked; the verdict stands";
+            summary.facts.insert("the violation".to_owned(), text.to_owned());
+        }
+        Ok(Arc::unwrap_or_clone(self.history))
+    }
+}
+
+/// Adds the linter's findings to the facts.
+fn lint(summary: &mut Summary, history: &History, model: &str) {
+    let Some(model) = Model::by_name(model) else {
+        return;
+    };
+    let mut findings = partita_checker::lint(history, model, &Options::default());
+    // Our own clients know from each system's source which errors are definite. The linter guesses from their text.
+    let is_built_in = partita_targets::find(&summary.target).is_some();
+    findings.retain(|finding| !is_built_in || finding.kind != FindingKind::IndeterminateFail);
+    if !findings.is_empty() {
+        let texts = findings.iter().map(|it| format!("{}: {}", it.kind, it.text));
+        summary
+            .facts
+            .insert("about the test".to_owned(), Vec::from_iter(texts).join(" "));
+    }
+    let last = |kind| findings.iter().rfind(|finding: &&Finding| finding.kind == kind);
+    if let Some(finding) = last(FindingKind::IndeterminateFail).or(last(FindingKind::FailedButSeen))
+        && summary.verdict == Verdict::Invalid
+        && !is_built_in
+    {
+        summary.facts.insert(DOUBT.to_owned(), finding.text.clone());
+    }
+}

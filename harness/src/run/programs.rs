@@ -1,0 +1,113 @@
+//! Finds the programs that the nodes run, and identifies them by a checksum.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
+use std::path::Path;
+
+use anyhow::anyhow;
+use partita_nemesis::lab::SearchPath;
+use partita_targets::{Compatibility, Options, Program};
+
+use super::deployment;
+use crate::failure::Failure;
+use crate::plan::Plan;
+
+/// The programs of a plan's nodes.
+#[derive(Clone)]
+pub(crate) struct Programs {
+    /// What the target needs to build their command lines.
+    pub(crate) options: Options,
+    pub(crate) first: Program,
+    /// The program of `--binary-b`, which the fault `upgrade` changes nodes to.
+    pub(crate) other: Option<Program>,
+}
+
+impl Programs {
+    /// # Errors
+    /// When a program is missing, or an upgrade was asked for that the two don't support.
+    pub(crate) fn locate(plan: &Plan) -> Result<Programs, Failure> {
+        let options = Options {
+            own_program: crate::program::path()?,
+            binary: plan.binary.clone(),
+            defect: plan.defect.map(|defect| defect.name.to_owned()),
+            snapshot_entries: plan.snapshot_entries,
+            lease_reads: plan.lease_reads,
+            steps: None,
+            isolation: plan.isolation.map(str::to_owned),
+        };
+        let deployment = deployment::of(plan);
+        let named = |flag: &str, path: &Path| {
+            let options = Options {
+                binary: Some(path.to_owned()),
+                ..options.clone()
+            };
+            let found = match path.components().count() > 1 && !path.exists() {
+                true => Err(format!("there is no file `{}`", path.display())),
+                false => deployment.program(plan.target, &options),
+            };
+            found.map_err(|error| Failure::Usage(anyhow!("{flag}: {error}")))
+        };
+        let first = match &plan.binary {
+            Some(path) => named("--binary", path)?,
+            None => deployment
+                .program(plan.target, &options)
+                .map_err(anyhow::Error::msg)?,
+        };
+        let other = plan
+            .binary_b
+            .as_ref()
+            .map(|path| named("--binary-b", path))
+            .transpose()?;
+        if let Some(other) = &other
+            && plan.asked_by_name().any(|fault| fault.needs_other_program())
+            && let Err(why) = Compatibility::of(plan.target, &first, other).upgrade
+        {
+            return Err(Failure::Usage(anyhow!("--binary-b: {why}")));
+        }
+        Ok(Programs {
+            options,
+            first,
+            other,
+        })
+    }
+
+    /// The facts that identify the programs in a report.
+    pub(super) fn facts(&self) -> Vec<(&'static str, String)> {
+        let mut facts = vec![("target version", self.first.version.clone())];
+        // The version is enough for a program that the target found by itself.
+        if self.options.binary.is_some() || self.other.is_some() {
+            facts.push(("program", identify(&self.first)));
+        }
+        if let Some(other) = &self.other {
+            facts.push(("other program", format!("{}, {}", identify(other), other.version)));
+        }
+        facts
+    }
+}
+
+/// The path and checksum of a program.
+fn identify(program: &Program) -> String {
+    // A bare name is looked up on the search path.
+    let is_bare = program.path.components().count() == 1;
+    let found = program.path.to_str().filter(|_| is_bare);
+    let found = found.and_then(|name| SearchPath::from_environment().find(name));
+    let path = found.as_deref().unwrap_or(&program.path);
+    match sum(path) {
+        Ok(sum) => format!("{} (crc32 {sum:08x})", path.display()),
+        Err(error) => format!("{} ({error})", path.display()),
+    }
+}
+
+fn sum(path: &Path) -> io::Result<u32> {
+    let mut hasher = crc32fast::Hasher::new();
+    let mut reader = BufReader::with_capacity(1 << 20, File::open(path)?);
+    loop {
+        let bytes = reader.fill_buf()?;
+        if bytes.is_empty() {
+            return Ok(hasher.finalize());
+        }
+        hasher.update(bytes);
+        let read = bytes.len();
+        reader.consume(read);
+    }
+}

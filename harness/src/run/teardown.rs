@@ -1,0 +1,75 @@
+//! Stops the nodes, and finds out whether the machine is to blame for any that exited earlier.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::bail;
+use partita_nemesis::{Cluster, UnexpectedExit};
+
+use super::checks::processes;
+use super::context::RunContext;
+use super::observations::Observations;
+
+/// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
+pub(super) const STOP_LIMIT: Duration = Duration::from_secs(30);
+/// The number of SIGKILL.
+const KILLED: i32 = 9;
+/// With less free disk space than this, in bytes, nodes can't be expected to work.
+const FREE_BYTES_MIN: u64 = 1 << 20;
+/// How programs spell EOPNOTSUPP and ENOTTY, in lower case.
+const UNSUPPORTED: &[&str] = &["not supported", "notsup", "unsupported", "inappropriate ioctl"];
+
+/// Stops all nodes, and records which had exited before.
+///
+/// # Errors
+/// When one can't be stopped, or when nodes exited because the machine failed them.
+pub(super) async fn stop_nodes(
+    run: &RunContext<'_>,
+    cluster: &Cluster,
+    observed: &mut Observations,
+) -> anyhow::Result<()> {
+    let _lap = run.times.lap("end of the nodes");
+    observed.unexpected_exits = run
+        .deployment
+        .sees_processes()
+        .then(|| processes::unexpected_exits(cluster));
+    let machine_failed = machine_failed(cluster, &run.directory);
+    observed.facts.extend(cluster.facts().clone());
+    observed.list("ended because of a fault", &cluster.excused_exits());
+    let left = cluster.stop_all(STOP_LIMIT).await;
+    if let Some(why) = machine_failed {
+        bail!("{why}");
+    }
+    if !left.is_empty() {
+        bail!("could not kill {}", left.join(", "));
+    }
+    Ok(())
+}
+
+/// Why the machine, and not the target, is to blame for nodes that ended; `None` if it isn't.
+fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<String> {
+    let exits = cluster.unexpected_exits();
+    let first = exits.first()?;
+    if let Some(killed) = exits.iter().find(|exit| exit.exit.signal() == Some(KILLED)) {
+        return Some(format!(
+            "{} was killed, but not by Partita; the machine may have run out of memory",
+            killed.node
+        ));
+    }
+    // Most programs manage without what our file system refuses. One that does not names the error as it ends.
+    let was_refused = |exit: &UnexpectedExit| {
+        let words = exit.last_words.to_lowercase();
+        UNSUPPORTED.iter().any(|name| words.contains(name))
+    };
+    if exits.iter().all(was_refused)
+        && let Some(refusals) = super::remarks::refusals(cluster)
+    {
+        return Some(format!(
+            "{} ended, saying that something is not supported. {refusals}",
+            first.node
+        ));
+    }
+    let disk = nix::sys::statvfs::statvfs(directory).ok()?;
+    let free = disk.blocks_available() * disk.fragment_size();
+    (free < FREE_BYTES_MIN).then(|| format!("{} ended, and the disk is full", first.node))
+}

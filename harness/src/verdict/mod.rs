@@ -1,0 +1,222 @@
+//! From a history and the results of its checks to the verdict, `verdict.json` and the report.
+//!
+//! Real and simulated runs both end here, so nothing in this module needs a cluster, a plan or Linux. [`conclude`] goes
+//! the whole way. A real run takes the same steps one by one, because it prints the verdict before the report is ready.
+
+mod kinds;
+
+use std::panic::resume_unwind;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use partita_checker::Verdict;
+use partita_history::{History, Outcome, counted};
+use partita_reports::Run;
+use partita_reports::run::{Outcomes, Rate, Summary, count_faults};
+
+pub(crate) use self::kinds::{CheckKind, CheckResult, EndReason, Findings};
+use crate::files;
+
+/// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.
+pub(crate) const BREACH: &str = "against the protocol";
+
+/// Decides the verdict of a run whose other files are in `directory`, and writes it and the reports. Returns the path of
+/// the HTML report.
+///
+/// # Errors
+/// When a file can't be read or written.
+pub(crate) fn conclude(
+    directory: &Path,
+    mut summary: Summary,
+    history: History,
+    findings: Findings,
+) -> anyhow::Result<PathBuf> {
+    decide(&mut summary, &history, findings);
+    write(directory, &summary)?;
+    let run = partita_reports::load_judged(directory, summary, history)?;
+    write_reports(&run, || ())
+}
+
+/// Fills in the verdict, which is the worst of all findings, its reason, and the counts.
+pub(crate) fn decide(summary: &mut Summary, history: &History, findings: Findings) {
+    summary.ended = findings.ended.name().to_owned();
+    summary.rate = findings.rate;
+    summary.checks = findings.checks;
+    summary.not_exercised = findings.not_exercised;
+    summary.faults = count_faults(&history.faults);
+    for operation in history.operations() {
+        let count: &mut Outcomes = summary.operations.entry(operation.f.to_owned()).or_default();
+        match operation.outcome {
+            Outcome::Ok => count.ok += 1,
+            Outcome::Fail => count.fail += 1,
+            Outcome::Info => count.info += 1,
+        }
+        let ended_ms = operation.completed.map_or(0, |end| end.time / 1_000_000);
+        summary.duration_ms = summary.duration_ms.max(ended_ms);
+    }
+    summary.tested = partita_reports::tested(summary, history);
+    let exercised = match summary.not_exercised.is_empty() {
+        true => Verdict::Valid,
+        false => Verdict::NotExercised,
+    };
+    let verdicts = summary.checks.iter().map(|check| check.verdict);
+    summary.verdict = verdicts.fold(exercised, Verdict::join);
+    summary.exit_code = summary.verdict.exit_code();
+    summary.reason = reason(summary);
+}
+
+/// Replaces the verdict, because the harness itself failed.
+pub(crate) fn fail(summary: &mut Summary, error: &anyhow::Error) {
+    summary.verdict = Verdict::HarnessFailure;
+    summary.exit_code = summary.verdict.exit_code();
+    summary.reason = format!("{error:#}");
+}
+
+/// The rates of a load that lasted `seconds`. `requested` is 0 if no rate was.
+pub(crate) fn rate(requested: f64, invoked: u64, ok: u64, seconds: f64) -> Rate {
+    let per_second = |count: u64| {
+        if seconds > 0.0 {
+            count as f64 / seconds
+        } else {
+            0.0
+        }
+    };
+    Rate {
+        asked: requested,
+        invoked: per_second(invoked),
+        ok: per_second(ok),
+    }
+}
+
+/// The reason for the verdict in one sentence: that of the deciding check, or for a pass what the system withstood.
+pub(crate) fn reason(summary: &Summary) -> String {
+    let is_unexercised = summary.verdict == Verdict::NotExercised;
+    if let Some(breach) = summary.facts.get(BREACH).filter(|_| is_unexercised) {
+        return breach.clone();
+    }
+    let was_interrupted = is_unexercised && EndReason::from(summary.ended.clone()) == EndReason::Interrupted;
+    let deciding = summary
+        .checks
+        .iter()
+        .filter(|check| check.verdict == summary.verdict);
+    // Answers that were not understood are why the other checks had too little to judge.
+    if let Some(check) = deciding.min_by_key(|check| CheckKind::of(check) != CheckKind::Answers)
+        && summary.verdict != Verdict::Valid
+        && !was_interrupted
+    {
+        return check.reason.clone();
+    }
+    match summary.not_exercised.first() {
+        Some(first) => format!("nothing was violated, but too little was done: {first}"),
+        None => reason_for_pass(summary),
+    }
+}
+
+fn reason_for_pass(summary: &Summary) -> String {
+    let ok: u64 = summary.operations.values().map(|outcomes| outcomes.ok).sum();
+    let injected = summary.faults.iter().filter(|(_, count)| count.took > 0);
+    let injected: Vec<_> = injected
+        .map(|(name, count)| format!("{} {name}", count.took))
+        .collect();
+    let faults = match summary.faults.values().map(|count| count.took).sum() {
+        0 => "without faults".to_owned(),
+        all => format!(
+            "with {} injected ({})",
+            counted(all, "fault"),
+            injected.join(", ")
+        ),
+    };
+    if let Some(isolation) = summary.checks.iter().find_map(|check| check.isolation.as_ref()) {
+        let beside = isolation
+            .beside()
+            .map_or(String::new(), |beside| format!("; {beside}"));
+        let ok = counted(ok, "successful transaction");
+        return format!("{}: {ok}, {faults}{beside}", isolation.consistency);
+    }
+    let ok = counted(ok, "successful operation");
+    let mut checks = summary.checks.iter();
+    match checks.find(|check| CheckKind::of(check) == CheckKind::Linearizability) {
+        Some(check) => {
+            let keys = counted(check.keys.len() as u64, "key");
+            format!("linearizable: {ok} on {keys}, {faults}")
+        }
+        None => format!("nothing was violated: {ok}, {faults}"),
+    }
+}
+
+/// Writes `verdict.json`.
+pub(crate) fn write(directory: &Path, summary: &Summary) -> anyhow::Result<()> {
+    files::write(directory, "verdict.json", &serde_json::to_string_pretty(summary)?)
+}
+
+/// Writes the reports, and meanwhile compresses the history, for as long as the result of `time_compression` lives. Returns
+/// the path of the HTML report.
+pub(crate) fn write_reports<T>(
+    run: &Run,
+    time_compression: impl FnOnce() -> T + Send,
+) -> anyhow::Result<PathBuf> {
+    std::thread::scope(|scope| {
+        let compressed = scope.spawn(|| {
+            let _timer = time_compression();
+            partita_reports::compression::pack(&run.directory)
+        });
+        let report = partita_reports::write_loaded(run).context("can't write the report")?;
+        let compressed = compressed.join().unwrap_or_else(|panic| resume_unwind(panic));
+        compressed.context("can't compress the history")?;
+        Ok(report)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::jsonl;
+
+    use super::*;
+
+    #[test]
+    fn a_history_and_its_findings_become_a_verdict_and_a_report_without_a_cluster() {
+        let lines = "{\"time\":0,\"process\":1,\"type\":\"invoke\",\"f\":\"write\",\"value\":1}\n\
+                     {\"time\":7000000,\"process\":1,\"type\":\"ok\",\"f\":\"write\",\"value\":1}\n";
+        let concluded = |results: &[(CheckKind, CheckResult)]| {
+            let directory = tempfile::tempdir().unwrap();
+            std::fs::write(directory.path().join("history.jsonl"), lines).unwrap();
+            let mut findings = Findings {
+                ended: EndReason::Completed,
+                ..Findings::default()
+            };
+            for (kind, result) in results {
+                findings.add(*kind, result.clone());
+            }
+            let history = jsonl::read(lines.as_bytes(), false).unwrap();
+            let report = conclude(directory.path(), Summary::default(), history, findings).unwrap();
+            assert!(report.is_file() && !directory.path().join("history.jsonl").exists());
+            let summary = partita_reports::load(directory.path()).unwrap().summary;
+            assert_eq!((summary.ended.as_str(), summary.duration_ms), ("all was done", 7));
+            (summary.exit_code, summary.checks.len(), summary.reason)
+        };
+        let results = [
+            (CheckKind::Processes, CheckResult::Valid("none exited".into())),
+            (CheckKind::Exercised, CheckResult::Missing(vec!["no kill".into()])),
+            (
+                CheckKind::Recovery,
+                CheckResult::Undecided("not waited for".into()),
+            ),
+            (CheckKind::Answers, CheckResult::Undecided("no result".into())),
+            (CheckKind::Leaders, CheckResult::Invalid("two".into())),
+        ];
+        let expected = [
+            (
+                0,
+                1,
+                "nothing was violated: 1 successful operation, without faults",
+            ),
+            (3, 1, "nothing was violated, but too little was done: no kill"),
+            (3, 2, "not waited for"),
+            (3, 3, "no result"),
+            (1, 4, "two"),
+        ];
+        for (last, (code, checks, reason)) in expected.into_iter().enumerate() {
+            assert_eq!(concluded(&results[..=last]), (code, checks, reason.to_owned()));
+        }
+    }
+}
