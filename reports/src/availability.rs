@@ -1,7 +1,8 @@
 //! What can be measured of a run, for whoever compares it with another.
 
-use crate::leadership::leadership;
-use crate::load::Run;
+use std::path::Path;
+
+use crate::load::{LoadError, Run, load};
 use crate::outages::{Outages, outages};
 use crate::roles::roles;
 use crate::write_ops::Writes;
@@ -30,7 +31,7 @@ pub struct Availability {
 pub fn availability(run: &Run, until_ns: u64) -> Availability {
     let writes = Writes::of(&run.summary.checks, &run.history);
     let longest = |served: Outages| served.longest_ns;
-    let led = leadership(run, &roles(run), until_ns);
+    let led = crate::leadership::leadership(run, &roles(run), until_ns);
     Availability {
         longest_without_success_ns: longest(outages(run.history.operations(), until_ns, u64::MAX)),
         longest_without_write_ns: writes.map(|writes| {
@@ -42,4 +43,12 @@ pub fn availability(run: &Run, until_ns: u64) -> Availability {
             longest_without_ns: led.longest_ns(),
         }),
     }
+}
+
+/// Reads a run and returns the [`Availability::leadership`] up to `end_ns`. The number of nodes is read from the run.
+///
+/// # Errors
+/// When the run can't be read.
+pub fn leadership(directory: &Path, _nodes: usize, end_ns: u64) -> Result<Option<Leadership>, LoadError> {
+    Ok(availability(&load(directory)?, end_ns).leadership)
 }

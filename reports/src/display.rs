@@ -1,6 +1,6 @@
 //! How things are called and written, the same in every format.
 
-use partita_checker::Verdict;
+use partita_checker::{Analysis, Verdict};
 pub(crate) use partita_history::printable;
 use partita_history::{Operation, Outcome, Value};
 
@@ -111,6 +111,15 @@ pub(crate) fn a(noun: &str) -> String {
     format!("{article} {noun}")
 }
 
+/// The name of an outcome in data and in style sheets.
+pub(crate) fn outcome_id(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::Ok => "ok",
+        Outcome::Fail => "fail",
+        Outcome::Info => "info",
+    }
+}
+
 /// An outcome, for people.
 pub(crate) fn outcome(outcome: Outcome) -> &'static str {
     match outcome {
@@ -135,11 +144,6 @@ pub(crate) fn story(story: &str) -> String {
     clip(&printable(story), STORY_CHARS_MAX)
 }
 
-/// The reason of a verdict, clipped.
-pub(crate) fn reason(reason: &str) -> String {
-    clip(reason, REASON_CHARS_MAX)
-}
-
 /// At most `chars_max` characters, with an ellipsis for what was left out.
 pub(crate) fn clip(text: &str, chars_max: usize) -> String {
     match text.char_indices().nth(chars_max) {
@@ -149,23 +153,53 @@ pub(crate) fn clip(text: &str, chars_max: usize) -> String {
 }
 
 /// The first letter made large.
-pub(crate) fn sentence(text: &str) -> String {
+pub(crate) fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
     first.chain(letters.as_str().chars()).collect()
 }
 
-/// The same, with a full stop if it ends without any. Several lines are those of a log, and stay as they are.
-pub(crate) fn full_sentence(text: &str) -> String {
+/// A text as a full sentence: capitalized, unless it begins with one of `names`, and with a full stop. A text of several
+/// lines ends with a log, and stays as it is.
+pub(crate) fn full_sentence(text: &str, names: &[String]) -> String {
     if text.is_empty() || text.contains('\n') {
         return text.to_owned();
     }
-    let stop = if text.ends_with(['.', '!', '?', ':', '…']) {
-        ""
-    } else {
-        "."
+    let is_first = |name: &String| {
+        text.strip_prefix(name)
+            .is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
     };
-    sentence(text) + stop
+    let is_closed = text.ends_with(['.', '!', '?', ':', '…']);
+    let stop = if is_closed { "" } else { "." };
+    match names.iter().any(is_first) {
+        true => format!("{text}{stop}"),
+        false => capitalized(text) + stop,
+    }
+}
+
+/// The reason of a verdict as a [`full_sentence`], clipped.
+pub(crate) fn reason(reason: &str, nodes: &[String]) -> String {
+    full_sentence(&clip(reason, REASON_CHARS_MAX), nodes)
+}
+
+/// Breaks a text into lines of at most `room` characters. A longer word gets a line to itself.
+pub(crate) fn wrap(text: &str, room: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split_whitespace() {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + 1 + word.chars().count() <= room => line.extend([" ", word]),
+            _ => lines.push(word.to_owned()),
+        }
+    }
+    lines
+}
+
+/// A check with its model: `linearizability (cas-register)`.
+pub(crate) fn check(check: &Analysis) -> String {
+    match check.model.as_str() {
+        "" => check.checker.clone(),
+        model => format!("{} ({model})", check.checker),
+    }
 }
 
 /// `12,345`.
@@ -360,5 +394,13 @@ mod tests {
         assert_eq!(logged("a\u{1b}[31;1mred\u{1b}[0m\u{7}"), "ared\\u{7}");
         assert_eq!(logged("\u{1b}]0;title"), "\\u{1b}]0;title");
         assert_eq!(logged("x\u{202e}y\tz\u{1b}["), "x\\u{202e}y\tz");
+    }
+
+    #[test]
+    fn the_name_of_a_node_keeps_its_case() {
+        let nodes = ["n1".to_owned(), "a".to_owned()];
+        assert_eq!(reason("n1 exited", &nodes), "n1 exited.");
+        assert_eq!(reason("n1's log is gone", &nodes), "n1's log is gone.");
+        assert_eq!(reason("all nodes exited", &nodes), "All nodes exited.");
     }
 }

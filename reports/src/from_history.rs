@@ -3,40 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use partita_checker::{Analysis, Verdict};
+use partita_checker::Verdict;
 use partita_history::{History, Outcome};
 
-use crate::legacy;
-use crate::load::Run;
+use crate::events;
 use crate::run::{Rate, Summary, count_faults};
-
-impl Run {
-    /// What can be shown of a history from `file` and what a checker said of it: the anomalies, the operations around
-    /// them, the counts. `command` is what checks it again; `notes` are shown with the verdict.
-    pub fn of_history(
-        file: &Path,
-        mut history: History,
-        analysis: Analysis,
-        command: String,
-        notes: Vec<String>,
-    ) -> Run {
-        legacy::fill_in_effects(&mut history.faults);
-        let mut summary = summary(file, &history);
-        summary.verdict = analysis.verdict;
-        summary.exit_code = analysis.verdict.exit_code();
-        summary.reason.clone_from(&analysis.reason);
-        summary.ended = String::new();
-        summary.command = command;
-        summary.checks = vec![analysis];
-        Run {
-            directory: file.to_owned(),
-            summary,
-            history,
-            notes,
-            ..Run::default()
-        }
-    }
-}
 
 /// The summary of a run without a `verdict.json`: counts from the history, and a verdict of unknown.
 pub(crate) fn summary(directory: &Path, history: &History) -> Summary {
@@ -71,7 +42,7 @@ fn count_operations(history: &History, summary: &mut Summary) {
             Outcome::Info => count.info += 1,
         }
         nodes.extend(operation.node);
-        last_ns = last_ns.max(operation.completed.unwrap_or(operation.invoked).time);
+        last_ns = last_ns.max(events::ended(&operation));
     }
     let first_ns = history.get(0).map_or(0, |operation| operation.invoked.time);
     summary.duration_ms = last_ns.saturating_sub(first_ns) / 1_000_000;

@@ -32,7 +32,7 @@ impl Headline {
             None => match extent {
                 // The story is still to come.
                 Some(text) => return Headline { text, extent: None },
-                None => display::full_sentence(&display::reason(&summary.reason)),
+                None => run.sentence(&summary.reason),
             },
         };
         Headline { text, extent }
@@ -40,12 +40,10 @@ impl Headline {
 
     /// As one paragraph.
     pub(crate) fn whole(&self) -> String {
-        let extent = self.extent.iter().map(String::as_str);
-        [self.text.as_str()]
-            .into_iter()
-            .chain(extent)
-            .collect::<Vec<_>>()
-            .join(" ")
+        match &self.extent {
+            Some(extent) => format!("{} {extent}", self.text),
+            None => self.text.clone(),
+        }
     }
 }
 
@@ -53,15 +51,16 @@ impl Headline {
 pub(crate) fn of_anomaly(anomaly: &Anomaly, evidence: &Evidence) -> String {
     // What a name means that few people know says more than the name.
     let plain = anomaly.gloss.split_once(": ").map(|(plain, _)| plain);
-    display::full_sentence(&match &evidence.gist {
+    let text = match &evidence.gist {
         None if !anomaly.gloss.is_empty() => anomaly.gloss.clone(),
         Some(gist) if !anomaly.gloss.is_empty() => match plain {
             Some(plain) => format!("{plain}: {gist}"),
-            None => format!("{} {}", anomaly.gloss, display::sentence(gist)),
+            None => format!("{} {gist}", anomaly.gloss),
         },
         Some(gist) => format!("{}: {gist}", anomaly.name),
-        None => format!("{}{}", name(anomaly), answered_by(anomaly)),
-    })
+        None => format!("{}{}", title(anomaly), answered_by(anomaly)),
+    };
+    display::full_sentence(&text, &[])
 }
 
 /// `, answered by n2`, if the node is known.
@@ -71,11 +70,11 @@ fn answered_by(anomaly: &Anomaly) -> String {
     node.map_or(String::new(), |node| format!(", answered by {node}"))
 }
 
-/// `stale read on key r0`.
-pub(crate) fn name(anomaly: &Anomaly) -> String {
+/// `Stale read on key r0`.
+pub(crate) fn title(anomaly: &Anomaly) -> String {
     let key = anomaly.key.as_ref();
     let key = key.map(|key| format!(" on key {}", display::value(key)));
-    format!("{}{}", anomaly.name, key.unwrap_or_default())
+    display::capitalized(&display::printable(&anomaly.name)) + &key.unwrap_or_default()
 }
 
 /// `3 of 16 keys are not linearizable.`

@@ -5,9 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
 use crate::load::Run;
-use crate::{display, text, view};
+use crate::{markup, text, view};
 
-const PAGE: &str = include_str!("../assets/report.html");
 const STYLE: &str = concat!(
     include_str!("../assets/report.css"),
     include_str!("../assets/sequence.css")
@@ -40,79 +39,42 @@ const SCRIPT: [&str; 18] = [
 /// security policy names the digests of its one script and one style, so that nothing else can run.
 pub fn html(run: &Run) -> String {
     let script = SCRIPT.concat();
-    let title = format!("{}: {}", run.summary.headline(), run.summary.run);
-    // A struct of strings and numbers always has a JSON form.
     let contents = view::contents(run);
-    let data = serde_json::to_string(&contents.page).unwrap_or_default();
-    fill(
-        PAGE,
-        &[
-            ("policy", &policy(&script, STYLE, !run.orders.is_empty())),
-            ("title", &escape_text(&display::printable(&title))),
-            ("style", STYLE),
-            ("plain", &escape_text(&text::text(run, 100, false))),
-            ("data", &escape_json(&data)),
-            (
-                "messages",
-                &run.messages
-                    .as_ref()
-                    .map(|diagram| diagram.figure(run))
-                    .unwrap_or_default(),
-            ),
-            (
-                "orders",
-                &run.orders.iter().map(|order| image(order)).collect::<String>(),
-            ),
-            ("operations", &contents.operations),
-            ("lines", &contents.lines),
-            ("script", &script),
-        ],
-    )
+    // A struct of strings and numbers always has a JSON form.
+    let data = escape_json(&serde_json::to_string(&contents.page).unwrap_or_default());
+    let messages = run.messages.as_ref().map(|diagram| diagram.figure(run));
+    let body = format!(
+        r#"<main id="page"></main>
+<div id="messages" hidden>{messages}</div>
+<div id="orders" hidden>{orders}</div>
+<noscript><pre>{plain}</pre></noscript>
+<script type="application/json" id="data">{data}</script>
+<script type="text/plain" id="operations">{operations}</script>
+<script type="text/plain" id="lines">{lines}</script>
+<script>{script}</script>
+"#,
+        messages = messages.unwrap_or_default(),
+        orders = run.orders.iter().map(|order| image(order)).collect::<String>(),
+        plain = markup::escape(&text::text(run, 100, false)),
+        operations = contents.operations,
+        lines = contents.lines,
+    );
+    let digest = |text: &str| format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text)));
+    let images = if run.orders.is_empty() {
+        ""
+    } else {
+        "img-src data:; "
+    };
+    let (script, style) = (digest(&script), digest(STYLE));
+    let allowed = format!("script-src {script}; style-src {style}; {images}form-action 'none'");
+    let title = format!("{}: {}", run.summary.headline(), run.summary.run);
+    markup::page(&title, &allowed, STYLE, &body)
 }
 
 /// A drawing as an image within the page: what is in it can neither run nor change how the page looks.
 fn image(svg: &str) -> String {
     let data = STANDARD.encode(svg);
     format!("<img alt=\"The order, drawn\" src=\"data:image/svg+xml;base64,{data}\">")
-}
-
-/// Everything is forbidden, but the page's own script and style, and images that are in the page itself if it has any.
-fn policy(script: &str, style: &str, has_images: bool) -> String {
-    let source = |text: &str| format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text)));
-    format!(
-        "default-src 'none'; script-src {}; style-src {}; {}base-uri 'none'; form-action 'none'",
-        source(script),
-        source(style),
-        if has_images { "img-src data:; " } else { "" }
-    )
-}
-
-/// Replaces each `{{name}}` of the template, in one pass: what is put in is never looked at again.
-fn fill(template: &str, values: &[(&str, &str)]) -> String {
-    let mut out = String::new();
-    let mut rest = template;
-    while let Some((before, after)) = rest.split_once("{{") {
-        out.push_str(before);
-        let Some((name, after)) = after.split_once("}}") else {
-            break;
-        };
-        out.push_str(
-            values
-                .iter()
-                .find(|(known, _)| *known == name)
-                .map_or("", |(_, value)| value),
-        );
-        rest = after;
-    }
-    out.push_str(rest);
-    out
-}
-
-/// Text that may stand in an element's content.
-fn escape_text(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;")
 }
 
 /// JSON that may stand in a script element: outside of strings, JSON has none of these characters.
@@ -130,11 +92,6 @@ fn escape_json(json: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn what_is_filled_in_is_not_filled_again() {
-        assert_eq!(fill("<{{a}}|{{b}}>", &[("a", "{{b}}"), ("b", "x")]), "<{{b}}|x>");
-    }
 
     #[test]
     fn json_loses_nothing_by_being_escaped() {

@@ -14,8 +14,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, Operation, Outcome};
+use partita_history::{FaultEvent, FaultPhase, Operation, Outcome};
 
+use crate::events::{began, injected};
 use crate::evidence::{self, Alone};
 use crate::load::Run;
 use crate::roles::{RoleSamples, is_pause, leads};
@@ -211,7 +212,7 @@ fn reigns_of(
     let hit = |heard: u64, known: u64| {
         let fault = hit(&faults, heard, known)?;
         // Before a fault acts, its victims are chosen, for which all nodes are asked.
-        let at = signs.last(node, evidence::began(fault).max(heard), fault.time.min(known));
+        let at = signs.last(node, began(fault).max(heard), fault.time.min(known));
         Some((at, fault))
     };
     let ended = |heard: u64, known: u64, otherwise: End| match hit(heard, known) {
@@ -277,11 +278,9 @@ fn reigns_of(
 
 /// Of the faults that were done to a node, the one that was under way between two times.
 fn hit<'a>(faults: &[&'a FaultEvent], heard: u64, known: u64) -> Option<&'a FaultEvent> {
-    let injected = faults.iter().copied().filter(|fault| {
-        fault.value.phase == FaultPhase::Injected && fault.value.outcome != Some(FaultOutcome::Skipped)
-    });
-    let near = injected.filter(|fault| evidence::began(fault) <= known && fault.time >= heard);
-    near.min_by_key(|fault| evidence::began(fault))
+    let injected = faults.iter().copied().filter(|fault| injected(fault));
+    let near = injected.filter(|fault| began(fault) <= known && fault.time >= heard);
+    near.min_by_key(|fault| began(fault))
 }
 
 /// When the node was let go on, between two times; the later one if nobody knows.
@@ -290,7 +289,7 @@ fn healed(faults: &[&FaultEvent], from: u64, to: u64) -> u64 {
         .iter()
         .filter(|fault| fault.value.phase == FaultPhase::Healed);
     let times = healed
-        .map(|fault| evidence::began(fault))
+        .map(|fault| began(fault))
         .filter(|at| (from..=to).contains(at));
     times.max().unwrap_or(to)
 }

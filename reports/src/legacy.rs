@@ -1,8 +1,9 @@
 //! What runs of older builds say in other forms: brought into today's when a run is loaded, so that nothing else has to
 //! know them.
 
-use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultOutcome, FaultPhase};
+use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultPhase};
 
+use crate::events::{injected, phase_of};
 use crate::log_timestamps;
 use crate::run::{Metric, Summary};
 
@@ -23,9 +24,7 @@ pub(crate) fn fill_in(summary: &mut Summary) {
 /// What a fault did followed from its name, its links as text, and the words of its plan.
 pub(crate) fn fill_in_effects(faults: &mut [FaultEvent]) {
     for at in 0..faults.len() {
-        let value = &faults[at].value;
-        let is_injected = value.phase == FaultPhase::Injected && value.outcome != Some(FaultOutcome::Skipped);
-        if is_injected && value.effect.is_none() {
+        if injected(&faults[at]) && faults[at].value.effect.is_none() {
             faults[at].value.effect = effect(faults, &faults[at]);
         }
     }
@@ -35,11 +34,7 @@ fn effect(faults: &[FaultEvent], fault: &FaultEvent) -> Option<FaultEffect> {
     let value = &fault.value;
     match fault.f.as_str() {
         "partition" | "reject" => {
-            let is_its_plan = |other: &&FaultEvent| {
-                other.value.phase == FaultPhase::Planned
-                    && (&other.f, other.value.id) == (&fault.f, fault.value.id)
-            };
-            let planned = faults.iter().find(is_its_plan);
+            let planned = phase_of(faults, fault, FaultPhase::Planned);
             let links = value.links.iter().filter_map(|link| link.split_once('>'));
             Some(FaultEffect {
                 cut: links

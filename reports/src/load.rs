@@ -4,10 +4,9 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use partita_checker::{Analysis, Verdict};
+use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::{History, Operation, Outcome, ReadError, jsonl};
 
-use crate::availability::{self, Leadership};
 use crate::compression::{self, Lines};
 use crate::display;
 use crate::from_history;
@@ -95,6 +94,16 @@ pub enum LoadError {
     },
 }
 
+impl LoadError {
+    /// Turns an I/O error into one that names the file.
+    pub(crate) fn io(path: &Path) -> impl Fn(io::Error) -> LoadError + Copy {
+        move |source| LoadError::Io {
+            path: path.to_owned(),
+            source,
+        }
+    }
+}
+
 /// Reads a run directory. Files that a killed run had not yet written may be missing, and the last line of a
 /// `.jsonl` file may be cut short; [`Run::notes`] then says so. Those files may be packed ([`compression`]).
 ///
@@ -121,7 +130,7 @@ pub fn load(directory: &Path) -> Result<Run, LoadError> {
     let (summary, judged) = match read_text(&at("verdict.json"))? {
         Some(text) => {
             let summary =
-                serde_json::from_str(&text).map_err(|error| json_error(&at("verdict.json"), 0, &error))?;
+                serde_json::from_str(&text).map_err(|error| json_error(&at("verdict.json"), &error))?;
             (summary, true)
         }
         None => (from_history::summary(directory, &history), false),
@@ -180,15 +189,6 @@ pub fn history(directory: &Path) -> Result<Option<History>, LoadError> {
     read_history(&directory.join("history.jsonl"), &mut Vec::new())
 }
 
-/// How well the cluster of a run was led until a time, in nanoseconds; none if its nodes do not tell who leads. Whoever
-/// has the run already asks [`availability::availability`]. How many nodes there are is read from the run.
-///
-/// # Errors
-/// When the run can't be read.
-pub fn leadership(directory: &Path, _nodes: usize, end_ns: u64) -> Result<Option<Leadership>, LoadError> {
-    Ok(availability::availability(&load(directory)?, end_ns).leadership)
-}
-
 /// Whether it says that there is no such file, or something else in its place.
 fn is_absent(error: &io::Error) -> bool {
     use io::ErrorKind::{IsADirectory, NotADirectory, NotFound};
@@ -202,10 +202,7 @@ fn open(path: &Path) -> Result<Option<File>, LoadError> {
         Ok(file) if file.metadata().is_ok_and(|metadata| metadata.is_dir()) => Ok(None),
         Ok(file) => Ok(Some(file)),
         Err(error) if is_absent(&error) => Ok(None),
-        Err(source) => Err(LoadError::Io {
-            path: path.to_owned(),
-            source,
-        }),
+        Err(source) => Err(LoadError::io(path)(source)),
     }
 }
 
@@ -217,10 +214,7 @@ fn read_text(path: &Path) -> Result<Option<String>, LoadError> {
     lines
         .take(TEXT_BYTES_MAX)
         .read_to_end(&mut bytes)
-        .map_err(|source| LoadError::Io {
-            path: path.to_owned(),
-            source,
-        })?;
+        .map_err(LoadError::io(path))?;
     Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
 }
 
@@ -230,9 +224,7 @@ fn open_lines(path: &Path) -> Result<Option<Lines>, LoadError> {
     let Some(file) = open(&path)? else {
         return Ok(None);
     };
-    Lines::of(file)
-        .map(Some)
-        .map_err(|source| LoadError::Io { path, source })
+    Lines::of(file).map(Some).map_err(LoadError::io(&path))
 }
 
 fn read_history(path: &Path, notes: &mut Vec<String>) -> Result<Option<History>, LoadError> {
@@ -284,16 +276,16 @@ fn read_metrics(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Metric>, Loa
 }
 
 fn read_messages(path: &Path) -> Result<Option<Diagram>, LoadError> {
-    let parse = |text: String| serde_json::from_str(&text).map_err(|error| json_error(path, 0, &error));
+    let parse = |text: String| serde_json::from_str(&text).map_err(|error| json_error(path, &error));
     read_text(path)?.map(parse).transpose()
 }
 
-/// Where a mistake is, given how many lines come before the text that was parsed.
-fn json_error(path: &Path, lines_before: usize, error: &serde_json::Error) -> LoadError {
+/// Where a mistake is.
+fn json_error(path: &Path, error: &serde_json::Error) -> LoadError {
     let full = error.to_string();
     LoadError::Json {
         path: path.to_owned(),
-        line: lines_before + error.line(),
+        line: error.line(),
         column: error.column(),
         message: full.split(" at line ").next().unwrap_or_default().to_owned(),
     }
@@ -331,10 +323,7 @@ fn check_explained(directory: &Path, summary: &Summary, notes: &mut Vec<String>)
 
 /// The ends of all logs: first those of the nodes that the run names, then of any others.
 fn read_logs(directory: &Path, nodes: &[String], notes: &mut Vec<String>) -> Result<Vec<NodeLog>, LoadError> {
-    let io_error = |source| LoadError::Io {
-        path: directory.to_owned(),
-        source,
-    };
+    let io_error = LoadError::io(directory);
     let entries = match fs::read_dir(directory) {
         Ok(entries) => entries,
         Err(error) if is_absent(&error) => return Ok(Vec::new()),
@@ -379,10 +368,7 @@ fn read_log(path: &Path, node: String) -> Result<Option<NodeLog>, LoadError> {
                 .read_to_end(&mut bytes)
                 .map(|_| start > 0)
         })
-        .map_err(|source| LoadError::Io {
-            path: path.to_owned(),
-            source,
-        })?;
+        .map_err(LoadError::io(path))?;
     let text = String::from_utf8_lossy(&bytes);
     let mut lines: Vec<&str> = text.lines().collect();
     if skipped && lines.len() > 1 {
@@ -396,6 +382,43 @@ fn read_log(path: &Path, node: String) -> Result<Option<NodeLog>, LoadError> {
 }
 
 impl Run {
+    /// What can be shown of a history from `file` and what a checker said of it: the anomalies, the operations around
+    /// them, the counts. `command` is what checks it again; `notes` are shown with the verdict.
+    pub fn of_history(
+        file: &Path,
+        mut history: History,
+        analysis: Analysis,
+        command: String,
+        notes: Vec<String>,
+    ) -> Run {
+        legacy::fill_in_effects(&mut history.faults);
+        let mut summary = from_history::summary(file, &history);
+        summary.verdict = analysis.verdict;
+        summary.exit_code = analysis.verdict.exit_code();
+        summary.reason.clone_from(&analysis.reason);
+        summary.ended = String::new();
+        summary.command = command;
+        summary.checks = vec![analysis];
+        Run {
+            directory: file.to_owned(),
+            summary,
+            history,
+            notes,
+            ..Run::default()
+        }
+    }
+
+    /// Every anomaly, with the check that found it.
+    pub(crate) fn anomalies(&self) -> impl Iterator<Item = (&Analysis, &Anomaly)> {
+        let checks = self.summary.checks.iter();
+        checks.flat_map(|check| check.anomalies.iter().map(move |anomaly| (check, anomaly)))
+    }
+
+    /// A reason as a full sentence, clipped. The name of a node keeps its case.
+    pub(crate) fn sentence(&self, reason: &str) -> String {
+        display::reason(reason, &self.summary.nodes)
+    }
+
     /// How many operations have no completion, not even an unknown one.
     pub(crate) fn unended(&self) -> usize {
         let open = |operation: &Operation| operation.completed.is_none();

@@ -1,9 +1,9 @@
 //! Whose clock says what: the stamps of logs on the clock of the run.
 
+use std::time::UNIX_EPOCH;
+
 /// How far into a line a stamp may begin, in bytes.
 const STAMP_WITHIN: usize = 60;
-
-const MICROSECONDS_A_DAY: i64 = 86_400_000_000;
 
 /// A stamp found in a line.
 #[derive(Debug, PartialEq, Eq)]
@@ -23,33 +23,20 @@ pub fn logged_us(line: &str) -> Option<i64> {
 /// The first `2026-11-21T19:08:31.926906Z` near the beginning of a line; a blank may stand for the `T`, a comma for
 /// the point, and an offset from UTC for the `Z`.
 pub(crate) fn stamp(line: &str) -> Option<Stamp> {
-    let bytes = line.as_bytes();
-    let ends = bytes.len().min(STAMP_WITHIN);
-    (0..ends).find_map(|from| at(bytes, from))
+    (0..line.len().min(STAMP_WITHIN)).find_map(|from| at(line, from))
 }
 
-fn at(bytes: &[u8], from: usize) -> Option<Stamp> {
-    const SHAPE: &[u8; 19] = b"0000-00-00T00:00:00";
-    let text = bytes.get(from..from + SHAPE.len())?;
-    let fits = text.iter().zip(SHAPE).all(|(byte, shape)| match shape {
-        b'0' => byte.is_ascii_digit(),
-        b'T' => matches!(byte, b'T' | b' '),
-        other => byte == other,
-    });
-    if !fits || (from > 0 && bytes[from - 1].is_ascii_digit()) {
+fn at(line: &str, from: usize) -> Option<Stamp> {
+    let (bytes, to) = (line.as_bytes(), from + "0000-00-00T00:00:00".len());
+    let time = humantime::parse_rfc3339_weak(line.get(from..to)?).ok()?;
+    if from > 0 && bytes[from - 1].is_ascii_digit() {
         return None;
     }
-    let number = |from: usize, to: usize| {
-        text[from..to]
-            .iter()
-            .fold(0_i64, |sum, byte| sum * 10 + i64::from(byte - b'0'))
-    };
-    let days = days_since_1970(number(0, 4), number(5, 7), number(8, 10));
-    let seconds = number(11, 13) * 3_600 + number(14, 16) * 60 + number(17, 19);
-    let (fraction_us, to) = fraction(bytes, from + SHAPE.len());
+    let whole_us = i64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_micros()).ok()?;
+    let (fraction_us, to) = fraction(bytes, to);
     let (offset_us, to) = offset(bytes, to);
     Some(Stamp {
-        at_us: days * MICROSECONDS_A_DAY + seconds * 1_000_000 + fraction_us - offset_us,
+        at_us: whole_us + fraction_us - offset_us,
         from,
         to,
     })
@@ -92,17 +79,6 @@ fn offset(bytes: &[u8], from: usize) -> (i64, usize) {
     }
     let minutes = (digits[0] * 10 + digits[1]) * 60 + digits[2] * 10 + digits[3];
     (sign * minutes * 60_000_000, to)
-}
-
-/// Of the Gregorian calendar. Years are counted from March, so that the odd day comes last.
-fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
-    let (year, month) = if month > 2 {
-        (year, month - 3)
-    } else {
-        (year - 1, month + 9)
-    };
-    let leaps = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    365 * year + leaps + (153 * month + 2) / 5 + day - 1 - 719_468
 }
 
 #[cfg(test)]

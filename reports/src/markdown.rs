@@ -10,6 +10,7 @@ use crate::failover::no_failover;
 use crate::headline::{self, Headline};
 use crate::load::Run;
 use crate::lost_items::{self, Ledger};
+use crate::markup::{escape_markdown as plain, fence};
 
 /// How many violations are told in full.
 const ANOMALIES_MAX: usize = 3;
@@ -30,15 +31,13 @@ pub fn markdown(run: &Run) -> String {
     };
     let mut out = format!("## {sign} {}: {}\n\n", summary.headline(), plain(&summary.run));
     if let Some(why) = summary.weakness() {
-        paragraph(&mut out, &display::full_sentence(&why));
+        paragraph(&mut out, &run.sentence(&why));
     }
     paragraph(&mut out, &Headline::of(run).whole());
     for note in no_failover(run).iter().chain(&run.notes) {
         paragraph(&mut out, note);
     }
-    let anomalies = summary.checks.iter();
-    let anomalies = anomalies.flat_map(|check| check.anomalies.iter().map(move |anomaly| (check, anomaly)));
-    let anomalies: Vec<_> = anomalies.collect();
+    let anomalies: Vec<_> = run.anomalies().collect();
     for (check, anomaly) in anomalies.iter().take(ANOMALIES_MAX) {
         told(&mut out, run, check, anomaly);
     }
@@ -51,7 +50,7 @@ pub fn markdown(run: &Run) -> String {
     }
     if !summary.command.is_empty() {
         let command = display::printable(&summary.command);
-        let fence = "`".repeat(longest_ticks(&command).max(2) + 1);
+        let fence = fence(&command, 3);
         let _ = write!(out, "Reproduce:\n\n{fence}sh\n{command}\n{fence}\n\n");
     }
     operations(&mut out, run);
@@ -67,7 +66,7 @@ pub fn markdown(run: &Run) -> String {
 }
 
 fn told(out: &mut String, run: &Run, check: &Analysis, anomaly: &Anomaly) {
-    let title = display::sentence(&headline::name(anomaly));
+    let title = headline::title(anomaly);
     let _ = write!(out, "### {}\n\n", plain(&title));
     paragraph(out, &display::story(&anomaly.story));
     let evidence = evidence::evidence(run, anomaly).sentences.join(" ");
@@ -144,29 +143,4 @@ fn paragraph(out: &mut String, text: &str) {
         let lines: Vec<String> = display::lines(text).map(|line| plain(&line)).collect();
         let _ = write!(out, "{}\n\n", lines.join("<br>"));
     }
-}
-
-/// The text as it stands: no markup, no link, no mention of a person.
-fn plain(text: &str) -> String {
-    let mut out = String::new();
-    for char in display::printable(text).chars() {
-        match char {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '@' => out.push_str("&#64;"),
-            '\\' | '`' | '*' | '_' | '{' | '}' | '[' | ']' | '#' | '|' | '~' | '!' | '$' => {
-                out.push('\\');
-                out.push(char);
-            }
-            '\t' => out.push(' '),
-            other => out.push(other),
-        }
-    }
-    out
-}
-
-fn longest_ticks(text: &str) -> usize {
-    let runs = text.split(|char| char != '`').map(str::len);
-    runs.max().unwrap_or(0)
 }

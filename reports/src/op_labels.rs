@@ -57,11 +57,7 @@ impl Findings {
 
     /// What an operation did, in a few words.
     pub(crate) fn operation(&self, operation: &Operation<'_>) -> String {
-        if let Some(told) = self.sight.told(operation) {
-            return display::clip(&told, TRANSACTION_CHARS_MAX);
-        }
-        let meant = self.meant(operation);
-        display::operation(&with(operation, meant.as_ref()))
+        self.label(operation, display::operation)
     }
 
     /// The same, with the number by which stories call a transaction: `T17: append x 3`.
@@ -75,11 +71,14 @@ impl Findings {
 
     /// The same without its key.
     pub(crate) fn operation_briefly(&self, operation: &Operation<'_>) -> String {
-        if let Some(told) = self.sight.told(operation) {
-            return display::clip(&told, TRANSACTION_CHARS_MAX);
+        self.label(operation, display::operation_briefly)
+    }
+
+    fn label(&self, operation: &Operation<'_>, format: fn(&Operation<'_>) -> String) -> String {
+        match self.sight.told(operation) {
+            Some(text) => display::clip(&text, TRANSACTION_CHARS_MAX),
+            None => format(&with(operation, self.meant(operation).as_ref())),
         }
-        let meant = self.meant(operation);
-        display::operation_briefly(&with(operation, meant.as_ref()))
     }
 }
 

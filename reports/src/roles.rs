@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 use serde::Deserialize;
 
-use crate::evidence::began;
+use crate::events::{began, phase_of};
 use crate::load::Run;
 use crate::run::Metric;
 use crate::{legacy, log_timestamps};
@@ -69,10 +69,7 @@ impl RoleSamples<'_> {
         let mut metrics = self.metrics.clone();
         let heard: BTreeSet<&str> = self.metrics.iter().map(|metric| metric.node.as_str()).collect();
         for pause in faults.iter().filter(|fault| is_pause(fault)) {
-            let healed = faults.iter().find(|other| {
-                other.value.phase == FaultPhase::Healed
-                    && (&other.f, other.value.id) == (&pause.f, pause.value.id)
-            });
+            let healed = phase_of(faults, pause, FaultPhase::Healed);
             let during = pause.time..healed.map_or(u64::MAX, began);
             let nodes = &pause.value.nodes;
             // What is stamped meanwhile was said before.

@@ -38,8 +38,5 @@ fn replace(path: &Path, text: &str) -> Result<(), LoadError> {
     File::create(&unfinished)
         .and_then(|mut file| file.write_all(text.as_bytes()))
         .and_then(|()| fs::rename(&unfinished, path))
-        .map_err(|source| LoadError::Io {
-            path: path.to_owned(),
-            source,
-        })
+        .map_err(LoadError::io(path))
 }

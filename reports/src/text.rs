@@ -88,19 +88,7 @@ impl Sheet {
     /// Wraps words, each line behind `margin` columns.
     fn paragraph(&mut self, text: &str, margin: usize) {
         let room = self.width.saturating_sub(margin).max(20);
-        let mut line = String::new();
-        let text = display::printable(text);
-        for word in text.split_whitespace() {
-            if !line.is_empty() && line.chars().count() + 1 + word.chars().count() > room {
-                let _ = writeln!(self.out, "{:margin$}{line}", "");
-                line.clear();
-            }
-            if !line.is_empty() {
-                line.push(' ');
-            }
-            line.push_str(word);
-        }
-        if !line.is_empty() {
+        for line in display::wrap(&display::printable(text), room) {
             let _ = writeln!(self.out, "{:margin$}{line}", "");
         }
     }
@@ -159,7 +147,7 @@ fn head(page: &mut Sheet, run: &Run) {
     let verdict = page.painted(&format!("{sign} {}{more}", word.to_uppercase()), code);
     let _ = writeln!(page.out, "{verdict}  {}", display::printable(&summary.run));
     if let Some(why) = summary.weakness() {
-        page.paragraph(&display::full_sentence(&why), 2);
+        page.paragraph(&run.sentence(&why), 2);
     }
     page.reason(&Headline::of(run).whole(), 2);
     for note in &run.notes {
@@ -169,11 +157,9 @@ fn head(page: &mut Sheet, run: &Run) {
 }
 
 fn story(page: &mut Sheet, run: &Run) {
-    let anomalies = run.summary.checks.iter();
-    let anomalies = anomalies.flat_map(|check| check.anomalies.iter().map(move |anomaly| (check, anomaly)));
-    let anomalies: Vec<_> = anomalies.collect();
+    let anomalies: Vec<_> = run.anomalies().collect();
     if let Some((check, anomaly)) = anomalies.first() {
-        let title = display::sentence(&display::printable(&headline::name(anomaly)));
+        let title = headline::title(anomaly);
         let title = page.painted(&title, "1");
         let _ = writeln!(page.out, "  {title}");
         page.paragraph(anomaly.unsaid().unwrap_or_default(), 2);
@@ -267,22 +253,17 @@ fn faults(page: &mut Sheet, run: &Run) {
 
 fn checks(page: &mut Sheet, run: &Run) {
     for check in &run.summary.checks {
-        let model = if check.model.is_empty() {
-            String::new()
-        } else {
-            format!(" ({})", check.model)
-        };
         let keys = match check.keys.len() {
             // Transactions are judged together.
             _ if check.isolation.is_some() => String::new(),
             0 => String::new(),
             keys => format!(", {}", display::counted(keys as u64, "key")),
         };
-        let name = format!("{}{model}: {}{keys}", check.checker, check.verdict);
+        let name = format!("{}: {}{keys}", display::check(check), check.verdict);
         let reason = if check.reason == run.summary.reason {
             String::new()
         } else {
-            format!(". {}", display::full_sentence(&display::reason(&check.reason)))
+            format!(". {}", run.sentence(&check.reason))
         };
         page.fact_in_lines(
             "check",

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 
 use partita_checker::Anomaly;
-use partita_history::{Operation, Outcome, Value};
-
-use crate::display;
+use partita_history::{Operation, Outcome, Value, counted};
 
 /// So many elements of a list are shown: the last, which tell what was missed.
 const ELEMENTS_MAX: usize = 6;
@@ -112,7 +110,7 @@ impl Sight {
             .collect();
         let more = if told.len() < parts.len() { ", …" } else { "" };
         Some(match told.is_empty() {
-            true => format!("txn of {}", display::counted(parts.len() as u64, "part")),
+            true => format!("txn of {}", counted(parts.len() as u64, "part")),
             false => format!("{}{more}", told.join(", ")),
         })
     }

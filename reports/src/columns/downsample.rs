@@ -14,31 +14,17 @@ pub(super) struct Level {
 
 /// From exact to coarse.
 pub(super) const LEVELS: [Level; 6] = [
-    Level {
-        tick_ns: 1_000,
-        value_chars: 400,
-    },
-    Level {
-        tick_ns: 10_000,
-        value_chars: 160,
-    },
-    Level {
-        tick_ns: 50_000,
-        value_chars: 60,
-    },
-    Level {
-        tick_ns: 200_000,
-        value_chars: 60,
-    },
-    Level {
-        tick_ns: 500_000,
-        value_chars: 60,
-    },
-    Level {
-        tick_ns: 1_000_000,
-        value_chars: 30,
-    },
+    level(1_000, 400),
+    level(10_000, 160),
+    level(50_000, 60),
+    level(200_000, 60),
+    level(500_000, 60),
+    level(1_000_000, 30),
 ];
+
+const fn level(tick_ns: u64, value_chars: usize) -> Level {
+    Level { tick_ns, value_chars }
+}
 
 /// Which operations are kept.
 pub(super) enum Keep<'a> {

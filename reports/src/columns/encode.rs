@@ -8,6 +8,7 @@ use super::TEXTS;
 use super::downsample::{Keep, Level};
 use super::values::{self, Texts, number, zigzag};
 use crate::display;
+use crate::events;
 
 /// Functions, nodes and errors are cut beyond this, in characters.
 const NAME_CHARS_MAX: usize = 120;
@@ -87,7 +88,7 @@ struct Columns {
 
 /// Writes the operations that are kept.
 pub(super) fn rows(history: &History, keep: &Keep<'_>, level: &Level) -> Rows {
-    let timed = history.operations().any(|operation| operation.invoked.time > 0);
+    let timed = events::is_timed(history);
     let mut writer = Writer {
         timed,
         tick_ns: level.tick_ns,

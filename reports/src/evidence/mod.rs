@@ -10,15 +10,16 @@ mod role_history;
 use std::ops::RangeInclusive;
 
 use partita_checker::Anomaly;
-use partita_history::{ClockChange, FaultEvent, FaultOutcome, FaultPhase, Operation, clock};
+use partita_history::{ClockChange, FaultEvent, FaultPhase, Operation, clock};
 
+use crate::events::{ended, injected, phase_of};
 use crate::load::Run;
 use crate::op_labels::Findings;
 use crate::{display, roles};
 use partitions::CutOff;
 use role_history::Roles;
 
-pub(crate) use partitions::{Alone, began, without_majority};
+pub(crate) use partitions::{Alone, without_majority};
 
 /// A sighting up to so long after the fact still says something of it: nodes are only asked now and then.
 const SEEN_WITHIN_NS: u64 = 500_000_000;
@@ -39,7 +40,7 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
     let Some(culprit) = run.history.get(anomaly.culprit) else {
         return Evidence::default();
     };
-    if is_unreadable(anomaly) {
+    if anomaly.is_unreadable() {
         return damaged(run, &culprit);
     }
     let said = roles::roles(run);
@@ -77,11 +78,6 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
         gist: gists.into_iter().flatten().next(),
         sentences,
     }
-}
-
-/// Whether an answer is wrong by itself, whatever the order of operations.
-pub(crate) fn is_unreadable(anomaly: &Anomaly) -> bool {
-    anomaly.name == "unreadable answer"
 }
 
 /// Roles and partitions explain no damaged bytes. What was last done to the node that gave them may, however long ago.
@@ -255,34 +251,19 @@ impl Scene<'_> {
     }
 }
 
-/// Whether this is the beginning of a fault that may have taken effect.
-fn injected(fault: &FaultEvent) -> bool {
-    fault.value.phase == FaultPhase::Injected && fault.value.outcome != Some(FaultOutcome::Skipped)
-}
-
 /// Whether a fault was injected in this stretch. A clock that was changed before is wrong until it is healed.
 fn acted(faults: &[FaultEvent], fault: &FaultEvent, stretch: &RangeInclusive<u64>) -> bool {
-    let id = &fault.value.id;
     if !injected(fault) || fault.time > *stretch.end() {
         return false;
     }
-    let is_healed = || {
-        let mut healed = faults
-            .iter()
-            .filter(|other| other.value.phase == FaultPhase::Healed);
-        healed.any(|other| (&other.f, &other.value.id) == (&fault.f, id) && other.time < *stretch.start())
-    };
+    let is_healed =
+        || phase_of(faults, fault, FaultPhase::Healed).is_some_and(|it| it.time < *stretch.start());
     stretch.contains(&fault.time) || (changes_clocks(fault) && !is_healed())
 }
 
 fn changes_clocks(fault: &FaultEvent) -> bool {
     let effect = fault.value.effect.as_ref();
     effect.is_some_and(|effect| !effect.clocks.is_empty())
-}
-
-/// When an operation ended, or else began.
-fn ended(operation: &Operation) -> u64 {
-    operation.completed.unwrap_or(operation.invoked).time
 }
 
 /// What happened to the nodes that a fault hit, to follow "n1 was": `killed`.

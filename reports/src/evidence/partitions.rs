@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use partita_history::{DirectedLink, FaultEvent, FaultOutcome, FaultPhase};
 
 use super::moment;
+use crate::events::{began, phase_of};
 
 /// Links that a fault cut, and for how long. All times are in nanoseconds.
 struct Cut<'a> {
@@ -30,27 +31,17 @@ impl Cut<'_> {
 /// All cuts that were seen to be in force, in the order in which they began.
 fn cuts(faults: &[FaultEvent]) -> Vec<Cut<'_>> {
     let when = |fault: &FaultEvent| (began(fault), fault.time);
-    let cut = |fault: &FaultEvent| {
-        let healed = faults.iter().find(|other| {
-            other.value.phase == FaultPhase::Healed
-                && (&other.f, other.value.id) == (&fault.f, fault.value.id)
-        });
-        (when(fault), healed.map(when))
-    };
     let took = faults
         .iter()
         .filter(|fault| fault.value.outcome == Some(FaultOutcome::Took));
     let mut cuts: Vec<Cut<'_>> = took
         .filter_map(|fault| Some((fault, fault.value.effect.as_ref()?)))
         .filter(|(_, effect)| !effect.cut.is_empty())
-        .map(|(fault, effect)| {
-            let (from, to) = cut(fault);
-            Cut {
-                links: &effect.cut,
-                intermittent: effect.intermittent,
-                from,
-                to,
-            }
+        .map(|(fault, effect)| Cut {
+            links: &effect.cut,
+            intermittent: effect.intermittent,
+            from: when(fault),
+            to: phase_of(faults, fault, FaultPhase::Healed).map(when),
         })
         .collect();
     cuts.sort_by_key(|cut| cut.from.0);
@@ -242,12 +233,4 @@ pub(crate) fn without_majority(
         }
     }
     alone
-}
-
-/// When a fault began to act: the time at which its injection was complete is that of the probe.
-pub(crate) fn began(fault: &FaultEvent) -> u64 {
-    match fault.value.started {
-        0 => fault.time,
-        started => started.min(fault.time),
-    }
 }

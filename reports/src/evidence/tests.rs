@@ -1,5 +1,7 @@
 use partita_history::{DirectedLink, Event, EventType, FaultEffect, FaultValue, History, OpEvent, Value};
 
+use partita_history::FaultOutcome;
+
 use super::*;
 use crate::run::Metric;
 

@@ -1,5 +1,7 @@
 use partita_history::{DirectedLink, Event, EventType, FaultEffect, FaultValue, OpEvent};
 
+use partita_history::FaultOutcome;
+
 use super::*;
 use crate::load::NodeLog;
 use crate::roles;

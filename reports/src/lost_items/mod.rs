@@ -15,6 +15,7 @@ use partita_history::{Operation, Outcome, Value, clock};
 use serde::Serialize;
 
 use crate::display;
+use crate::events;
 use crate::load::Run;
 
 /// What became of an item, the worst first.
@@ -118,10 +119,7 @@ pub(crate) fn ledger(run: &Run, check: &Analysis, anomaly: &Anomaly, rows_max: u
             .map_or(0, |operation| operation.invoked.position);
         (row.fate, at)
     });
-    let timed = run
-        .history
-        .operations()
-        .any(|operation| operation.invoked.time > 0);
+    let timed = events::is_timed(&run.history);
     let mut more: BTreeMap<Fate, usize> = BTreeMap::new();
     for row in rows.iter().skip(rows_max) {
         *more.entry(row.fate).or_default() += 1;

@@ -4,8 +4,7 @@ use std::fmt::Write as _;
 
 use super::layout::{LANE, Layout, TOP, range, shorten, times_end, x_of};
 use super::{Diagram, StateKind};
-use crate::display::printable;
-use crate::junit::escape;
+use crate::markup::escape_line;
 
 /// The height of a line of the legend, and how many characters it has at most.
 const LINE: f64 = 15.0;
@@ -38,7 +37,7 @@ pub(super) fn svg(diagram: &Diagram, styled: bool) -> String {
          <defs><marker id=\"h\" markerWidth=\"8\" markerHeight=\"8\" refX=\"7\" refY=\"3\" orient=\"auto\">\
          <path d=\"M0,0 L7,3 L0,6 z\" fill=\"#4573b0\"/></marker></defs>\
          <rect class=\"sheet\" width=\"100%\" height=\"100%\"/><text class=\"title\" x=\"12\" y=\"24\">{title}</text>",
-        title = plain(&shorten(&diagram.title, 160)),
+        title = escape_line(&shorten(&diagram.title, 160)),
         style = if styled {
             format!("<style>{STYLE}</style>")
         } else {
@@ -55,7 +54,7 @@ pub(super) fn svg(diagram: &Diagram, styled: bool) -> String {
             label.class,
             label.x,
             label.y,
-            plain(&label.text)
+            escape_line(&label.text)
         );
     }
     write_legend(diagram, &layout, bottom, &mut out);
@@ -66,18 +65,11 @@ pub(super) fn svg(diagram: &Diagram, styled: bool) -> String {
 fn lanes(diagram: &Diagram, layout: &Layout, bottom: f64, out: &mut String) {
     for (lane, name) in diagram.lanes.iter().enumerate() {
         let x = x_of(lane);
-        let _ = write!(
-            out,
-            "<text class=\"node\" x=\"{x}\" y=\"50\">{}</text>",
-            plain(name)
-        );
-        // Below as well: a long picture is looked at from its end.
-        let _ = write!(
-            out,
-            "<text class=\"node\" x=\"{x}\" y=\"{:.0}\">{}</text>",
-            bottom - 18.0,
-            plain(name)
-        );
+        let name = escape_line(name);
+        // At the bottom as well: a long diagram is read from its end.
+        for y in [50.0, bottom - 18.0] {
+            let _ = write!(out, "<text class=\"node\" x=\"{x}\" y=\"{y:.0}\">{name}</text>");
+        }
         // Before its first state a node had not started. A lane without any is a client's, or nothing is known of it.
         let mut kind = match diagram.states.iter().any(|state| state.lane == lane) {
             true => StateKind::Down,
@@ -115,7 +107,7 @@ fn arrows(diagram: &Diagram, layout: &Layout, out: &mut String) {
         };
         let (x1, x2) = (x_of(arrow.from), x_of(arrow.to));
         let toward = if x2 > x1 { 1.0 } else { -1.0 };
-        let title = plain(&arrow.label);
+        let title = escape_line(&arrow.label);
         match arrow.arrived_us.and_then(|time| layout.places.get(&time)) {
             Some(arrived) => {
                 let _ = write!(
@@ -157,7 +149,7 @@ fn write_legend(diagram: &Diagram, layout: &Layout, bottom: f64, out: &mut Strin
             out,
             "<text x=\"12\" y=\"{:.0}\" xml:space=\"preserve\">{}</text>",
             bottom + LINE * f64::from(number),
-            plain(&shorten(&text, LINE_MAX))
+            escape_line(&shorten(&text, LINE_MAX))
         );
     }
 }
@@ -173,9 +165,4 @@ fn segment(x: f64, above: f64, below: f64, kind: StateKind, out: &mut String) {
         out,
         "<line class=\"{class}\" x1=\"{x}\" y1=\"{above:.0}\" x2=\"{x}\" y2=\"{below:.0}\"/>"
     );
-}
-
-/// Text that may stand in the picture.
-fn plain(text: &str) -> String {
-    escape(&printable(text))
 }

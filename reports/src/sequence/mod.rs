@@ -12,9 +12,6 @@ mod layout;
 
 use serde::{Deserialize, Serialize};
 
-use crate::load::Run;
-use crate::roles;
-
 /// What is to be drawn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -114,46 +111,9 @@ impl Diagram {
         draw::svg(self, true)
     }
 
-    /// The picture for the page, which has its style.
-    pub(crate) fn figure(&self, run: &Run) -> String {
-        if !self.states.is_empty() {
-            return draw::svg(self, false);
-        }
-        let states = self.states_told(run);
-        draw::svg(
-            &Diagram {
-                states,
-                ..self.clone()
-            },
-            false,
-        )
-    }
-
-    /// What the nodes said of themselves: a record of real messages has no states of its own.
-    fn states_told(&self, run: &Run) -> Vec<State> {
-        let mut states = Vec::new();
-        let mut last = vec![None; self.lanes.len()];
-        for metric in roles::roles(run).with_pauses(&run.history.faults) {
-            let Some(lane) = self.lanes.iter().position(|lane| *lane == metric.node) else {
-                continue;
-            };
-            let kind = match metric.role.as_deref() {
-                _ if !metric.up => StateKind::Down,
-                Some(role) if roles::leads(role) => StateKind::Leads,
-                Some("candidate") => StateKind::Stands,
-                _ => StateKind::Follows,
-            };
-            let from_us = match last[lane].replace(kind) {
-                // It ran before it was first asked.
-                None => 0,
-                Some(before) if before != kind => metric.time / 1_000,
-                Some(_) => continue,
-            };
-            if from_us <= self.to_us {
-                states.push(State { lane, from_us, kind });
-            }
-        }
-        states
+    /// The SVG without its style sheet, for a page that has it.
+    pub(crate) fn unstyled(&self) -> String {
+        draw::svg(self, false)
     }
 }
 

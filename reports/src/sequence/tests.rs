@@ -1,5 +1,6 @@
 use super::layout::Layout;
 use super::*;
+use crate::load::Run;
 
 fn diagram() -> Diagram {
     let arrow = |from, to, sent_us, arrived_us, label: &str| Arrow {

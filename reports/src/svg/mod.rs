@@ -14,6 +14,7 @@ use partita_history::{OpId, Operation, Outcome};
 
 use crate::evidence;
 use crate::load::Run;
+use crate::markup::escape_line;
 use crate::op_labels::{self, Findings};
 use crate::{display, headline, view};
 use layout::Layout;
@@ -39,12 +40,7 @@ text-anchor:middle}";
 
 /// The clearest anomaly of the run, drawn; none if there is none, or its operations are not in the history.
 pub fn svg(run: &Run) -> Option<String> {
-    let anomaly = run
-        .summary
-        .checks
-        .iter()
-        .flat_map(|check| &check.anomalies)
-        .next()?;
+    let (_, anomaly) = run.anomalies().next()?;
     let ids = view::core(&run.history, anomaly);
     if ids.is_empty() {
         return None;
@@ -60,6 +56,7 @@ pub fn svg(run: &Run) -> Option<String> {
         .collect();
     let layout = Layout::of(&operations);
     let width = layout.right.max(WIDTH_MIN);
+    let room = ((width - 28.0) / SMALL_CHAR) as usize;
     let mut body = String::new();
     bars(&mut body, Some(anomaly.culprit), &operations, &layout, width);
     let edges: Vec<&Edge> = anomaly
@@ -76,7 +73,7 @@ pub fn svg(run: &Run) -> Option<String> {
     let story = [vec![display::story(&anomaly.story)], evidence.sentences]
         .concat()
         .join(" ");
-    for line in wrapped(&story, width) {
+    for line in wrap(&story, room) {
         text(&mut body, "", 14.0, bottom, &line);
         bottom += 17.0;
     }
@@ -89,7 +86,7 @@ pub fn svg(run: &Run) -> Option<String> {
             named(edge.after),
             display::clip(&edge.why, display::WHY_CHARS_MAX)
         );
-        for line in wrapped(&why, width) {
+        for line in wrap(&why, room) {
             text(&mut body, "soft", 14.0, bottom, &line);
             bottom += 17.0;
         }
@@ -109,7 +106,7 @@ fn sheet(title: &str, style: &str, body: &str, width: f64, height: f64) -> Strin
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width:.0}\" height=\"{height:.0}\" viewBox=\"0 0 {width:.0} \
          {height:.0}\" role=\"img\">\n<title>{}</title>\n<style>{STYLE}{style}</style>\n<rect class=\"paper\" \
          width=\"100%\" height=\"100%\"/>\n{head}{body}</svg>\n",
-        escaped(title)
+        escape_line(title)
     )
 }
 
@@ -128,11 +125,9 @@ fn bars(
     }
     for (id, operation) in operations {
         let (x1, x2, y) = layout.place(operation);
-        let kind = match operation.outcome {
-            _ if Some(*id) == culprit => "culprit",
-            Outcome::Ok => "ok",
-            Outcome::Fail => "fail",
-            Outcome::Info => "info",
+        let kind = match Some(*id) == culprit {
+            true => "culprit",
+            false => display::outcome_id(operation.outcome),
         };
         let _ = writeln!(
             out,
@@ -194,36 +189,12 @@ fn text(out: &mut String, class: &str, x: f64, y: f64, text: &str) {
     let _ = writeln!(
         out,
         "<text class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\">{}</text>",
-        escaped(text)
+        escape_line(text)
     );
 }
 
-fn escaped(text: &str) -> String {
-    display::printable(text)
-        .replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;")
-        .replace('"', "&quot;")
-}
-
-/// Lines that fit.
-fn wrapped(text: &str, width: f64) -> Vec<String> {
-    let room = ((width - 28.0) / SMALL_CHAR) as usize;
-    let mut lines = vec![String::new()];
-    for word in text.split_whitespace() {
-        let word = display::clip(word, room);
-        let fits = lines
-            .last()
-            .is_some_and(|line| line.is_empty() || line.chars().count() + 1 + word.chars().count() <= room);
-        if !fits {
-            lines.push(String::new());
-        }
-        if let Some(line) = lines.last_mut() {
-            if !line.is_empty() {
-                line.push(' ');
-            }
-            line.push_str(&word);
-        }
-    }
-    lines
+/// Wraps a text, and clips words that are too long for a line.
+fn wrap(text: &str, room: usize) -> Vec<String> {
+    let clip = |line: &String| display::clip(line, room);
+    display::wrap(text, room).iter().map(clip).collect()
 }

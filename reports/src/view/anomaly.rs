@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_checker::{Analysis, Anomaly, Edge, Partial, Step, Stuck};
-use partita_history::{History, OpId, Operation, Outcome};
+use partita_history::{History, OpId, Operation};
 use serde::Serialize;
 
 use super::faults::Band;
 use super::{isolation, seconds, severity};
 use crate::display;
+use crate::events;
 use crate::evidence;
 use crate::load::Run;
 use crate::lost_items::{self, Ledger};
@@ -123,9 +124,8 @@ struct InForce {
 
 /// The anomalies of all checks; and then, what the isolation level allows.
 pub(super) fn drawings(run: &Run, bands: &[Band]) -> Vec<Drawing> {
-    let checks = || run.summary.checks.iter();
-    let violations = checks().flat_map(|check| check.anomalies.iter().map(move |it| (check, it, None)));
-    let allowed = checks().flat_map(|check| {
+    let violations = run.anomalies().map(|(check, it)| (check, it, None));
+    let allowed = run.summary.checks.iter().flat_map(|check| {
         let level = check.isolation.as_ref().map(|it| it.consistency.name());
         isolation::allowed(check).map(move |it| (check, it, level))
     });
@@ -137,12 +137,6 @@ pub(super) fn drawings(run: &Run, bands: &[Band]) -> Vec<Drawing> {
             ..draw(run, bands, check, anomaly)
         })
         .collect()
-}
-
-/// How many anomalies are not drawn.
-pub(super) fn left_out(run: &Run) -> usize {
-    let all = run.summary.checks.iter().map(|check| check.anomalies.len());
-    all.sum::<usize>().saturating_sub(ANOMALIES_MAX)
 }
 
 fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawing {
@@ -163,15 +157,15 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
     let (from, to) = (time_of(window.0), time_of(window.1));
     Drawing {
         checker: check.checker.clone(),
-        name: display::sentence(&anomaly.name),
+        name: display::capitalized(&anomaly.name),
         key: anomaly.key.as_ref().map(display::key),
         gloss: anomaly.unsaid().map(str::to_owned),
         allowed_by: None,
         story: display::story(&anomaly.story),
         evidence: evidence::evidence(run, anomaly).sentences,
-        moment: moment(history, anomaly.culprit),
-        confirmed: (!is_of_transactions && !evidence::is_unreadable(anomaly)).then_some(anomaly.confirmed),
-        timed: history.operations().any(|operation| operation.invoked.time > 0),
+        moment: seconds(history.get(anomaly.culprit).map_or(0, |it| events::ended(&it))),
+        confirmed: (!is_of_transactions && !anomaly.is_unreadable()).then_some(anomaly.confirmed),
+        timed: events::is_timed(history),
         lanes: lanes(history, &core, &context),
         operations: drawn
             .iter()
@@ -181,10 +175,7 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
             .edges
             .iter()
             .filter(|edge| drawn_ids.contains(&edge.before) && drawn_ids.contains(&edge.after))
-            .map(|edge| Edge {
-                why: display::clip(&edge.why, display::WHY_CHARS_MAX),
-                ..edge.clone()
-            })
+            .map(severity::clipped)
             .collect(),
         // Where all of it is drawn as arrows, once is enough.
         cycle: match anomaly.cycle == anomaly.edges {
@@ -210,13 +201,6 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
             })
             .collect(),
     }
-}
-
-fn moment(history: &History, culprit: OpId) -> f64 {
-    let culprit = history.get(culprit);
-    culprit.map_or(0.0, |operation| {
-        seconds(operation.completed.unwrap_or(operation.invoked).time)
-    })
 }
 
 fn attempt(partial: &Partial) -> Attempt {
@@ -358,11 +342,7 @@ fn bar(id: OpId, operation: Operation<'_>, part: Part, findings: &Findings) -> B
         short: findings.operation_briefly(&operation),
         node: operation.node.map(|node| display::clip(node, 60)),
         error: operation.error.map(|error| display::clip(error, 200)),
-        outcome: match operation.outcome {
-            Outcome::Ok => "ok",
-            Outcome::Fail => "fail",
-            Outcome::Info => "info",
-        },
+        outcome: display::outcome_id(operation.outcome),
         part,
         at: (
             operation.invoked.position,

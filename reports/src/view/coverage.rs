@@ -75,11 +75,11 @@ pub(super) fn work(run: &Run) -> Work<'_> {
             .collect(),
         snapshots: summary.snapshots_installed.map(display::installed),
         not_exercised: &summary.not_exercised,
-        checks: summary.checks.iter().map(check).collect(),
+        checks: summary.checks.iter().map(|it| check(run, it)).collect(),
     }
 }
 
-fn check(check: &Analysis) -> Check<'_> {
+fn check<'a>(run: &Run, check: &'a Analysis) -> Check<'a> {
     let open = || check.keys.iter().filter(|key| key.verdict != Verdict::Valid);
     let name = |key: &Option<partita_history::Value>| key.as_ref().map_or("all".to_owned(), display::value);
     Check {
@@ -87,7 +87,7 @@ fn check(check: &Analysis) -> Check<'_> {
         model: &check.model,
         verdict: display::verdict_id(check.verdict),
         word: check.verdict.to_string(),
-        reason: display::full_sentence(&display::reason(&check.reason)),
+        reason: run.sentence(&check.reason),
         anomalies: check.anomalies.len(),
         assumptions: &check.assumptions,
         keys: check.keys.len(),

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::seconds;
 use crate::display;
+use crate::events;
 
 /// How many bands and how many rows are shown. The rest is counted, and is in `faults.jsonl`.
 const ROWS_MAX: usize = 1000;
@@ -84,11 +85,10 @@ pub(super) fn bands(history: &History, end_ns: u64) -> Vec<Band> {
 
 fn band(fault: &FaultEvent, in_force: bool, end: f64) -> Band {
     let time = seconds(fault.time);
-    let started = seconds(fault.value.started);
     Band {
         name: fault.f.clone(),
         what: display::clip(&fault.value.what, display::WHY_CHARS_MAX),
-        from: if started > 0.0 { started.min(time) } else { time },
+        from: seconds(events::began(fault)),
         to: if in_force { end.max(time) } else { time },
         outcome: outcome(fault),
         in_force,

@@ -68,17 +68,8 @@ pub(super) fn latency(history: &History, end_ns: u64, bucket_ns: u64) -> Latency
         })
         .collect();
     let decade = |took: u64| log10_ms(took).floor() as i32;
-    let low = samples
-        .iter()
-        .map(|sample| decade(sample.took))
-        .min()
-        .unwrap_or(0);
-    let high = samples
-        .iter()
-        .map(|sample| decade(sample.took))
-        .max()
-        .unwrap_or(0)
-        + 1;
+    let decades = || samples.iter().map(|sample| decade(sample.took));
+    let (low, high) = (decades().min().unwrap_or(0), decades().max().unwrap_or(0) + 1);
     let (mut columns, mut rows_per_decade) = (COLUMNS_MAX, ROWS_PER_DECADE_MAX);
     let mut spots = spots(&samples, end_ns, low, columns, rows_per_decade);
     while spots.len() > POINTS_MAX && columns > 50 {
@@ -134,13 +125,17 @@ fn quantiles(samples: &[Sample], end_ns: u64, bucket_ns: u64, quantile: f64) -> 
     for sample in samples.iter().filter(|sample| sample.lane == 0) {
         buckets[(sample.time / bucket_ns) as usize].push(sample.took);
     }
-    let of_bucket = |mut took: Vec<u64>| {
-        let rank = (took.len() as f64 * quantile).ceil() as usize;
-        let index = rank.checked_sub(1)?;
-        let (_, nearest, _) = took.select_nth_unstable(index);
-        Some((*nearest as f64 / 1e3).round() / 1e3)
-    };
-    buckets.into_iter().map(of_bucket).collect()
+    buckets
+        .iter_mut()
+        .map(|took| quantile_ms(took, quantile))
+        .collect()
+}
+
+/// A quantile of latencies in nanoseconds, by the nearest rank, in milliseconds. None if there are no latencies.
+pub(super) fn quantile_ms(took: &mut [u64], quantile: f64) -> Option<f64> {
+    let rank = (took.len() as f64 * quantile).ceil() as usize;
+    let (_, nearest, _) = took.select_nth_unstable(rank.checked_sub(1)?);
+    Some((*nearest as f64 / 1e3).round() / 1e3)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use super::anomaly::ANOMALIES_MAX;
 use super::seconds;
 use crate::columns;
 use crate::display;
+use crate::events;
 use crate::load::Run;
 use crate::log_timestamps;
 
@@ -154,11 +155,11 @@ fn violations(run: &Run, node: usize) -> impl Iterator<Item = Line> {
         let by = culprit.node.map_or(String::new(), |node| format!(" by {node}"));
         let said = format!(
             "{}: client {} was told{by}: {}",
-            display::sentence(&anomaly.name),
+            display::capitalized(&anomaly.name),
             culprit.process,
             display::operation(&culprit)
         );
-        let time = culprit.completed.unwrap_or(culprit.invoked).time;
+        let time = events::ended(&culprit);
         let said = display::clip(&display::printable(&said), LINE_CHARS_MAX);
         Some(Line(Some(seconds(time)), node, said))
     })

@@ -8,6 +8,7 @@ mod isolation;
 mod latency;
 mod leaders;
 mod logs;
+mod messages;
 mod node_roles;
 mod performance;
 mod severity;
@@ -21,6 +22,7 @@ pub(crate) use anomaly::core;
 
 use crate::columns::{self, Columns};
 use crate::display;
+use crate::events;
 use crate::evidence;
 use crate::failover::no_failover;
 use crate::headline::Headline;
@@ -105,7 +107,7 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
         run: &summary.run,
         verdict: display::verdict_id(run.verdict()),
         word: summary.headline(),
-        weak: summary.weakness().map(|why| display::full_sentence(&why)),
+        weak: summary.weakness().map(|why| run.sentence(&why)),
         exit_code: summary.exit_code,
         failover: no_failover(run),
         headline: headline.text,
@@ -117,7 +119,7 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
         survived: survived(run),
         anomalies: anomaly::drawings(run, &bands),
         isolation: isolation::ladder(&summary.checks),
-        anomalies_left_out: anomaly::left_out(run),
+        anomalies_left_out: run.anomalies().skip(anomaly::ANOMALIES_MAX).count(),
         violated: violated(run),
         timeline: timeline::timeline(run, bands),
         work: coverage::work(run),
@@ -150,9 +152,8 @@ fn windows(run: &Run) -> Vec<columns::Window> {
 
 /// When the first contradiction became certain.
 fn first_moment(run: &Run) -> Option<u64> {
-    let mut anomalies = run.summary.checks.iter().flat_map(|check| &check.anomalies);
-    let culprit = run.history.get(anomalies.next()?.culprit)?;
-    Some(culprit.completed.unwrap_or(culprit.invoked).time)
+    let (_, anomaly) = run.anomalies().next()?;
+    Some(events::ended(&run.history.get(anomaly.culprit)?))
 }
 
 fn violated(run: &Run) -> Vec<Violated> {
@@ -180,13 +181,13 @@ fn why(run: &Run) -> Vec<String> {
     why.extend(evidence::planted(run));
     for check in &summary.checks {
         if check.verdict > Verdict::Valid && check.reason != summary.reason {
-            let reason = display::full_sentence(&display::reason(&check.reason));
-            why.push(format!("{}: {reason}", display::sentence(&check.checker)));
+            let reason = run.sentence(&check.reason);
+            why.push(format!("{}: {reason}", display::capitalized(&check.checker)));
         }
     }
     if run.verdict() == Verdict::NotExercised {
         let missing = summary.not_exercised.iter();
-        why.extend(missing.map(|missing| display::full_sentence(missing)));
+        why.extend(missing.map(|missing| run.sentence(missing)));
     }
     why
 }

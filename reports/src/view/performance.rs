@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use partita_history::{History, Operation, Outcome};
 use serde::Serialize;
 
+use super::latency::quantile_ms;
 use super::leaders::{self, Leaders};
 use super::seconds;
 use crate::display;
@@ -104,12 +105,7 @@ fn latencies(history: &History) -> Vec<Latencies> {
         }
     }
     let row = |((f, outcome), mut took): ((&str, Outcome), Vec<u64>)| {
-        let mut at = |quantile: f64| {
-            let rank = (took.len() as f64 * quantile).ceil() as usize;
-            let (_, &mut nearest, _) = took.select_nth_unstable(rank.saturating_sub(1));
-            (nearest as f64 / 1e3).round() / 1e3
-        };
-        let (p50, p90, p99, max) = (at(0.5), at(0.9), at(0.99), at(1.0));
+        let [p50, p90, p99, max] = [0.5, 0.9, 0.99, 1.0].map(|it| quantile_ms(&mut took, it).unwrap_or(0.0));
         Latencies {
             f: f.to_owned(),
             outcome: display::outcome(outcome),

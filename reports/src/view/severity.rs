@@ -60,9 +60,13 @@ pub(super) fn cycle(anomaly: &Anomaly) -> Vec<Edge> {
     if anomaly.cycle.len() > CYCLE_MAX {
         return Vec::new();
     }
-    let shown = |edge: &Edge| Edge {
+    anomaly.cycle.iter().map(clipped).collect()
+}
+
+/// An edge with its explanation clipped.
+pub(super) fn clipped(edge: &Edge) -> Edge {
+    Edge {
         why: display::clip(&edge.why, display::WHY_CHARS_MAX),
         ..edge.clone()
-    };
-    anomaly.cycle.iter().map(shown).collect()
+    }
 }

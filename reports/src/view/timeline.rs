@@ -9,6 +9,7 @@ use super::latency::{self, Latency};
 use super::node_roles::{self, Strip};
 use super::performance::{self, Measures};
 use super::seconds;
+use crate::events;
 use crate::load::Run;
 use crate::roles;
 
@@ -67,10 +68,7 @@ pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
 
 /// When the last thing happened that the run tells of.
 pub(super) fn end_ns(run: &Run) -> u64 {
-    let operations = run
-        .history
-        .operations()
-        .map(|op| op.completed.unwrap_or(op.invoked).time);
+    let operations = run.history.operations().map(|op| events::ended(&op));
     let faults = run.history.faults.iter().map(|fault| fault.time);
     let metrics = run.metrics.iter().map(|metric| metric.time);
     operations.chain(faults).chain(metrics).max().unwrap_or(0)

@@ -1,0 +1,38 @@
+//! Small queries on the operations and fault events of a history.
+
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, Operation};
+
+/// When an operation completed, or when it was invoked if it never completed.
+pub(crate) fn ended(operation: &Operation<'_>) -> u64 {
+    operation.completed.unwrap_or(operation.invoked).time
+}
+
+/// Whether the history has timestamps, and not only an order of events.
+pub(crate) fn is_timed(history: &History) -> bool {
+    history.operations().any(|operation| operation.invoked.time > 0)
+}
+
+/// Whether this event injects a fault that may have taken effect.
+pub(crate) fn injected(fault: &FaultEvent) -> bool {
+    fault.value.phase == FaultPhase::Injected && fault.value.outcome != Some(FaultOutcome::Skipped)
+}
+
+/// When a fault began to act. The event's own time is later: that of the probe which confirmed it.
+pub(crate) fn began(fault: &FaultEvent) -> u64 {
+    match fault.value.started {
+        0 => fault.time,
+        started => started.min(fault.time),
+    }
+}
+
+/// The event of the same fault in another phase.
+pub(crate) fn phase_of<'a>(
+    faults: &'a [FaultEvent],
+    fault: &FaultEvent,
+    phase: FaultPhase,
+) -> Option<&'a FaultEvent> {
+    let wanted = (&fault.f, fault.value.id, phase);
+    faults
+        .iter()
+        .find(|it| (&it.f, it.value.id, it.value.phase) == wanted)
+}
