@@ -1,7 +1,7 @@
 //! A model of one's own, an account that is never overdrawn: `cargo run -p partita-checker --example own_model`
 
 use partita_checker::history::{Operation, Outcome, Value, jsonl};
-use partita_checker::model::{Class, Model, Specification};
+use partita_checker::model::{Model, OpClass, Specification};
 
 struct Account;
 
@@ -10,7 +10,7 @@ impl Specification for Account {
         Value::Int(100)
     }
 
-    fn classify(&self, operation: &Operation) -> Result<Option<Class>, String> {
+    fn classify(&self, operation: &Operation) -> Result<Option<OpClass>, String> {
         let action = match operation.f {
             "deposit" => "deposit",
             "withdraw" => "withdraw",
@@ -18,10 +18,10 @@ impl Specification for Account {
         };
         // What failed did not happen; what ended in `info` may have.
         let may_be = operation.outcome != Outcome::Fail;
-        Ok(may_be.then(|| Class::new(action, operation.input, &Value::Null)))
+        Ok(may_be.then(|| OpClass::new(action, operation.input, &Value::Null)))
     }
 
-    fn step(&self, state: &Value, class: &Class) -> Option<Value> {
+    fn step(&self, state: &Value, class: &OpClass) -> Option<Value> {
         let (Value::Int(balance), Value::Int(amount)) = (state, &class.argument) else {
             return None;
         };

@@ -4,7 +4,9 @@ use std::fmt;
 
 use partita_history::History;
 
-use crate::{Model, Options, Verdict, check};
+use crate::checking::check;
+use crate::specification::{Model, Options};
+use crate::verdict::Verdict;
 
 /// Asserts that a history is linearizable. If it is not, the panic tells the story of the violation in a few lines.
 ///

@@ -7,10 +7,11 @@ use std::sync::{Mutex, PoisonError};
 
 use partita_history::{Event, EventType, History, Moment, OpEvent, OpId, Operation, Outcome, Value};
 
-use crate::linearizability::entry;
-use crate::model::{ALL, Class, Engine, FailMeaning, Model, NilReads, Options, Specification};
-use crate::oracle::{Candidate, Oracle};
-use crate::{Verdict, check_with_witness, lint, verify};
+use crate::brute_force::BruteForce;
+use crate::registry::ALL;
+use crate::specification::{Engine, FailMeaning, NilReads, OpClass, Options, Specification};
+use crate::verdict::Verdict;
+use crate::{check_with_witness, lint, subhistory, verify};
 
 /// Every function that some model knows.
 const FUNCTIONS: &[&str] = &[
@@ -147,7 +148,7 @@ pub fn check(bytes: &[u8]) {
     };
     let Ok((full, witnesses)) = check_with_witness(&history, &model, &plenty, &|| false) else {
         // All refuse it, or none.
-        assert!(crate::check(&history, &model, &budget, &|| true).is_err());
+        assert!(crate::checking::check(&history, &model, &budget, &|| true).is_err());
         return;
     };
     if full.verdict == Verdict::Valid && witnesses.len() == full.keys.len() {
@@ -170,14 +171,18 @@ pub fn check(bytes: &[u8]) {
             *left = left.saturating_sub(1);
             *left == 0
         };
-        crate::check(&history, &model, &budget, &stop).expect("it was understood before")
+        crate::checking::check(&history, &model, &budget, &stop).expect("it was understood before")
     };
     let search = Options {
         engine: Engine::Search,
         ..plenty.clone()
     };
-    let searched = crate::check(&history, &model, &search, &|| false).expect("it was understood before");
-    if specification.facts().entire.is_some() {
+    let searched =
+        crate::checking::check(&history, &model, &search, &|| false).expect("it was understood before");
+    if crate::registry::of(&model, &plenty)
+        .history_checker(Engine::Auto)
+        .is_some()
+    {
         // It has one result for all keys, and judges by other rules than a search.
         agree(full.verdict, few.verdict);
         agree(full.verdict, searched.verdict);
@@ -215,14 +220,10 @@ fn agree(a: Verdict, b: Verdict) {
 }
 
 fn exhaustively(history: &History, ids: &[OpId], specification: &dyn Specification) -> Option<bool> {
-    let (entries, classes) = entry::classify(history, ids, specification).ok()?;
-    let candidates = entries.iter().map(|entry| Candidate {
-        class: classes.get(entry.class),
-        invoked: entry.invoked,
-        deadline: entry.deadline,
-    });
+    let (entries, classes) = subhistory::classify(history, ids, specification).ok()?;
+
     (entries.len() <= JUDGED_MAX)
-        .then(|| Oracle::new(specification, candidates.collect()).is_linearizable())
+        .then(|| BruteForce::new(specification, classes.resolve(&entries)).is_linearizable())
         .flatten()
 }
 
@@ -248,7 +249,7 @@ fn classify(
     f: &str,
     input: &Value,
     completed: Option<(Outcome, &Value)>,
-) -> Result<Option<Class>, String> {
+) -> Result<Option<OpClass>, String> {
     let (outcome, output) = completed.unwrap_or((Outcome::Info, &Value::Null));
     specification.classify(&Operation {
         process: 0,
@@ -360,6 +361,7 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
+    use crate::specification::Model;
 
     fn bytes(seed: u64) -> Vec<u8> {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -403,11 +405,11 @@ mod tests {
                 configurations_max: 1_000,
                 ..options
             };
-            let analysis = crate::check(&history, &model, &options, &|| false);
+            let analysis = crate::checking::check(&history, &model, &options, &|| false);
             let verdict = analysis.ok().map(|analysis| analysis.verdict);
             *verdicts.entry((model.name, verdict)).or_default() += 1;
         }
-        for model in crate::model::without_levels() {
+        for model in crate::tests::without_levels() {
             let of = |verdict| verdicts.get(&(model.name, verdict)).copied().unwrap_or(0);
             let (valid, invalid) = (of(Some(Verdict::Valid)), of(Some(Verdict::Invalid)));
             assert!(valid > 2 && invalid > 2, "{}: {verdicts:?}", model.name);

@@ -18,7 +18,8 @@ pub struct InputError {
 }
 
 impl InputError {
-    pub(crate) fn new(id: OpId, operation: &Operation, message: String) -> Self {
+    /// Says in `message` why the operation with this index makes no sense.
+    pub fn new(id: OpId, operation: &Operation, message: String) -> Self {
         InputError {
             operation: id,
             position: operation.invoked.position,

@@ -56,57 +56,121 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! - [`assert_linearizable!`]: the assertion for tests;
-//! - [`model`]: sequential specifications, one file each, and the registry [`model::ALL`]; for a model of one's own,
-//!   see [`model::Specification`] and `examples/own_model.rs`;
-//! - [`linearizability`]: the search, the counterexample, the story; [`judge`] gives the verdict before the story;
-//! - [`interpret`](mod@interpret): what a history means that another tool recorded, and which model fits it;
-//! - [`Isolation`]: which isolation levels transactions keep to ([`transactions::Level`], [`Options::consistency`]);
-//! - [`lint()`]: what is wrong or weak about the test, apart from any verdict;
-//! - [`severity`]: how wrong a history is that is not linearizable, and which weaker guarantees it still keeps;
-//! - [`online`]: the same question, asked while the history happens;
-//! - [`verify`]: re-checks the proof of a pass, sharing no code with the search;
-//! - [`verdict`]: the one result type that all checkers give.
+//! | to | use |
+//! |---|---|
+//! | assert in a test | [`assert_linearizable!`] |
+//! | get a verdict with explanations | [`check`]; [`judge`] returns the verdict first. The results are in [`verdict`] |
+//! | check a history while it is recorded | [`online`] |
+//! | check a history that another tool wrote | [`interpret`](mod@interpret) |
+//! | check transactions | the models `list-append` and `rw-register`; [`Options::consistency`], [`Isolation`] |
+//! | re-check the proof of a pass | [`verify`], which shares no code with the search |
+//! | find mistakes in the test itself | [`lint()`] |
+//! | measure how far a history is from linearizable | [`severity`] |
+//! | specify your own object | [`model::Specification`] and `examples/own_model.rs` |
+//! | check your own property of a whole history | [`HistoryChecker`] |
 //!
-//! Nothing here reads a clock or starts a thread of its own: whoever calls decides when to give up, and how many threads
-//! keys are judged in (those of the `rayon` pool that the call is made in).
+//! Nothing here reads a clock or starts a thread. The caller decides when to give up, and keys are checked in the `rayon`
+//! pool that the call is made in.
+//!
+//! # The source, from the bottom up
+//!
+//! A module imports only from the rows above its own, and from its own row without cycles.
+//!
+//! | modules | what they hold |
+//! |---|---|
+//! | `verdict`, `specification`, `models`, `input_error`, `prose` | results, the trait of a model, and the built-in models; they know no algorithm |
+//! | `subhistory`, `initial_states`, `unreadable`, `brute_force`, `witness`, `history_checker` | the operations of a key, proofs of a pass, and the trait of a whole-history check |
+//! | `search`, `monitor`, `contradiction`, `isolation`, `invariants` | the algorithms |
+//! | `engine` | runs the cheapest algorithm for each key, in parallel |
+//! | `minimise`, `severity`, `explain`, `lints` | what is said about a violation, and about the test |
+//! | `registry` | pairs each model with its algorithms and explanations |
+//! | `checking`, `online`, `interpret`, `assertion` | the entry points |
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
 
-mod answers;
 #[doc(hidden)]
 pub mod assertion;
-mod entire;
+mod brute_force;
+mod checking;
+mod contradiction;
+mod deprecated;
+mod engine;
+mod explain;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
+mod history_checker;
+mod initial_states;
 mod input_error;
 pub mod interpret;
 mod invariants;
-mod involved;
 mod isolation;
-pub mod linearizability;
-pub mod linter;
-pub mod model;
+mod lints;
+mod minimise;
+mod models;
 mod monitor;
 pub mod online;
-mod oracle;
+mod prose;
+mod registry;
+mod search;
 pub mod severity;
+mod specification;
+mod subhistory;
+#[cfg(test)]
+mod tests;
+mod unreadable;
 pub mod verdict;
 mod witness;
 
-/// What a history is, and all that is needed to make one: no other crate has to be named.
+/// Histories, and all that is needed to make one.
 pub use partita_history as history;
-/// Isolation levels, and the checker of transactions, whose results [`check`] gives in the same form as all others.
+/// Isolation levels, and the checker of transactions that [`check`] calls.
 pub use partita_transactions as transactions;
 
+pub use checking::{Judged, check, check_with, check_with_witness, judge, lint, verify};
+#[expect(deprecated, reason = "released names stay")]
+pub use deprecated::{Before, Rung, Told};
+pub use history_checker::{CheckContext, CheckResult, HistoryChecker};
 pub use input_error::InputError;
-pub use involved::Involved;
-pub use isolation::{Isolation, Rung};
-pub use linearizability::{Judged, check, check_with_witness, judge};
-pub use linter::{Finding, FindingKind, lint};
-pub use model::{Before, Engine, FailMeaning, Model, NilReads, Options};
+pub use lints::{Finding, FindingKind};
 pub use severity::{Consistency, Extent, Holds, Level, Severity, StaleReads};
+pub use specification::{Engine, FailMeaning, InitialState, Model, NilReads, Options};
+pub use verdict::anomaly_operations::Involved;
+pub use verdict::isolation::{Isolation, LevelResult};
 pub use verdict::{Analysis, Anomaly, Edge, EdgeKind, KeyResult, Partial, Step, Stuck, Verdict};
-pub use witness::{Told, Witness, WitnessError, verify};
+pub use witness::{DescribedStep, Witness, WitnessError};
+
+pub mod model {
+    //! Models: sequential specifications of objects, and the registry in which they are found by name.
+    //!
+    //! A [`Model`] makes a [`Specification`] for given [`Options`]. [`ALL`] lists the built-in ones.
+
+    #[expect(deprecated, reason = "released names stay")]
+    pub use crate::deprecated::{Before, Class, Ran};
+    pub use crate::registry::{ALL, add, add_checkers, all};
+    pub use crate::specification::{
+        Access, ClassifiedOp, Engine, Facts, FailMeaning, Function, InitialState, Items, Model, NilReads,
+        OpClass, Options, Specification, Typed,
+    };
+}
+
+pub mod linearizability {
+    //! Linearizability: is there an order of all operations that real time allows and the model accepts?
+    //!
+    //! Each key is checked separately (P-compositionality: Horn and Kroening, FORTE 2015), by a near-linear monitor where one
+    //! applies, and otherwise by a search (after Lowe, Testing for linearizability, 2017). A violation is then minimised,
+    //! confirmed by a brute-force search that shares no code with the others, and explained.
+
+    pub use crate::checking::{Judged, check, check_with_witness, judge};
+}
+
+pub mod linter {
+    //! Findings about the *test*: traces of clients that record wrongly, and of tests too weak to find anything.
+    //!
+    //! A checker believes the history: `fail` did not happen, a process does one thing at a time, a later event came later.
+    //! [`lint`] looks for signs that this is not so. It never changes a verdict.
+
+    pub use crate::checking::lint;
+    pub use crate::lints::{Finding, FindingKind, in_short};
+}

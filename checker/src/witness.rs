@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_history::{History, OpId, Value};
 use serde::{Deserialize, Serialize};
 
-use crate::linearizability::judged::entire;
-use crate::linearizability::origin::Origins;
-use crate::linearizability::words::{Words, client, client_via};
-use crate::model::{Model, Options, Specification};
+use crate::initial_states::KeySpecifications;
+use crate::prose::{Clock, client, client_via};
+use crate::specification::{Model, Options, Specification};
 
 /// An order of one key's operations that its model accepts and real time allows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +21,7 @@ pub struct Witness {
 
 /// One step of a linearization, in words.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Told {
+pub struct DescribedStep {
     /// The operation that takes effect.
     pub operation: OpId,
     /// Who did what: `client 3 (via n1): write x = 1`.
@@ -35,24 +34,25 @@ pub struct Told {
 
 impl Witness {
     /// The order in words, for people who ask why a strange history is valid. It ends at the first operation that the
-    /// model does not accept, so a witness that [`verify`] accepts is told in full.
-    pub fn tell(&self, history: &History, model: &Model, options: &Options) -> Vec<Told> {
+    /// model does not accept, so a witness that [`verify`](crate::verify) accepts is told in full.
+    pub fn describe(&self, history: &History, model: &Model, options: &Options) -> Vec<DescribedStep> {
         let known = self.order.iter().copied().filter(|&id| history.get(id).is_some());
         let operations = known.collect();
-        let Ok(origins) = Origins::new(history, &[(self.key.as_ref(), operations)], model, options) else {
+        let Ok(origins) = KeySpecifications::new(history, &[(self.key.as_ref(), operations)], model, options)
+        else {
             return Vec::new();
         };
-        let told = origins.of(0).map(|origin| self.tell_from(origin, history));
-        told.max_by_key(Vec::len).unwrap_or_default()
+        let steps = origins.of(0).map(|origin| self.describe_from(origin, history));
+        steps.max_by_key(Vec::len).unwrap_or_default()
     }
 
     /// The same, if the object was as this specification has it at first.
-    fn tell_from(&self, specification: &dyn Specification, history: &History) -> Vec<Told> {
-        let words = Words::new(history);
+    fn describe_from(&self, specification: &dyn Specification, history: &History) -> Vec<DescribedStep> {
+        let clock = Clock::new(history);
         let mut state = specification.initial();
         // What took effect already, and began last.
         let mut latest: Option<(u32, OpId)> = None;
-        let mut told = Vec::with_capacity(self.order.len());
+        let mut steps = Vec::with_capacity(self.order.len());
         for &id in &self.order {
             let Some(operation) = history.get(id) else { break };
             let Ok(Some(class)) = specification.classify(&operation) else {
@@ -68,7 +68,7 @@ impl Witness {
                 }
                 Some((_, other)) => {
                     let other = history.operation(other);
-                    let began = words.at(other.invoked);
+                    let began = clock.at(other.invoked);
                     format!(
                         "it was still running when {} began its {}, {began}",
                         client(other),
@@ -79,7 +79,7 @@ impl Witness {
             };
             latest = latest.max(Some((invoked, id)));
             state = next;
-            told.push(Told {
+            steps.push(DescribedStep {
                 operation: id,
                 what: format!(
                     "{}: {}",
@@ -90,7 +90,7 @@ impl Witness {
                 why,
             });
         }
-        told
+        steps
     }
 }
 
@@ -139,33 +139,19 @@ fn name(key: Option<&Value>) -> String {
     })
 }
 
-/// Checks that `witnesses` prove `history` linearizable: one for each key, each complete, in real-time order,
-/// and accepted by the model.
-///
-/// # Errors
-/// The first thing that is wrong.
-pub fn verify(
+/// [`verify`](crate::verify) for a model that is checked key by key.
+pub(crate) fn verify_by_key(
     history: &History,
     model: &Model,
     options: &Options,
     witnesses: &[Witness],
 ) -> Result<(), WitnessError> {
-    if let Some(entire) = entire(model, options) {
-        let verify = entire.verify.ok_or(WitnessError::NoOrder)?;
-        return match witnesses {
-            [witness] => verify(history, model, options, &witness.order),
-            other => Err(WitnessError::Keys {
-                key: None,
-                count: other.len(),
-            }),
-        };
-    }
     let mut by_key: BTreeMap<Option<&Value>, Vec<&Witness>> = BTreeMap::new();
     for witness in witnesses {
         by_key.entry(witness.key.as_ref()).or_default().push(witness);
     }
     let keys: Vec<_> = history.by_key().into_iter().collect();
-    let origins = Origins::new(history, &keys, model, options).map_err(|_| WitnessError::Origin)?;
+    let origins = KeySpecifications::new(history, &keys, model, options).map_err(|_| WitnessError::Origin)?;
     for (place, (key, operations)) in keys.iter().enumerate() {
         match by_key.remove(key).as_deref() {
             Some([witness]) => {
@@ -237,7 +223,7 @@ mod tests {
     use partita_history::jsonl;
 
     use super::*;
-    use crate::check_with_witness;
+    use crate::{check_with_witness, verify};
 
     const HISTORY: &str = concat!(
         r#"{"process":1,"type":"invoke","f":"write","key":"x","value":1}"#,
@@ -273,12 +259,12 @@ mod tests {
         };
         assert_eq!(judge(&witnesses), Ok(()));
         assert_eq!(witnesses[0].order, [0, 2, 1, 3]);
-        let told = witnesses[0].tell(&history, model, &options);
-        let states: Vec<&str> = told.iter().map(|told| told.state.as_str()).collect();
+        let steps = witnesses[0].describe(&history, model, &options);
+        let states: Vec<&str> = steps.iter().map(|steps| steps.state.as_str()).collect();
         assert_eq!(states, ["x = 1", "x = 1", "x = 2", "x = 2"]);
-        assert_eq!(told[2].what, "client 2: write x = 2, outcome unknown");
-        assert!(told[2].why.starts_with("its outcome is unknown"), "{told:?}");
-        assert!(told[0].why.is_empty() && told[3].why.is_empty(), "{told:?}");
+        assert_eq!(steps[2].what, "client 2: write x = 2, outcome unknown");
+        assert!(steps[2].why.starts_with("its outcome is unknown"), "{steps:?}");
+        assert!(steps[0].why.is_empty() && steps[3].why.is_empty(), "{steps:?}");
         assert_eq!(with(&[0, 2, 1]), Err(WitnessError::Missing(3)));
         assert_eq!(with(&[0, 2, 1, 3, 1]), Err(WitnessError::Misplaced(1)));
         assert_eq!(with(&[0, 2, 1, 3, 9]), Err(WitnessError::Misplaced(9)));

@@ -39,7 +39,7 @@ pub trait Workload: Sync {
     fn object(&self) -> &'static str;
     /// The functions that clients call.
     fn functions(&self) -> &'static [&'static str];
-    /// The checker's model that histories are judged against. The top of its file in `checker/src/model/` describes the value
+    /// The checker's model that histories are judged against. The top of its file in `checker/src/models/` describes the value
     /// that each function takes.
     fn model(&self) -> &'static str;
     /// The operations of the run.

@@ -4,7 +4,7 @@
 //! Operations of unknown outcome return at the very end, as Porcupine demands of its caller, and may then also
 //! have done nothing.
 
-use partita_checker::model::{Class, Specification};
+use partita_checker::model::{OpClass, Specification};
 use partita_checker::{Model, Options};
 use partita_history::{History, Value};
 use rustc_hash::FxHashMap;
@@ -24,7 +24,7 @@ struct Node {
 /// Interned states and what each class does to them.
 struct Table<'a> {
     specification: &'a dyn Specification,
-    classes: Vec<Class>,
+    classes: Vec<OpClass>,
     states: Vec<Value>,
     ids: FxHashMap<Value, u32>,
     next: FxHashMap<(u32, u32), u32>,
@@ -67,7 +67,7 @@ pub fn check(history: &History, model: &Model, options: &Options) -> (bool, u64)
 }
 
 fn check_key(history: &History, ids: &[usize], specification: &dyn Specification, visited: &mut u64) -> bool {
-    let mut classes: FxHashMap<Class, u32> = FxHashMap::default();
+    let mut classes: FxHashMap<OpClass, u32> = FxHashMap::default();
     let mut operations = Vec::new();
     let mut events: Vec<(u32, bool, u32)> = Vec::new();
     for &id in ids {
@@ -89,7 +89,7 @@ fn check_key(history: &History, ids: &[usize], specification: &dyn Specification
         events.push((deadline.unwrap_or(u32::MAX), true, i));
     }
     events.sort_unstable();
-    let mut by_number: Vec<(Class, u32)> = classes.into_iter().collect();
+    let mut by_number: Vec<(OpClass, u32)> = classes.into_iter().collect();
     by_number.sort_unstable_by_key(|&(_, number)| number);
     let initial = specification.initial();
     let mut table = Table {

@@ -2,14 +2,15 @@
 
 use partita_history::{History, Value};
 
-use crate::model::{Before, Model, Options};
-use crate::{Verdict, check};
+use crate::checking::check;
+use crate::specification::{InitialState, Model, Options};
+use crate::verdict::Verdict;
 
 /// An assumption under which the history is valid. (That reads of null say nothing is none of them: it would excuse lost
 /// data.)
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alternative {
-    /// Objects held something before the first operation ([`Before::Any`]).
+    /// Objects held something before the first operation ([`InitialState::Any`]).
     Before,
     /// The system promises less, which is this model.
     Model(&'static str),
@@ -33,11 +34,11 @@ pub fn alternatives(
     };
     let mut found = Vec::new();
     // What was there before a transaction is found out anyway.
-    let is_empty = options.before == Before::Same || options.before == Before::nothing();
+    let is_empty = options.before == InitialState::Same || options.before == InitialState::nothing();
     let is_given = !is_empty || options.initial != Value::Null;
     if !is_given && !model.has_levels() {
         let any = Options {
-            before: Before::Any,
+            before: InitialState::Any,
             ..options.clone()
         };
         found.extend(is_valid(model, &any).then_some(Alternative::Before));

@@ -6,23 +6,25 @@
 //! fits if none was named, and says what it took for what ([`Note`], [`History::notes`]). If the verdict is then invalid, [`alternatives`]
 //! tells which other assumption would make it valid.
 
-mod agreement;
 mod alternatives;
-mod choice;
-mod missing;
-mod shapes;
+mod call_mismatch;
+mod missing_keys;
+mod model_choice;
 mod transactions;
-mod types;
+mod type_coercion;
+mod value_shapes;
 
 use std::collections::BTreeSet;
 
 use partita_history::{EventType, History, Operation, Outcome, PairingError, Value};
 
-use crate::model::{DEFAULT, Function, Model, Options};
+use crate::registry::DEFAULT;
+use crate::specification::{Function, Model, Options};
 
-pub use alternatives::{Alternative, alternatives};
-pub use choice::{Misfit, fitting};
-pub use missing::zero_value;
+pub use self::alternatives::{Alternative, alternatives};
+pub use self::missing_keys::zero_value;
+pub use self::model_choice::{ModelMismatch, fitting};
+pub use crate::deprecated::Misfit;
 
 /// What was taken for what.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,10 +98,10 @@ pub fn interpret(
     model: Option<&'static Model>,
     keys_in_values: Option<bool>,
     options: &Options,
-) -> Result<Interpreted, Misfit> {
+) -> Result<Interpreted, ModelMismatch> {
     let mut notes = Vec::new();
     if keys_in_values.unwrap_or_else(|| history.has_keys_in_values()) {
-        agreement::keys(&history, keys_in_values.is_some())?;
+        call_mismatch::keys(&history, keys_in_values.is_some())?;
         history.take_keys_out_of_values()?;
         if keys_in_values.is_none() {
             let keys = history.by_key().len();
@@ -108,25 +110,25 @@ pub fn interpret(
     }
     let named = model;
     let place = notes.len();
-    shapes::transactions(&mut history, named, options, &mut notes)?;
-    missing::deletes(&mut history, named, options, &mut notes)?;
-    let shown = shapes::versions(&mut history, named)?;
-    let mut model = choice::choose(&history, shown, options)?;
+    value_shapes::transactions(&mut history, named, options, &mut notes)?;
+    missing_keys::deletes(&mut history, named, options, &mut notes)?;
+    let shown = value_shapes::versions(&mut history, named)?;
+    let mut model = model_choice::choose(&history, shown, options)?;
     let specification = (model.specification)(options);
     let functions = specification.functions();
     rename(&mut history, functions, &mut notes)?;
-    missing::settle(&mut history, &*specification, options)?;
+    missing_keys::settle(&mut history, &*specification, options)?;
     history = until_empty(history, functions, &mut notes)?;
-    notes.extend(types::settle(&mut history, options)?);
-    shapes::has_values(&history, model, options)?;
-    agreement::values(&history, &*specification)?;
+    notes.extend(type_coercion::settle(&mut history, options)?);
+    value_shapes::has_values(&history, model, options)?;
+    call_mismatch::values(&history, &*specification)?;
     if named.is_none() && model.name == DEFAULT.name {
-        model = shapes::registers(&mut history, options, &mut notes)?;
+        model = value_shapes::registers(&mut history, options, &mut notes)?;
     }
     if named.is_none() && model.name != DEFAULT.name {
         notes.insert(place, Note::Model(model.name));
     }
-    missing::note_keyless(&mut history);
+    missing_keys::note_keyless(&mut history);
     notes.extend(processes(&history));
     Ok(Interpreted {
         history,

@@ -5,7 +5,7 @@ use std::path::Path;
 use partita_history::{format, jsonl};
 
 use super::*;
-use crate::model::Before;
+use crate::specification::InitialState;
 use crate::{Verdict, check, check_with_witness, verify};
 
 fn file(name: &str) -> History {
@@ -205,7 +205,7 @@ fn what_does_not_fit_is_told_with_what_does() {
         interpret(one_by_one(operations), model, None, &Options::default()).unwrap_err()
     };
     let lock = [("lock", "null", "true")];
-    let Misfit::Function { error, fitting } = misfit(&lock, Some("register")) else {
+    let ModelMismatch::Function { error, fitting } = misfit(&lock, Some("register")) else {
         panic!("a register has no lock")
     };
     assert_eq!(
@@ -219,7 +219,7 @@ fn what_does_not_fit_is_told_with_what_does() {
     );
     assert!(matches!(
         misfit(&[("frobnicate", "1", "1")], None),
-        Misfit::None { nearest: None, .. }
+        ModelMismatch::None { nearest: None, .. }
     ));
 }
 
@@ -252,7 +252,7 @@ fn transactions_are_judged_by_levels_where_they_can_be() {
         ("w", r#"[["append","x",1],["w","x",null]]"#),
         ("add", r#"[["r","x",null],["add","x",1]]"#),
     ] {
-        let expected = Misfit::Transactions {
+        let expected = ModelMismatch::Transactions {
             operation: 0,
             part: part.to_owned(),
         };
@@ -268,7 +268,8 @@ fn transactions_are_judged_by_levels_where_they_can_be() {
     // Whoever named another model is told what fits.
     let history = one_by_one(&[("txn", append, append)]);
     let named = Model::by_name("list");
-    let Err(Misfit::Function { fitting, .. }) = interpret(history, named, None, &Options::default()) else {
+    let Err(ModelMismatch::Function { fitting, .. }) = interpret(history, named, None, &Options::default())
+    else {
         panic!("a list has no transactions")
     };
     assert_eq!(fitting, ["list-append"]);
@@ -364,11 +365,11 @@ fn what_was_there_before_is_told_as_the_explanation() {
         before,
         ..Options::default()
     };
-    let each = Before::Each([("a".into(), 71.into()), ("b".into(), 38.into())].into());
-    for before in [Before::Any, each] {
+    let each = InitialState::Each([("a".into(), 71.into()), ("b".into(), 38.into())].into());
+    for before in [InitialState::Any, each] {
         assert_eq!(judge(history.clone(), None, &with(before)).0, Verdict::Valid);
     }
-    let other = Before::Each([("a".into(), 71.into()), ("b".into(), 39.into())].into());
+    let other = InitialState::Each([("a".into(), 71.into()), ("b".into(), 39.into())].into());
     assert_eq!(judge(history, None, &with(other)).0, Verdict::Invalid);
     // A read that is stale is stale, whatever was there before.
     let stale = one_by_one(&[("write", "1", "1"), ("write", "2", "2"), ("read", "null", "1")]);
@@ -379,7 +380,7 @@ fn what_was_there_before_is_told_as_the_explanation() {
 fn a_queue_is_not_judged_without_knowing_what_was_in_it() {
     let queue = one_by_one(&[("enqueue", "1", "1"), ("dequeue", "null", "2")]);
     let any = Options {
-        before: Before::Any,
+        before: InitialState::Any,
         ..Options::default()
     };
     let error = check(&queue, Model::by_name("fifo-queue").unwrap(), &any, &|| false).unwrap_err();

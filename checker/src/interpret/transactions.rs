@@ -3,10 +3,10 @@
 use partita_history::{History, Outcome, Value};
 use rustc_hash::FxHashSet;
 
-use super::choice::Misfit;
-use crate::isolation::{initial, refusal};
-use crate::model::transaction::is_transaction;
-use crate::model::{Engine, Model, Options};
+use super::model_choice::ModelMismatch;
+use crate::models::transaction::{is_transaction, refusal};
+use crate::models::transaction_initial_state::initial;
+use crate::specification::{Engine, Model, Options, items_of};
 
 /// What all transactions of a history are about.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub(super) fn has_only(functions: &[&str]) -> bool {
 
 /// Transactions that append are on lists, and others on registers. Those are judged by isolation levels, unless only a
 /// search can: where a value was written that had been there before.
-pub(super) fn choose(history: &History, options: &Options) -> Result<&'static Model, Misfit> {
+pub(super) fn choose(history: &History, options: &Options) -> Result<&'static Model, ModelMismatch> {
     let name = match objects(history)? {
         Some(Objects::Lists) => "list-append",
         None if reads_a_list(history) => "list-append",
@@ -38,7 +38,7 @@ pub(super) fn choose(history: &History, options: &Options) -> Result<&'static Mo
             }
         }
     };
-    Model::by_name(name).ok_or_else(|| Misfit::None {
+    Model::by_name(name).ok_or_else(|| ModelMismatch::None {
         functions: history.functions().into_iter().map(str::to_owned).collect(),
         nearest: None,
     })
@@ -51,25 +51,18 @@ pub(super) fn keys(value: &Value) -> impl Iterator<Item = &Value> {
 
 /// The parts of a value that look like those of a transaction: function, key and value.
 fn parts(value: &Value) -> impl Iterator<Item = (&str, &Value, &Value)> {
-    let parts = match value {
-        Value::List(parts) => &parts[..],
-        _ => &[],
-    };
-    parts.iter().filter_map(part)
+    items_of(value).iter().filter_map(part)
 }
 
 /// The function, key and value of what looks like a part of a transaction.
 pub(super) fn part(part: &Value) -> Option<(&str, &Value, &Value)> {
-    match part {
-        Value::List(part) => match &part[..] {
-            [Value::Str(f), key, value] => Some((f.as_str(), key, value)),
-            _ => None,
-        },
+    match items_of(part) {
+        [Value::Str(f), key, value] => Some((f.as_str(), key, value)),
         _ => None,
     }
 }
 
-fn objects(history: &History) -> Result<Option<Objects>, Misfit> {
+fn objects(history: &History) -> Result<Option<Objects>, ModelMismatch> {
     let mut found = None;
     for (operation, it) in history.operations().enumerate() {
         for (f, ..) in parts(it.input) {
@@ -81,7 +74,7 @@ fn objects(history: &History) -> Result<Option<Objects>, Misfit> {
             };
             if object.is_none() || found.is_some() && found != object {
                 let part = f.to_owned();
-                return Err(Misfit::Transactions { operation, part });
+                return Err(ModelMismatch::Transactions { operation, part });
             }
             found = object;
         }

@@ -1,55 +1,145 @@
-//! Which isolation levels a history of transactions keeps to: the results of `partita-transactions` in the form that all
-//! checkers give.
+//! The checker of transactions is asked, and its answer told as all others are.
 
-mod initial;
-mod judge;
 mod reason;
 #[cfg(test)]
 mod tests;
 
-use partita_transactions::Level;
-use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
-use crate::verdict::{Anomaly, Verdict};
+use partita_history::{History, OpId};
+use partita_transactions as transactions;
+use partita_transactions::{Holds, Objects, Report};
 
-pub(crate) use initial::initial;
-pub(crate) use judge::{CHECKER, LISTS, REGISTERS, refusal};
+use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
+use crate::input_error::InputError;
+use crate::models::transaction::refusal;
+use crate::models::transaction_initial_state::initial;
+use crate::specification::Options;
+use crate::verdict::isolation::{Isolation, LevelResult};
+use crate::verdict::{Anomaly, Edge, EdgeKind, Verdict};
+use crate::witness::WitnessError;
 
-/// Which isolation levels hold.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Isolation {
-    /// The level that decides the verdict.
-    pub consistency: Level,
-    /// The strongest levels that certainly hold. Of two such levels neither contains the other.
-    pub strongest: Vec<Level>,
-    /// The weakest levels that are certainly broken.
-    pub weakest_broken: Vec<Level>,
-    /// All levels, the weakest first.
-    pub levels: Vec<Rung>,
-    /// How many transactions were judged.
-    pub transactions: usize,
-    /// What happened that stronger levels forbid, and [`Isolation::consistency`] allows. The violations of that are
-    /// among those of the [`Analysis`](crate::Analysis).
-    #[serde(default)]
-    pub allowed: Vec<Anomaly>,
+/// The name of this check in results.
+pub(crate) const CHECKER: &str = "isolation";
+
+/// Checks the isolation of transactions on lists or on registers.
+pub(crate) struct IsolationChecker(pub(crate) Objects);
+
+impl IsolationChecker {
+    fn options(&self, options: &Options) -> transactions::Options {
+        transactions::Options {
+            objects: self.0,
+            initial: initial(self.0, options),
+            consistency: options.consistency,
+            ..transactions::Options::default()
+        }
+    }
 }
 
-/// Whether one level holds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rung {
-    /// The level.
-    pub level: Level,
-    /// `valid` if it holds, `invalid` if it is broken, `unknown` if nobody found out.
-    pub verdict: Verdict,
-    /// The name of an anomaly that breaks it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub broken_by: Option<String>,
+impl HistoryChecker for IsolationChecker {
+    fn name(&self) -> &str {
+        CHECKER
+    }
+
+    fn summary(&self) -> &str {
+        "which isolation levels hold"
+    }
+
+    fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
+        let options = context.options;
+        if let (Some(why), Some(first)) = (refusal(options), history.get(0)) {
+            return Err(InputError::new(0, &first, why.to_owned()));
+        }
+        let mut asked = self.options(options);
+        asked.configurations_max = asked.configurations_max.min(options.configurations_max);
+        asked.order = true;
+        let report = transactions::check(history, &asked, context.stop).map_err(|error| {
+            let operation = history.operation(error.operation);
+            InputError::new(error.operation, &operation, error.message)
+        })?;
+        Ok(found(history, options, report))
+    }
+
+    fn verify(&self, history: &History, options: &Options, order: &[OpId]) -> Result<(), WitnessError> {
+        transactions::verify_with(history, &self.options(options), order).map_err(WitnessError::Transactions)
+    }
 }
 
-impl Isolation {
-    /// In words, what is known beside the level that was asked for: `snapshot-isolation holds, serializable is broken`.
-    /// None if the verdict says it all.
-    pub fn beside(&self) -> Option<String> {
-        reason::beside(self)
+fn verdict(holds: Holds) -> Verdict {
+    match holds {
+        Holds::Yes => Verdict::Valid,
+        Holds::No => Verdict::Invalid,
+        Holds::Unknown => Verdict::Unknown,
+    }
+}
+
+fn found(history: &History, options: &Options, report: Report) -> CheckResult {
+    let name = |at: usize| {
+        report
+            .anomalies
+            .get(at)
+            .map(|anomaly| anomaly.kind.name().to_owned())
+    };
+    let results = report.ladder.iter().map(|result| LevelResult {
+        level: result.level,
+        verdict: verdict(result.holds),
+        broken_by: result.broken_by.and_then(name),
+    });
+    let mut isolation = Isolation {
+        consistency: options.consistency,
+        levels: results.collect(),
+        strongest: report.strongest,
+        weakest_broken: report.weakest_broken,
+        transactions: report.transactions,
+        allowed: Vec::new(),
+    };
+    let (violations, allowed): (Vec<_>, Vec<_>) = report
+        .anomalies
+        .into_iter()
+        .partition(|anomaly| anomaly.kind.breaks(options.consistency));
+    let told = |found: Vec<transactions::Anomaly>| -> Vec<Anomaly> {
+        let mut kinds = BTreeSet::new();
+        // Of each kind one at least: levels are told by the kinds that break them.
+        let is_shown = |(place, anomaly): &(usize, transactions::Anomaly)| {
+            kinds.insert(anomaly.kind) || *place < options.explained_max
+        };
+        let shown = found.into_iter().enumerate().filter(is_shown);
+        shown.map(|(_, anomaly)| told(history, anomaly)).collect()
+    };
+    let anomalies = told(violations);
+    isolation.allowed = told(allowed);
+    let verdict = verdict(report.verdict);
+    CheckResult {
+        verdict,
+        reason: reason::reason(verdict, &isolation, &anomalies),
+        anomalies,
+        assumptions: report.notes,
+        operations: Some(report.transactions),
+        order: report.order,
+        isolation: Some(isolation),
+    }
+}
+
+fn told(history: &History, found: transactions::Anomaly) -> Anomaly {
+    let edge = |edge: transactions::Edge| Edge {
+        before: edge.before,
+        after: edge.after,
+        why: edge.why,
+        key: edge.key,
+        kind: match edge.kind {
+            transactions::EdgeKind::WriteWrite => EdgeKind::WriteWrite,
+            transactions::EdgeKind::WriteRead => EdgeKind::WriteRead,
+            transactions::EdgeKind::ReadWrite => EdgeKind::ReadWrite,
+            transactions::EdgeKind::Process => EdgeKind::Process,
+            transactions::EdgeKind::RealTime => EdgeKind::RealTime,
+        },
+    };
+    let cycle: Vec<Edge> = found.cycle.into_iter().map(edge).collect();
+    Anomaly {
+        gloss: found.kind.gloss().to_owned(),
+        key: found.key,
+        edges: cycle.clone(),
+        cycle,
+        ..Anomaly::new(history, found.kind.name(), found.operations, found.story)
     }
 }

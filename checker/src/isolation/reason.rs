@@ -3,8 +3,8 @@
 use partita_history::counted;
 use partita_transactions::Level;
 
-use super::Isolation;
-use crate::linearizability::words::list;
+use crate::prose::list;
+use crate::verdict::isolation::Isolation;
 use crate::verdict::{Anomaly, Verdict};
 
 /// Why the verdict is what it is.
@@ -55,6 +55,14 @@ pub(super) fn beside(isolation: &Isolation) -> Option<String> {
     };
     let parts: Vec<String> = holds.into_iter().chain(broken).collect();
     (!parts.is_empty()).then(|| parts.join(", and "))
+}
+
+impl Isolation {
+    /// In words, what is known beside the level that was asked for: `snapshot-isolation holds, serializable is broken`.
+    /// None if the verdict says it all.
+    pub fn beside(&self) -> Option<String> {
+        beside(self)
+    }
 }
 
 #[cfg(test)]

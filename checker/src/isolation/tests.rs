@@ -4,8 +4,10 @@ use partita_history::{Call, Event, EventType, History, OpEvent, Value};
 
 use crate::online::{Online, Standing};
 use crate::transactions::Level;
-use crate::{Analysis, EdgeKind, InputError, Model, Options, Verdict, WitnessError};
-use crate::{check, check_with_witness, judge, verify};
+use crate::{
+    Analysis, EdgeKind, InputError, Model, Options, Verdict, WitnessError, check, check_with_witness, judge,
+    verify,
+};
 
 fn value(text: &str) -> Value {
     Value::from_json(text).unwrap()
@@ -140,7 +142,7 @@ fn from(model: &str, reads: &str, initial: &str) -> (Verdict, Option<String>, bo
     // The model by itself says the same.
     let told = witnesses
         .first()
-        .map(|it| it.tell(&history, model, &options).len());
+        .map(|it| it.describe(&history, model, &options).len());
     assert_eq!(told, is_proved.then_some(1));
     (analysis.verdict, name, is_proved)
 }

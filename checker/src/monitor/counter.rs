@@ -6,11 +6,12 @@ use std::collections::BinaryHeap;
 
 use partita_history::Value;
 
-use super::stream::{Stream, Translated};
+use super::online_sweep::{OnlineSweep, Translated};
 use super::sweep::{Operation, Order, Sweep, Violation};
-use super::{Classes, Entry, Finding, Monitor, numbered};
-use crate::model::counter::{ADD, READ};
-use crate::model::{Class, Specification};
+use super::{Monitor, MonitorResult, versioned};
+use crate::models::counter::{ADD, READ};
+use crate::specification::{OpClass, Specification};
+use crate::subhistory::{Classes, Entry};
 
 pub(super) const OTHER: &str = "the counter is changed by other amounts than one";
 const OVERFLOWS: &str = "the count may overflow";
@@ -22,7 +23,7 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
             .iter()
             .any(|class| class.action == ADD && !class.result.is_null())
         {
-            true => numbered::counting(classes, initial(specification)),
+            true => versioned::counting(classes, initial(specification)),
             false => Box::new(Plain {
                 sweep: sweep(specification).into_monitor(classes),
                 steps: classes
@@ -36,7 +37,7 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
 }
 
 /// The sweep of a counter.
-pub(crate) fn stream(specification: &dyn Specification) -> Box<dyn Stream> {
+pub(crate) fn stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> {
     Box::new(sweep(specification))
 }
 
@@ -49,9 +50,9 @@ struct Plain {
 }
 
 impl Monitor for Plain {
-    fn judge(&self, entries: &[Entry]) -> Finding {
+    fn judge(&self, entries: &[Entry]) -> MonitorResult {
         match self.sweep.judge(entries) {
-            Finding::Fail(core) => Finding::Fail(self.stale(entries).unwrap_or(core)),
+            MonitorResult::Fail(core) => MonitorResult::Fail(self.stale(entries).unwrap_or(core)),
             finding => finding,
         }
     }
@@ -109,7 +110,7 @@ fn sweep(specification: &dyn Specification) -> Translated<Counter> {
     Translated::new(Counter::new(initial), move |class| step(class, overflows))
 }
 
-fn step(class: &Class, overflows: bool) -> Result<Step, &'static str> {
+fn step(class: &OpClass, overflows: bool) -> Result<Step, &'static str> {
     match (class.action, &class.argument, &class.result) {
         _ if overflows => Err(OVERFLOWS),
         (READ, _, Value::Int(count)) => Ok(Step::Read(*count)),

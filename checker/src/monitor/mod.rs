@@ -8,23 +8,23 @@
 
 pub(crate) mod collection;
 pub(crate) mod counter;
-mod level;
+pub(crate) mod grow_only;
+mod list_with_duplicates;
 pub(crate) mod lock;
-pub(crate) mod numbered;
+pub(crate) mod online_sweep;
 pub(crate) mod register;
-mod sequence;
+mod rising_levels;
 pub(crate) mod set;
-pub(crate) mod stream;
 pub(crate) mod sweep;
 mod switch;
-pub(crate) mod whole;
+pub(crate) mod versioned;
 
-use crate::linearizability::entry::{Classes, Entry};
-use crate::model::Specification;
+use crate::specification::Specification;
+use crate::subhistory::{Classes, Entry};
 
 /// What a monitor says of some operations; they are named by their indices.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Finding {
+pub(crate) enum MonitorResult {
     /// A linearization: all completed operations, and the pending ones that must have happened.
     Pass(Vec<u32>),
     /// In the order of their invocations, a few that have no linearization even by themselves, for a reason that
@@ -39,13 +39,8 @@ pub(crate) trait Monitor: Send + Sync {
     /// Judges some of the object's operations, in the order of their invocations. If it applies to them, it
     /// applies to every part of them, whichever of them are pending; except that collections
     /// (`collection::removals`) may have to leave to the search what is pending at the end of a part.
-    fn judge(&self, entries: &[Entry]) -> Finding;
+    fn judge(&self, entries: &[Entry]) -> MonitorResult;
 }
 
 /// Makes the monitor of an object whose operations are of these classes, if it can judge any of them.
-pub(crate) type Make = fn(&Classes, &dyn Specification) -> Option<Box<dyn Monitor>>;
-
-/// The monitor of an object whose operations are of these classes, if its model has one.
-pub(crate) fn of(classes: &Classes, specification: &dyn Specification) -> Option<Box<dyn Monitor>> {
-    specification.facts().monitor?(classes, specification)
-}
+pub(crate) type MakeMonitor = fn(&Classes, &dyn Specification) -> Option<Box<dyn Monitor>>;

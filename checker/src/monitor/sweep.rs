@@ -6,7 +6,7 @@
 //! is known; a run is swept with a lag, up to the moment at which all operations begun before have ended.
 //! Memory is bounded by the operations that are open and by those that stay pending.
 
-use super::Finding;
+use super::MonitorResult;
 
 /// When a pending operation ends.
 pub(crate) const NEVER: u32 = u32::MAX;
@@ -162,12 +162,14 @@ pub(super) fn run<S: Sweep>(sweep: &mut S, operations: &[Operation<S::Step>]) ->
 }
 
 /// Judges operations that are in the order of their invocations; they must be named so that these ascend, too.
-pub(super) fn judge<S: Sweep>(mut sweep: S, operations: &[Operation<S::Step>]) -> Finding {
+pub(super) fn judge<S: Sweep>(mut sweep: S, operations: &[Operation<S::Step>]) -> MonitorResult {
     let swept = run(&mut sweep, operations);
     match (swept.violation, sweep.doubt()) {
-        (Some((position, culprit)), _) => Finding::Fail(core::<S>(operations, &swept, position, culprit)),
-        (None, Some(why)) => Finding::NotApplicable(why),
-        (None, None) => Finding::Pass(swept.order.sequence),
+        (Some((position, culprit)), _) => {
+            MonitorResult::Fail(core::<S>(operations, &swept, position, culprit))
+        }
+        (None, Some(why)) => MonitorResult::NotApplicable(why),
+        (None, None) => MonitorResult::Pass(swept.order.sequence),
     }
 }
 

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use partita_history::Value;
 
-use super::lag::{Lag, Ready};
-use super::levels::Levels;
-use super::stream::{Ending, NONE, Stream};
-use super::swept::Swept;
-use super::{End, Follow, Halt, Thrift, Time};
-use crate::model::{Class, Online, Specification};
+use super::breadth_first::BreadthFirst;
+use super::delay_buffer::{DelayBuffer, Ready};
+use super::register::{Ending, NONE, OnlineRegister};
+use super::sweep::SweepChecker;
+use super::{End, GcPolicy, Halt, Incremental, Time};
+use crate::registry::OnlineEngine;
+use crate::specification::{OpClass, Specification};
 
 /// So many events since the last quiet moment are kept, to begin again from there by other means.
 const REPLAY_MAX: usize = 4096;
@@ -38,26 +39,26 @@ enum Engine {
     /// A register with unique values.
     Stream(Box<Streaming>),
     /// Anything else.
-    Lag(Box<Lagging>),
+    DelayBuffer(Box<Lagging>),
     /// It is violated. A write that may turn out not to have happened, though somebody saw it, makes it so even
     /// earlier.
-    Violated(Box<Stream>),
+    Violated(Box<OnlineRegister>),
     /// Nothing is to be learned any more.
     Over,
 }
 
 struct Streaming {
-    stream: Stream,
+    stream: OnlineRegister,
     /// The values that may have been there at the last quiet moment, the operations that were pending then, ...
     initial: Vec<Value>,
-    pending: Vec<Class>,
+    pending: Vec<OpClass>,
     /// ... and the events since; none if they are too many.
-    replay: Option<Lag>,
+    replay: Option<DelayBuffer>,
 }
 
 struct Lagging {
-    lag: Lag,
-    follower: Box<dyn Follow>,
+    lag: DelayBuffer,
+    checker: Box<dyn Incremental>,
 }
 
 /// One key.
@@ -66,33 +67,38 @@ pub(super) struct Key {
     engine: Engine,
     known: Known,
     specification: Arc<dyn Specification>,
-    thrift: Thrift,
+    gc: GcPolicy,
 }
 
 impl Key {
     /// Nothing happened on it yet.
-    pub(super) fn new(name: Option<Value>, specification: &Arc<dyn Specification>, thrift: Thrift) -> Key {
-        let lagging = |follower| {
-            let lag = Lag::default();
-            Engine::Lag(Box::new(Lagging { lag, follower }))
+    pub(super) fn new(
+        name: Option<Value>,
+        specification: &Arc<dyn Specification>,
+        engine: OnlineEngine,
+        gc: GcPolicy,
+    ) -> Key {
+        let lagging = |checker| {
+            let lag = DelayBuffer::default();
+            Engine::DelayBuffer(Box::new(Lagging { lag, checker }))
         };
-        let engine = match specification.facts().online {
-            Online::Values => Engine::Stream(Box::new(Streaming {
-                stream: Stream::new(specification.initial(), thrift),
+        let engine = match engine {
+            OnlineEngine::Register => Engine::Stream(Box::new(Streaming {
+                stream: OnlineRegister::new(specification.initial(), gc),
                 initial: Vec::new(),
                 pending: Vec::new(),
                 replay: None,
             })),
-            Online::Sweep(make) => lagging(Box::new(Swept::new(
+            OnlineEngine::Sweep(make) => lagging(Box::new(SweepChecker::new(
                 make(&**specification),
                 specification,
-                thrift,
+                gc,
             ))),
-            Online::Search => lagging(Box::new(Levels::new(
+            OnlineEngine::Search | OnlineEngine::Never => lagging(Box::new(BreadthFirst::new(
                 Arc::clone(specification),
                 vec![specification.initial()],
                 Vec::new(),
-                thrift,
+                gc,
             ))),
         };
         Key {
@@ -100,7 +106,7 @@ impl Key {
             engine,
             known: Known::Linearizable,
             specification: Arc::clone(specification),
-            thrift,
+            gc,
         }
     }
 
@@ -122,15 +128,15 @@ impl Key {
     /// Roughly, how much is remembered: versions, configurations, states, events held back.
     pub(super) fn size(&self) -> usize {
         match &self.engine {
-            Engine::Stream(this) => this.stream.len() + this.replay.as_ref().map_or(0, Lag::len),
-            Engine::Lag(this) => this.lag.len() + this.follower.size(),
+            Engine::Stream(this) => this.stream.len() + this.replay.as_ref().map_or(0, DelayBuffer::len),
+            Engine::DelayBuffer(this) => this.lag.len() + this.checker.size(),
             Engine::Violated(stream) => stream.len(),
             Engine::Over => 0,
         }
     }
 
     /// An operation began; `class` is what it does if it takes effect.
-    pub(super) fn begin(&mut self, operation: u32, began: Time, class: Option<&Class>) -> Ticket {
+    pub(super) fn begin(&mut self, operation: u32, began: Time, class: Option<&OpClass>) -> Ticket {
         let mut ticket = Ticket {
             operation,
             began,
@@ -157,7 +163,7 @@ impl Key {
                     ticket.place = replay.begin(operation, began);
                 }
             }
-            Engine::Lag(this) => ticket.place = this.lag.begin(operation, began),
+            Engine::DelayBuffer(this) => ticket.place = this.lag.begin(operation, began),
             Engine::Violated(_) | Engine::Over => {}
         }
         ticket
@@ -182,7 +188,7 @@ impl Key {
                 }
                 followed
             }
-            Engine::Lag(this) => {
+            Engine::DelayBuffer(this) => {
                 hold(&mut this.lag, ticket, time, ending);
                 self.feed();
                 Ok(())
@@ -215,7 +221,7 @@ impl Key {
         self.engine = match std::mem::replace(&mut self.engine, Engine::Over) {
             Engine::Stream(this) => Engine::Violated(Box::new(this.stream)),
             Engine::Violated(stream) => Engine::Violated(stream),
-            Engine::Lag(_) | Engine::Over => Engine::Over,
+            Engine::DelayBuffer(_) | Engine::Over => Engine::Over,
         };
     }
 
@@ -234,16 +240,16 @@ impl Key {
             self.known = Known::Unknown(time, why);
             return;
         };
-        let levels = Levels::new(Arc::clone(&self.specification), initial, pending, self.thrift);
-        self.engine = Engine::Lag(Box::new(Lagging {
+        let levels = BreadthFirst::new(Arc::clone(&self.specification), initial, pending, self.gc);
+        self.engine = Engine::DelayBuffer(Box::new(Lagging {
             lag,
-            follower: Box::new(levels),
+            checker: Box::new(levels),
         }));
     }
 
     /// Feeds what need not be held back any longer.
     fn feed(&mut self) {
-        let Engine::Lag(this) = &mut self.engine else {
+        let Engine::DelayBuffer(this) = &mut self.engine else {
             return;
         };
         while let Some(ready) = this.lag.next() {
@@ -251,7 +257,7 @@ impl Key {
                 Ready::Begin(begin) => begin.began,
                 Ready::End(end) => end.time,
             };
-            match this.follower.follow(ready) {
+            match this.checker.follow(ready) {
                 Ok(()) => continue,
                 Err(Halt::Violation(end)) => self.violated(end),
                 Err(Halt::NotApplicable(why)) => self.known = Known::Unknown(time, why),
@@ -263,7 +269,7 @@ impl Key {
 }
 
 /// Notes how an operation ended.
-fn hold(lag: &mut Lag, ticket: Ticket, time: Time, ending: Ending) {
+fn hold(lag: &mut DelayBuffer, ticket: Ticket, time: Time, ending: Ending) {
     let (class, is_pending) = match ending {
         Ending::Known(class) => (Some(class), false),
         Ending::Unknown(class) => (class, true),

@@ -34,14 +34,14 @@
 //! # Result::Ok::<(), partita_checker::online::OnlineError>(())
 //! ```
 
-mod growing;
+mod breadth_first;
+mod delay_buffer;
 mod key;
-mod lag;
-mod levels;
-mod states;
-mod stream;
-mod swept;
-mod zones;
+mod register;
+mod register_zones;
+mod sweep;
+mod transition_cache;
+mod whole_history;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -50,14 +50,14 @@ use std::sync::Arc;
 use partita_history::{EventType, Moment, OpEvent, OpId, Operation, Outcome, PairingError, Value};
 use rustc_hash::FxHashMap;
 
-use crate::InputError;
-use crate::answers::{self, Answer, Tally};
-use crate::linearizability::judged::entire;
-use crate::model::{Before, Class, Model, Options, Specification};
-use growing::Growing;
-use key::{Key, Known, Ticket};
-use lag::Ready;
-use stream::Ending;
+use self::delay_buffer::Ready;
+use self::key::{Key, Known, Ticket};
+use self::register::Ending;
+use self::whole_history::PrefixChecker;
+use crate::input_error::InputError;
+use crate::registry::{self, OnlineEngine};
+use crate::specification::{InitialState, Model, OpClass, Options, Specification};
+use crate::unreadable::{self, Answer, AnswerCounts};
 
 /// A moment: a position and 1, so that there is one before all events.
 type Time = u32;
@@ -67,17 +67,17 @@ const NEVER: Time = Time::MAX;
 /// When to look what can be forgotten: whenever there is twice as much as the last time, so that looking costs
 /// next to nothing.
 #[derive(Clone, Copy, Debug)]
-struct Thrift {
+struct GcPolicy {
     /// Less than this is not worth a look.
     least: usize,
     limit: usize,
 }
 
-impl Thrift {
-    const LAZY: Thrift = Thrift { least: 32, limit: 32 };
+impl GcPolicy {
+    const LAZY: GcPolicy = GcPolicy { least: 32, limit: 32 };
     /// At every opportunity.
     #[cfg(test)]
-    const EAGER: Thrift = Thrift { least: 0, limit: 0 };
+    const EAGER: GcPolicy = GcPolicy { least: 0, limit: 0 };
 
     fn is_due(self, size: usize) -> bool {
         size > self.limit
@@ -91,7 +91,7 @@ impl Thrift {
 }
 
 /// Judges the events of one object that come with a lag.
-trait Follow: Send {
+trait Incremental: Send {
     /// The next event.
     fn follow(&mut self, event: Ready) -> Result<(), Halt>;
     /// Roughly, how much is remembered.
@@ -173,7 +173,8 @@ pub struct Online {
     specification: Arc<dyn Specification>,
     make: fn(&Options) -> Box<dyn Specification>,
     options: Options,
-    thrift: Thrift,
+    engine: OnlineEngine,
+    gc: GcPolicy,
     keys: Vec<Key>,
     by_name: FxHashMap<Option<Value>, usize>,
     /// By process.
@@ -182,25 +183,28 @@ pub struct Online {
     /// The least position that the next event may have.
     next_position: u32,
     /// Instead of all keys, if the model judges histories as a whole.
-    growing: Option<Growing>,
-    tally: Tally,
+    prefixes: Option<PrefixChecker>,
+    tally: AnswerCounts,
     /// The first unreadable answer of each key that has one, and its function.
     unreadable: BTreeMap<usize, (End, String)>,
 }
 
 impl Online {
     /// Nothing happened yet. Of the options, the budgets do not matter: what is spent on an event is bounded. Objects
-    /// that may have held anything ([`Before::Any`]) are not followed: [`crate::check`] judges them.
+    /// that may have held anything ([`InitialState::Any`]) are not followed: [`crate::check`] judges them.
     pub fn new(model: &Model, options: &Options) -> Online {
         let specification: Arc<dyn Specification> = Arc::from((model.specification)(options));
+        let registration = registry::of(model, options);
+        let checker = registration.history_checker(options.engine);
         Online {
-            growing: entire(model, options).map(|_| Growing::new(model, options)),
-            tally: Tally::default(),
+            engine: registration.online,
+            prefixes: checker.map(|_| PrefixChecker::new(model, options)),
+            tally: AnswerCounts::default(),
             unreadable: BTreeMap::new(),
             specification,
             make: model.specification,
             options: options.clone(),
-            thrift: Thrift::LAZY,
+            gc: GcPolicy::LAZY,
             keys: Vec::new(),
             by_name: FxHashMap::default(),
             open: FxHashMap::default(),
@@ -213,7 +217,7 @@ impl Online {
     #[cfg(test)]
     pub(crate) fn eager(model: &Model, options: &Options) -> Online {
         Online {
-            thrift: Thrift::EAGER,
+            gc: GcPolicy::EAGER,
             ..Online::new(model, options)
         }
     }
@@ -227,8 +231,11 @@ impl Online {
         if position < self.next_position || position == u32::MAX {
             return Err(OnlineError::Order { position });
         }
-        if let Some(growing) = &mut self.growing {
-            let violation = growing.push(position, event)?;
+        if let Some(prefixes) = &mut self.prefixes {
+            let violation = match self.engine {
+                OnlineEngine::Never => None,
+                _ => prefixes.push(position, event)?,
+            };
             self.next_position = position + 1;
             return Ok(violation);
         }
@@ -248,8 +255,12 @@ impl Online {
     /// There are no more events: what is open stays so. What is known of each key, in the order in which they were
     /// first met.
     pub fn finish(mut self) -> Vec<(Option<Value>, Standing)> {
-        if let Some(growing) = self.growing {
-            return growing.finish();
+        if let OnlineEngine::Never = self.engine {
+            let why = "the check needs the complete history";
+            return vec![(None, Standing::Unknown { from: 0, why })];
+        }
+        if let Some(prefixes) = self.prefixes {
+            return prefixes.finish();
         }
         let mut open: Vec<(u64, Open)> = self.open.drain().collect();
         open.sort_unstable_by_key(|(_, open)| open.id);
@@ -271,8 +282,8 @@ impl Online {
     /// with the history, but for the number of keys and of operations of unknown outcome; and where a history is judged
     /// as a whole.
     pub fn size(&self) -> usize {
-        let growing = self.growing.as_ref().map_or(0, Growing::size);
-        self.keys.iter().map(Key::size).sum::<usize>() + self.keys.len() + self.open.len() + growing
+        let prefixes = self.prefixes.as_ref().map_or(0, PrefixChecker::size);
+        self.keys.iter().map(Key::size).sum::<usize>() + self.keys.len() + self.open.len() + prefixes
     }
 
     /// What is known of a key, with its unreadable answers.
@@ -319,8 +330,8 @@ impl Online {
                     Cow::Borrowed(_) => Arc::clone(&self.specification),
                     Cow::Owned(options) => Arc::from((self.make)(&options)),
                 };
-                let mut key = Key::new(name.clone(), &specification, self.thrift);
-                if self.options.before == Before::Any {
+                let mut key = Key::new(name.clone(), &specification, self.engine, self.gc);
+                if self.options.before == InitialState::Any {
                     key.give_up(
                         position + 1,
                         "what was there before the first operation is not known",
@@ -375,7 +386,7 @@ impl Online {
         let was_understood = self.unreadable.is_empty() || self.tally.blames_system(&event.f);
         let name = self.keys[key].name.as_ref();
         let operation = operation(event.process, name, open, outcome, Some((position, event)));
-        let answer = answers::read(&*self.specification, &operation)
+        let answer = unreadable::read(&*self.specification, &operation)
             .map_err(|message| InputError::new(open.id, &operation, message))?;
         self.tally.count(&*self.specification, &operation, &answer);
         let ending = match answer {
@@ -406,7 +417,7 @@ impl Online {
     }
 
     /// What an operation does that has not ended.
-    fn pending(&self, process: u64, open: &Open) -> Result<Option<Class>, OnlineError> {
+    fn pending(&self, process: u64, open: &Open) -> Result<Option<OpClass>, OnlineError> {
         let operation = operation(
             process,
             self.keys[open.key].name.as_ref(),

@@ -4,9 +4,9 @@
 //! in `guarantees`, but every view keeps writes behind what they depend on. What a view puts before a client's
 //! operations is then what they depend on, and that is known from vector clocks (Mattern, 1988).
 
-use super::scene::Scene;
-use super::sessions::{Breach, Sessions, Source};
-use super::waits::{self, Walk};
+use super::register_history::RegisterHistory;
+use super::sessions::{SessionViolation, Sessions, Source};
+use super::topological_order::{self, Walk};
 use crate::monitor::register::NONE;
 
 /// The most numbers of vector clocks that are looked at.
@@ -20,50 +20,50 @@ pub(super) enum Unknown {
 
 /// How many writes of each client (completed ones; those of unknown outcome count as clients of their own) are
 /// known.
-pub(super) type Clock = Vec<u32>;
+pub(super) type VectorClock = Vec<u32>;
 
 struct Causal<'a> {
-    scene: &'a Scene<'a>,
+    register: &'a RegisterHistory<'a>,
     sessions: &'a Sessions,
     /// For each value with a source of unknown outcome that was read, its place in clocks.
     places: Vec<u32>,
-    clocks: Vec<Clock>,
+    clocks: Vec<VectorClock>,
     /// For each client, what it saw or wrote last.
     current: Vec<Option<(u32, u32)>>,
     /// For each value that is still to be read, what its write depends on, itself included.
-    known: Vec<Clock>,
+    known: Vec<VectorClock>,
     /// For each value, how many reads of it are still to be handled.
     readers: Vec<u32>,
 }
 
 /// The breach that is found first, if there is one.
 pub(super) fn causal(
-    scene: &Scene<'_>,
+    register: &RegisterHistory<'_>,
     sessions: &Sessions,
     stop: &dyn Fn() -> bool,
-) -> Result<Option<Breach>, Unknown> {
-    let mut this = Causal::new(scene, sessions);
+) -> Result<Option<SessionViolation>, Unknown> {
+    let mut this = Causal::new(register, sessions);
     let width = this.clocks.len() + this.places.iter().filter(|&&place| place != NONE).count();
-    if width.saturating_mul(scene.acts.len()) > WORK_MAX {
+    if width.saturating_mul(register.ops.len()) > WORK_MAX {
         return Err(Unknown::TooManyClients);
     }
     // What each operation waits for: the one before it in its session, and the writer of what it found.
-    let mut waits: Vec<(u32, u32)> = Vec::with_capacity(2 * scene.acts.len());
-    let mut last = vec![NONE; scene.sessions as usize];
-    for (i, act) in (0..).zip(&scene.acts) {
-        let before = last[act.session as usize];
+    let mut waits: Vec<(u32, u32)> = Vec::with_capacity(2 * register.ops.len());
+    let mut last = vec![NONE; register.sessions as usize];
+    for (i, op) in (0..).zip(&register.ops) {
+        let before = last[op.session as usize];
         if before != NONE {
             waits.push((before, i));
         }
-        if act.is_pending() {
+        if op.is_pending() {
             continue;
         }
-        last[act.session as usize] = i;
-        if let Some(value) = act.step.requires() {
-            if scene.is_from_nowhere(value) {
+        last[op.session as usize] = i;
+        if let Some(value) = op.step.requires() {
+            if register.is_from_nowhere(value) {
                 return Ok(Some(this.breach(i, value, NONE)));
             }
-            let writer = scene.writers[value as usize];
+            let writer = register.writers[value as usize];
             if writer != NONE {
                 waits.push((writer, i));
             }
@@ -71,24 +71,24 @@ pub(super) fn causal(
     }
     waits.sort_unstable();
     Ok(
-        match waits::walk(scene.acts.len(), &waits, stop, |i| this.handle(i))? {
+        match topological_order::walk(register.ops.len(), &waits, stop, |i| this.handle(i))? {
             Walk::Done => None,
             Walk::Broken(breach) => Some(breach),
-            Walk::Stuck { open, first } => Some(circle(scene, &waits, &open, first)),
+            Walk::Stuck { open, first } => Some(circle(register, &waits, &open, first)),
         },
     )
 }
 
 impl<'a> Causal<'a> {
-    fn new(scene: &'a Scene<'a>, sessions: &'a Sessions) -> Causal<'a> {
-        let mut readers = vec![0; scene.values() as usize];
-        for act in scene.acts.iter().filter(|act| !act.is_pending()) {
-            if let Some(value) = act.step.requires() {
+    fn new(register: &'a RegisterHistory<'a>, sessions: &'a Sessions) -> Causal<'a> {
+        let mut readers = vec![0; register.values() as usize];
+        for op in register.ops.iter().filter(|op| !op.is_pending()) {
+            if let Some(value) = op.step.requires() {
                 readers[value as usize] += 1;
             }
         }
-        let mut places = vec![NONE; scene.values() as usize];
-        let mut next = scene.sessions;
+        let mut places = vec![NONE; register.values() as usize];
+        let mut next = register.sessions;
         for (value, source) in sessions.sources.iter().enumerate() {
             if matches!(source, Source::Pending { .. }) && readers[value] > 0 {
                 places[value] = next;
@@ -96,12 +96,12 @@ impl<'a> Causal<'a> {
             }
         }
         Causal {
-            scene,
+            register,
             sessions,
             places,
-            clocks: vec![Clock::new(); scene.sessions as usize],
-            current: vec![None; scene.sessions as usize],
-            known: vec![Clock::new(); scene.values() as usize],
+            clocks: vec![VectorClock::new(); register.sessions as usize],
+            current: vec![None; register.sessions as usize],
+            known: vec![VectorClock::new(); register.values() as usize],
             readers,
         }
     }
@@ -115,10 +115,10 @@ impl<'a> Causal<'a> {
         }
     }
 
-    fn handle(&mut self, i: u32) -> Option<Breach> {
-        let act = self.scene.acts[i as usize];
-        let session = act.session as usize;
-        if let Some(value) = act.step.requires().filter(|_| !act.is_pending()) {
+    fn handle(&mut self, i: u32) -> Option<SessionViolation> {
+        let op = self.register.ops[i as usize];
+        let session = op.session as usize;
+        if let Some(value) = op.step.requires().filter(|_| !op.is_pending()) {
             if let Some(breach) = self.see(i, session, value, false) {
                 return Some(breach);
             }
@@ -126,12 +126,12 @@ impl<'a> Causal<'a> {
             join(&mut self.clocks[session], known);
             self.readers[value as usize] -= 1;
             if self.readers[value as usize] == 0 {
-                *known = Clock::new();
+                *known = VectorClock::new();
             }
         }
-        let value = act.step.produces()?;
+        let value = op.step.produces()?;
         let is_read = self.readers[value as usize] > 0;
-        if act.is_pending() {
+        if op.is_pending() {
             if is_read && let Some((place, _)) = self.place(value) {
                 let mut clock = self.clocks[session].clone();
                 raise(&mut clock, place, 1);
@@ -152,7 +152,7 @@ impl<'a> Causal<'a> {
     }
 
     /// A client sees a value: it must not be behind what it has seen.
-    fn see(&mut self, i: u32, session: usize, value: u32, writes: bool) -> Option<Breach> {
+    fn see(&mut self, i: u32, session: usize, value: u32, writes: bool) -> Option<SessionViolation> {
         if let Some((last, by)) = self.current[session]
             && (last != value || writes)
         {
@@ -170,24 +170,24 @@ impl<'a> Causal<'a> {
         None
     }
 
-    fn breach(&self, at: u32, value: u32, earlier: u32) -> Breach {
-        Breach {
+    fn breach(&self, at: u32, value: u32, earlier: u32) -> SessionViolation {
+        SessionViolation {
             at,
             value,
             earlier,
-            others: vec![self.scene.writers[value as usize]],
+            others: vec![self.register.writers[value as usize]],
         }
     }
 }
 
-pub(super) fn raise(clock: &mut Clock, place: usize, count: u32) {
+pub(super) fn raise(clock: &mut VectorClock, place: usize, count: u32) {
     if clock.len() <= place {
         clock.resize(place + 1, 0);
     }
     clock[place] = clock[place].max(count);
 }
 
-pub(super) fn join(clock: &mut Clock, other: &Clock) {
+pub(super) fn join(clock: &mut VectorClock, other: &VectorClock) {
     if clock.len() < other.len() {
         clock.resize(other.len(), 0);
     }
@@ -198,14 +198,14 @@ pub(super) fn join(clock: &mut Clock, other: &Clock) {
 
 /// Operations that wait for each other. `start` waits, and whatever waits is waiting for one that waits: going back,
 /// one comes round.
-fn circle(scene: &Scene<'_>, waits: &[(u32, u32)], open: &[u8], start: u32) -> Breach {
-    let mut before = vec![NONE; scene.acts.len()];
+fn circle(register: &RegisterHistory<'_>, waits: &[(u32, u32)], open: &[u8], start: u32) -> SessionViolation {
+    let mut before = vec![NONE; register.ops.len()];
     for &(earlier, i) in waits {
         if open[earlier as usize] > 0 {
             before[i as usize] = earlier;
         }
     }
-    let mut place = vec![usize::MAX; scene.acts.len()];
+    let mut place = vec![usize::MAX; register.ops.len()];
     let (mut path, mut at) = (Vec::new(), start);
     while at != NONE && place[at as usize] == usize::MAX {
         place[at as usize] = path.len();
@@ -217,9 +217,9 @@ fn circle(scene: &Scene<'_>, waits: &[(u32, u32)], open: &[u8], start: u32) -> B
     }
     let reader = path
         .iter()
-        .find_map(|&i| Some((i, scene.acts[i as usize].step.requires()?)));
+        .find_map(|&i| Some((i, register.ops[i as usize].step.requires()?)));
     let (at, value) = reader.unwrap_or((start, 0));
-    Breach {
+    SessionViolation {
         at,
         value,
         earlier: NONE,

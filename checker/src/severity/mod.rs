@@ -6,76 +6,75 @@
 //! repeated values the certainly stale reads, and what can be said of single reads, remain; for other objects
 //! the clock error does, if a monitor judges them.
 
-mod across;
 mod causal;
-mod graph;
-mod guarantees;
-mod ladder;
-pub(crate) mod origin;
-mod reading;
-mod result;
-pub(crate) mod scene;
+mod causal_across_keys;
+mod clock_error;
+mod consistency_levels;
+mod k_atomicity;
+pub(crate) mod read_origin;
+pub(crate) mod register_history;
+mod regular_safe_eventual;
 mod sequential;
+mod session_guarantees;
 mod sessions;
-mod shift;
-mod stale;
+pub(crate) mod shortest_cycle;
+mod stale_reads;
+mod staleness;
 mod summary;
-mod waits;
-mod widen;
-mod window;
+mod topological_order;
 
 #[cfg(test)]
 mod tests;
 
-pub use result::{Consistency, Extent, Holds, Level, Offender, Severity, Spread, StaleReads, Unit};
+pub use crate::verdict::severity::{
+    Consistency, Extent, Holds, Level, Offender, Severity, Spread, StaleReads, Unit,
+};
 
-pub(crate) use graph::{shortest_cycle, shortest_cycle_through};
-
-use crate::linearizability::entry::Object;
-use crate::linearizability::search::Budget;
+use self::read_origin::Origin;
+use self::register_history::{Ambiguity, RegisterHistory};
+use self::staleness::Zones;
+use crate::engine::Object;
 use crate::monitor::register::Step;
-use origin::Origin;
-use scene::{Muddle, Scene};
-use shift::Zones;
+use crate::search::Budget;
 
 /// Measures a key that is not linearizable. Takes near-linear time; when `budget.stop` says so, what is not yet
 /// known stays so.
 pub(crate) fn measure(object: &Object<'_>, budget: Budget<'_>) -> Severity {
-    let unit = scene::unit_of(object);
-    let Some(scene) = Scene::new(object, &object.entries) else {
+    let unit = register_history::unit_of(object);
+    let Some(register) = RegisterHistory::new(object, &object.entries) else {
         let why = "the object is not a register with one value at a time";
         return Severity {
             unit,
             stale_by: Extent::NotKnown(why.to_owned()),
-            clock_error: widen::clock_error(object, unit, budget.stop),
+            clock_error: clock_error::clock_error(object, unit, budget.stop),
             versions: Extent::NotKnown(why.to_owned()),
             stale_reads: None,
             levels: Vec::new(),
         };
     };
-    let origins = origin::origins(&scene);
-    let stale_reads = stale::stale_reads(&scene, &origins);
+    let origins = read_origin::origins(&register);
+    let stale_reads = stale_reads::stale_reads(&register, &origins);
     let (stale_by, clock_error) = match (budget.stop)() {
         true => (late(), late()),
-        false => times(&scene, &origins, &stale_reads),
+        false => times(&register, &origins, &stale_reads),
     };
-    let versions = versions(&scene, &origins, &stale_reads, budget);
+    let versions = versions(&register, &origins, &stale_reads, budget);
     Severity {
         unit,
         stale_by,
         clock_error,
         versions,
-        levels: ladder::ladder(&scene, &origins, budget.stop),
+        levels: consistency_levels::levels(&register, &origins, budget.stop),
         stale_reads: Some(stale_reads),
     }
 }
 
 /// Whether answers, however old, can't explain a register's history, although all that was read had been written.
 pub(crate) fn writes_contradict(object: &Object<'_>) -> bool {
-    Scene::new(object, &object.entries).is_some_and(|scene| {
-        let origins = origin::origins(&scene);
-        let reads = stale::stale_reads(&scene, &origins);
-        reads.from_nowhere == 0 && matches!(times(&scene, &origins, &reads).0, Extent::Boundless(_))
+    RegisterHistory::new(object, &object.entries).is_some_and(|register| {
+        let origins = read_origin::origins(&register);
+        let reads = stale_reads::stale_reads(&register, &origins);
+        reads.from_nowhere == 0 && matches!(times(&register, &origins, &reads).0, Extent::Boundless(_))
     })
 }
 
@@ -85,35 +84,42 @@ fn late() -> Extent {
 }
 
 /// Δ and Γ.
-fn times(scene: &Scene<'_>, origins: &[Origin], stale_reads: &StaleReads) -> (Extent, Extent) {
+fn times(register: &RegisterHistory<'_>, origins: &[Origin], stale_reads: &StaleReads) -> (Extent, Extent) {
     let boundless = |why: &str| {
         (
             Extent::Boundless(why.to_owned()),
             Extent::Boundless(why.to_owned()),
         )
     };
-    if scene.acts.iter().any(|act| act.step == Step::Never) {
+    if register.ops.iter().any(|op| op.step == Step::Never) {
         return boundless("a refusal contradicts itself");
     }
-    if scene.has_repeated() {
+    if register.has_repeated() {
         return repeated(origins, stale_reads);
     }
-    match Zones::new(scene) {
+    match Zones::new(register) {
         // What was refused for an unknown value may ask for more.
-        Ok(zones) if scene.muddle.is_some() => (at_least(zones.stale_by()), at_least(zones.clock_error())),
+        Ok(zones) if register.ambiguity.is_some() => {
+            (at_least(zones.stale_by()), at_least(zones.clock_error()))
+        }
         Ok(zones) => (zones.stale_by(), zones.clock_error()),
         Err(why) => boundless(&why),
     }
 }
 
 /// How many versions the worst read missed.
-fn versions(scene: &Scene<'_>, origins: &[Origin], stale_reads: &StaleReads, budget: Budget<'_>) -> Extent {
+fn versions(
+    register: &RegisterHistory<'_>,
+    origins: &[Origin],
+    stale_reads: &StaleReads,
+    budget: Budget<'_>,
+) -> Extent {
     let nowhere = origins.iter().position(|origin| *origin == Origin::Nowhere);
-    if let Some(value) = nowhere.and_then(|i| scene.acts[i].step.requires()) {
-        let value = scene.name(value);
+    if let Some(value) = nowhere.and_then(|i| register.ops[i].step.requires()) {
+        let value = register.name(value);
         return Extent::Boundless(format!("{value} was read, and nothing had written it yet"));
     }
-    window::versions(scene, stale_reads.versions.max, budget)
+    k_atomicity::versions(register, stale_reads.versions.max, budget)
 }
 
 /// What all keys together keep to; none if there is only one, or if some object is no register.
@@ -123,13 +129,13 @@ pub(crate) fn measure_together(objects: &[Object<'_>], budget: Budget<'_>) -> Op
     }
     Some(Level {
         consistency: Consistency::CausalAcrossKeys,
-        holds: across::across(objects, budget.stop)?,
+        holds: causal_across_keys::across(objects, budget.stop)?,
     })
 }
 
 /// What the certainly stale reads alone say of Δ and Γ: each read must begin before its value was overwritten.
 fn repeated(origins: &[Origin], stale: &StaleReads) -> (Extent, Extent) {
-    let why = Muddle::Repeated.why();
+    let why = Ambiguity::Repeated.why();
     if origins.contains(&Origin::Nowhere) {
         return (
             Extent::Boundless("a value was read before anything had written it".to_owned()),

@@ -6,29 +6,29 @@
 
 use petgraph::graph::{DiGraph, NodeIndex};
 
-use super::graph::shortest_cycle;
-use super::result::Holds;
-use super::scene::{Act, Scene};
-use crate::linearizability::words::{client, client_via};
+use super::register_history::{RegisterHistory, RegisterOp};
+use super::shortest_cycle::shortest_cycle;
 use crate::monitor::register::versions::Versions;
 use crate::monitor::register::{Failure, INITIAL, NONE};
+use crate::prose::{client, client_via};
+use crate::verdict::severity::Holds;
 
 /// Where a value is: its chain, and its index in it.
-type Place = (u32, u32);
+type ChainPosition = (u32, u32);
 
 /// Whether there is such an order.
-pub(super) fn sequential(scene: &Scene<'_>) -> Holds {
-    let operations = scene.operations();
-    let versions = match Versions::new(&operations, scene.values()) {
+pub(super) fn sequential(register: &RegisterHistory<'_>) -> Holds {
+    let operations = register.operations();
+    let versions = match Versions::new(&operations, register.values()) {
         Ok(versions) => versions,
         Err((_, Failure::NotApplicable(why))) => return Holds::NotKnown { why: why.to_owned() },
-        Err((_, Failure::Violation(found))) => return no_versions(scene, &found),
+        Err((_, Failure::Violation(found))) => return no_versions(register, &found),
     };
     let (places, chains) = places(&versions);
     let circle = versions.values().find(|&value| places[value as usize].0 == NONE);
     if let Some(value) = circle {
         return Holds::No {
-            operations: scene.ids(circle_of(&versions, value)),
+            operations: register.ids(circle_of(&versions, value)),
             why: "compare-and-sets made each other's values in a circle".to_owned(),
         };
     }
@@ -37,14 +37,14 @@ pub(super) fn sequential(scene: &Scene<'_>) -> Holds {
         graph.add_node(());
     }
     let initial = places[INITIAL as usize].0;
-    let mut last: Vec<u32> = vec![NONE; scene.sessions as usize];
-    for (i, act) in (0..).zip(&scene.acts) {
-        let Some(at) = place(act, &places) else { continue };
-        let before = last[act.session as usize];
-        if !act.is_pending() {
-            last[act.session as usize] = i;
+    let mut last: Vec<u32> = vec![NONE; register.sessions as usize];
+    for (i, op) in (0..).zip(&register.ops) {
+        let Some(at) = place(op, &places) else { continue };
+        let before = last[op.session as usize];
+        if !op.is_pending() {
+            last[op.session as usize] = i;
         }
-        let Some(earlier) = scene.acts.get(before as usize) else {
+        let Some(earlier) = register.ops.get(before as usize) else {
             continue;
         };
         let Some(from) = place(earlier, &places) else {
@@ -58,10 +58,10 @@ pub(super) fn sequential(scene: &Scene<'_>) -> Holds {
             );
         } else if from > at || from.0 != at.0 {
             return Holds::No {
-                operations: scene.ids([before, i]),
+                operations: register.ids([before, i]),
                 why: format!(
                     "{} went back: its second operation here comes before its first in every order",
-                    client_via(scene.recorded(act))
+                    client_via(register.recorded(op))
                 ),
             };
         }
@@ -72,11 +72,11 @@ pub(super) fn sequential(scene: &Scene<'_>) -> Holds {
     let steps = cycle.iter().filter_map(|&edge| graph.edge_weight(edge));
     let mut clients: Vec<String> = steps
         .clone()
-        .map(|&(a, _)| client(scene.recorded(&scene.acts[a as usize])))
+        .map(|&(a, _)| client(register.recorded(&register.ops[a as usize])))
         .collect();
     clients.dedup();
     Holds::No {
-        operations: scene.ids(steps.flat_map(|&(a, b)| [a, b])),
+        operations: register.ids(steps.flat_map(|&(a, b)| [a, b])),
         why: format!(
             "what these clients saw, each in its own order, goes round in a circle: {}",
             clients.join(", ")
@@ -85,13 +85,13 @@ pub(super) fn sequential(scene: &Scene<'_>) -> Holds {
 }
 
 /// Values that contradict each other in any order.
-fn no_versions(scene: &Scene<'_>, found: &[u32]) -> Holds {
+fn no_versions(register: &RegisterHistory<'_>, found: &[u32]) -> Holds {
     let why = match found {
         [_] => "a value came from nowhere",
         _ => "two compare-and-sets both succeeded from one value",
     };
     Holds::No {
-        operations: scene.ids(found.iter().copied()),
+        operations: register.ids(found.iter().copied()),
         why: why.to_owned(),
     }
 }
@@ -110,7 +110,7 @@ fn circle_of(versions: &Versions, value: u32) -> Vec<u32> {
 }
 
 /// For each value its place; and how many chains there are.
-fn places(versions: &Versions) -> (Vec<Place>, u32) {
+fn places(versions: &Versions) -> (Vec<ChainPosition>, u32) {
     let mut places = vec![(NONE, 0); versions.len()];
     let mut chains = 0;
     for root in versions.values() {
@@ -129,10 +129,10 @@ fn places(versions: &Versions) -> (Vec<Place>, u32) {
 }
 
 /// The place of an operation: writers before readers. None if it may be taken not to have happened.
-fn place(act: &Act, places: &[Place]) -> Option<Place> {
-    let (value, is_read) = match act.step.produces() {
+fn place(op: &RegisterOp, places: &[ChainPosition]) -> Option<ChainPosition> {
+    let (value, is_read) = match op.step.produces() {
         Some(value) => (value, 0),
-        None => (act.step.requires()?, 1),
+        None => (op.step.requires()?, 1),
     };
     let (chain, index) = places[value as usize];
     (chain != NONE).then_some((chain, 2 * index + is_read))

@@ -1,12 +1,12 @@
 //! What each client saw, in its own order: the ground on which session guarantees are judged.
 
-use super::scene::Scene;
+use super::register_history::RegisterHistory;
 use crate::monitor::register::{INITIAL, NONE};
 
 /// One thing that a client saw or did; a compare-and-set is a read and then a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Sight {
-    pub(super) act: u32,
+pub(super) struct SessionEvent {
+    pub(super) op: u32,
     pub(super) value: u32,
     pub(super) writes: bool,
 }
@@ -24,47 +24,47 @@ pub(super) enum Source {
     Nowhere,
 }
 
-/// Values are unique; see [`Scene::muddle`].
+/// Values are unique; see [`RegisterHistory::muddle`].
 pub(super) struct Sessions {
     /// For each client, in its own order. Writes of unknown outcome are not among them.
-    pub(super) all: Vec<Vec<Sight>>,
+    pub(super) all: Vec<Vec<SessionEvent>>,
     /// For each value.
     pub(super) sources: Vec<Source>,
 }
 
 impl Sessions {
-    pub(super) fn new(scene: &Scene<'_>) -> Sessions {
-        let mut all = vec![Vec::new(); scene.sessions as usize];
-        let mut sources = vec![Source::Nowhere; scene.values() as usize];
+    pub(super) fn new(register: &RegisterHistory<'_>) -> Sessions {
+        let mut all = vec![Vec::new(); register.sessions as usize];
+        let mut sources = vec![Source::Nowhere; register.values() as usize];
         sources[INITIAL as usize] = Source::Initial;
-        let mut written = vec![0; scene.sessions as usize];
-        for (i, act) in (0..).zip(&scene.acts) {
-            let Some(value) = act.step.produces() else {
-                let read = act.step.requires().map(|value| Sight {
-                    act: i,
+        let mut written = vec![0; register.sessions as usize];
+        for (i, op) in (0..).zip(&register.ops) {
+            let Some(value) = op.step.produces() else {
+                let read = op.step.requires().map(|value| SessionEvent {
+                    op: i,
                     value,
                     writes: false,
                 });
-                all[act.session as usize].extend(read);
+                all[op.session as usize].extend(read);
                 continue;
             };
-            let count = &mut written[act.session as usize];
-            if act.is_pending() {
+            let count = &mut written[op.session as usize];
+            if op.is_pending() {
                 sources[value as usize] = Source::Pending {
-                    session: act.session,
+                    session: op.session,
                     after: *count,
                 };
                 continue;
             }
             sources[value as usize] = Source::Completed {
-                session: act.session,
+                session: op.session,
                 index: *count,
             };
             *count += 1;
-            let found = act.step.requires().map(|value| (value, false));
-            let sights = found.into_iter().chain([(value, true)]);
-            all[act.session as usize].extend(sights.map(|(value, writes)| Sight {
-                act: i,
+            let found = op.step.requires().map(|value| (value, false));
+            let events = found.into_iter().chain([(value, true)]);
+            all[op.session as usize].extend(events.map(|(value, writes)| SessionEvent {
+                op: i,
                 value,
                 writes,
             }));
@@ -79,7 +79,7 @@ impl Sessions {
 
 /// Operations that show that a guarantee does not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Breach {
+pub(super) struct SessionViolation {
     /// At which operation it shows.
     pub(super) at: u32,
     /// The value found there.
@@ -90,7 +90,7 @@ pub(super) struct Breach {
     pub(super) others: Vec<u32>,
 }
 
-impl Breach {
+impl SessionViolation {
     pub(super) fn operations(&self) -> impl Iterator<Item = u32> {
         let all = [self.at, self.earlier]
             .into_iter()

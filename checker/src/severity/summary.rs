@@ -2,8 +2,8 @@
 
 use partita_history::counted;
 
-use super::result::{Extent, Holds, Severity, StaleReads, Unit};
-use crate::linearizability::words::{Span, list, sentence};
+use crate::prose::{Nanos, list, sentence};
+use crate::verdict::severity::{Extent, Holds, Severity, StaleReads, Unit};
 
 impl Severity {
     /// A few sentences for a person in a hurry: the sizes, and last what still holds.
@@ -24,7 +24,7 @@ impl Severity {
     /// A length of time, in words: `412 ms`, `17 events`.
     pub fn length(&self, length: u64) -> String {
         match self.unit {
-            Unit::Nanoseconds => Span(length).to_string(),
+            Unit::Nanoseconds => Nanos(length).to_string(),
             Unit::Events => counted(length, "event"),
         }
     }
@@ -118,11 +118,11 @@ impl Severity {
             ("broken", of(|holds| matches!(holds, Holds::No { .. }))),
             ("not known", of(|holds| matches!(holds, Holds::NotKnown { .. }))),
         ];
-        let told: Vec<String> = parts
+        let describe: Vec<String> = parts
             .into_iter()
             .filter(|(_, names)| !names.is_empty())
             .map(|(what, names)| format!("{what}: {}", names.join(", ")))
             .collect();
-        (!told.is_empty()).then(|| format!("{}.", sentence(&told.join("; "))))
+        (!describe.is_empty()).then(|| format!("{}.", sentence(&describe.join("; "))))
     }
 }

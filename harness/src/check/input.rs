@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use partita_checker::transactions::Level;
-use partita_checker::{Before, FailMeaning, Model, NilReads, Options};
+use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
 
@@ -97,7 +97,7 @@ impl Reading {
             ..self.options()?
         };
         if is_of_run && self.initial.is_none() {
-            options.before = Before::nothing();
+            options.before = InitialState::nothing();
         }
         let mut meaning = match (self.model()?, judged.model) {
             (None, Some(model)) if is_of_run && self.independent.is_none() => {

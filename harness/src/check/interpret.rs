@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, anyhow, bail};
-use partita_checker::interpret::{self, Alternative, Interpreted, Misfit, Note};
-use partita_checker::{Analysis, Before, InputError, Model, Options};
+use partita_checker::interpret::{self, Alternative, Interpreted, ModelMismatch, Note};
+use partita_checker::{Analysis, InitialState, InputError, Model, Options};
 use partita_history::{History, Value};
 
 use crate::failure::Failure;
@@ -48,16 +48,16 @@ impl Meaning {
             model,
             notes,
         } = interpret::interpret(history, model, independent, &options).map_err(|misfit| match misfit {
-            Misfit::Function { ref fitting, .. } => Failure::Usage(anyhow!(
+            ModelMismatch::Function { ref fitting, .. } => Failure::Usage(anyhow!(
                 "{misfit}{}{}",
                 advice(fitting),
                 unknown.unwrap_or_default()
             )),
-            Misfit::None {
+            ModelMismatch::None {
                 nearest: Some((ref name, ref why)),
                 ..
             } => Failure::Usage(anyhow!("{misfit}; `--model {name}` comes nearest, but {why}")),
-            Misfit::None { .. } => Failure::Usage(anyhow!(
+            ModelMismatch::None { .. } => Failure::Usage(anyhow!(
                 "{misfit}; {FUNCTIONS}, and --model names the model (see `partita list models`)"
             )),
             other => Failure::usage(other),
@@ -78,7 +78,7 @@ impl Meaning {
 
     /// Of a history that is in our words, as that of a run is: nothing is guessed.
     pub(crate) fn literal(history: History, model: &'static Model, mut options: Options) -> Meaning {
-        if let Before::Each(each) = &mut options.before
+        if let InitialState::Each(each) = &mut options.before
             && !each.is_empty()
         {
             by_keys_of(&history, each);
@@ -210,18 +210,18 @@ fn typed(value: &Value) -> String {
 }
 
 /// What `--initial` says: the same value for all, or more.
-pub(crate) fn before(text: &str) -> anyhow::Result<(Value, Before)> {
+pub(crate) fn before(text: &str) -> anyhow::Result<(Value, InitialState)> {
     if text == "any" {
-        return Ok((Value::Null, Before::Any));
+        return Ok((Value::Null, InitialState::Any));
     }
     if text.trim() == "null" {
-        return Ok((Value::Null, Before::nothing()));
+        return Ok((Value::Null, InitialState::nothing()));
     }
     let Some(file) = text.strip_prefix('@') else {
         // JSON if it is JSON, else the text itself.
         return Ok((
             Value::from_json(text).unwrap_or_else(|_| text.into()),
-            Before::Same,
+            InitialState::Same,
         ));
     };
     let text = std::fs::read_to_string(file).with_context(|| format!("`{file}` can't be read"))?;
@@ -240,7 +240,7 @@ pub(crate) fn before(text: &str) -> anyhow::Result<(Value, Before)> {
             other.kind()
         ),
     };
-    Ok((Value::Null, Before::Each(each)))
+    Ok((Value::Null, InitialState::Each(each)))
 }
 
 /// Keys in JSON objects are text, whatever they are in the history.
@@ -260,18 +260,18 @@ mod tests {
 
     #[test]
     fn initial_values_come_as_json_as_text_or_from_a_file() {
-        assert_eq!(before("0").unwrap(), (0.into(), Before::Same));
-        assert_eq!(before("held").unwrap(), ("held".into(), Before::Same));
-        assert_eq!(before("\"any\"").unwrap(), ("any".into(), Before::Same));
-        assert_eq!(before("null").unwrap(), (Value::Null, Before::nothing()));
-        assert_eq!(before("any").unwrap(), (Value::Null, Before::Any));
+        assert_eq!(before("0").unwrap(), (0.into(), InitialState::Same));
+        assert_eq!(before("held").unwrap(), ("held".into(), InitialState::Same));
+        assert_eq!(before("\"any\"").unwrap(), ("any".into(), InitialState::Same));
+        assert_eq!(before("null").unwrap(), (Value::Null, InitialState::nothing()));
+        assert_eq!(before("any").unwrap(), (Value::Null, InitialState::Any));
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("before.json");
         let from = |text: &str| {
             std::fs::write(&file, text).unwrap();
             before(&format!("@{}", file.display())).map_err(|error| format!("{error:#}"))
         };
-        let each = |key: Value| Before::Each([(key, 7.into())].into());
+        let each = |key: Value| InitialState::Each([(key, 7.into())].into());
         assert_eq!(from(r#"{"x": 7}"#), Ok((Value::Null, each("x".into()))));
         assert_eq!(from("[[3, 7]]"), Ok((Value::Null, each(3.into()))));
         assert!(from("[3]").unwrap_err().contains("not one of `[key, value]`"));

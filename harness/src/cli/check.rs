@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use partita_checker::linter;
-use partita_checker::{Analysis, Finding, Options, Severity, Told, Verdict, Witness};
+use partita_checker::{Analysis, DescribedStep, Finding, Options, Severity, Verdict, Witness};
 use partita_history::{History, printable};
 
 use super::terminal::{BOLD, fitted, painted};
@@ -141,7 +141,10 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         let mut orders = String::new();
         if arguments.order {
             for witness in &witnesses {
-                orders.push_str(&order_in_words(witness, &witness.tell(history, model, options)));
+                orders.push_str(&order_in_words(
+                    witness,
+                    &witness.describe(history, model, options),
+                ));
             }
             print(&orders);
         }
@@ -253,7 +256,7 @@ const DRAWN_MAX: usize = 8;
 const TOLD_MAX: usize = 500;
 
 /// An order that explains what the clients saw, an operation a line, and what it changed.
-fn order_in_words(witness: &Witness, told: &[Told]) -> String {
+fn order_in_words(witness: &Witness, told: &[DescribedStep]) -> String {
     let of = witness
         .key
         .as_ref()

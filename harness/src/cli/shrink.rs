@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use partita_checker::transactions::AnomalyKind;
 use partita_checker::transactions::Level;
-use partita_checker::{Anomaly, Before, Model, Verdict};
+use partita_checker::{Anomaly, InitialState, Model, Verdict};
 use partita_history::{Event, History, OpId, jsonl};
 use partita_reports::run::FORMAT;
 use partita_simulator::{Scenario, Violation};
@@ -173,8 +173,8 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
     };
     // What the transactions that are left out wrote must not come from nowhere.
     let is_garbage = anomaly.name == AnomalyKind::ReadFromNowhere.name();
-    if options.before == Before::nothing() && !is_garbage {
-        options.before = Before::Same;
+    if options.before == InitialState::nothing() && !is_garbage {
+        options.before = InitialState::Same;
     }
     let only = |operations: &[OpId]| {
         history::only(&history, operations).context("the operations do not form a history")
@@ -202,7 +202,7 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
     };
     // The smaller history must show the same violation.
     let mut again = check(&small)?;
-    if again.verdict != Verdict::Invalid && options.before == Before::Any {
+    if again.verdict != Verdict::Invalid && options.before == InitialState::Any {
         // The other operations on its key show the state before.
         let keys = history.by_key();
         let whole = keys.get(&anomaly.key.as_ref());

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use partita_checker::{Analysis, Before, Model, Verdict};
+use partita_checker::{Analysis, InitialState, Model, Verdict};
 use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
@@ -147,7 +147,7 @@ pub(super) fn model(run: &RunContext<'_>) -> anyhow::Result<&'static Model> {
 pub(super) fn checker_options(plan: &Plan) -> partita_checker::Options {
     partita_checker::Options {
         // A run begins with empty nodes, or with keys of its own.
-        before: Before::nothing(),
+        before: InitialState::nothing(),
         memory_bytes_max: plan.checker_memory_bytes,
         consistency: plan.consistency.unwrap_or_default(),
         ..partita_checker::Options::default()

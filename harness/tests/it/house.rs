@@ -1,5 +1,7 @@
 //! The rules of the house: who may depend on whom, and that the docs know everything that is registered.
 
+mod imports;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -227,56 +229,103 @@ fn sources_are_of_a_size_that_a_person_can_hold_in_mind() {
     assert!(long.is_empty(), "over 600 lines: {long:?}");
 }
 
-/// The modules of the harness. Each may use those on its own line and on the lines before it.
-const MODULES: &[&str] = &[
-    "units html names program failure statistics",
-    "check",
-    "plan",
-    "child",
-    "run progress",
-    "calibrate",
-    "shrink",
-    "hunt",
-    "matrix",
-    "compare",
-    "serve",
-    "cli",
-    "testing",
+/// The floors of a crate, the lowest first. A module may use those on its own floor and on the floors below.
+const FLOORS: &[(&str, &[&str])] = &[
+    (
+        "checker",
+        &[
+            "verdict specification models input_error prose",
+            "subhistory initial_states unreadable brute_force witness history_checker",
+            "search monitor contradiction isolation invariants",
+            "engine",
+            "minimise severity explain lints",
+            "registry",
+            "checking online interpret assertion",
+            "deprecated fuzzing",
+        ],
+    ),
+    (
+        "harness",
+        &[
+            "console formats units html names program failure statistics",
+            "check",
+            "plan",
+            "child",
+            "run progress",
+            "calibrate",
+            "shrink",
+            "hunt",
+            "matrix",
+            "compare",
+            "serve",
+            "cli",
+            "testing",
+        ],
+    ),
 ];
 
-#[test]
-fn modules_of_the_harness_depend_one_way() {
-    let level = |module: &str| {
-        MODULES
-            .iter()
-            .position(|line| line.split(' ').any(|name| name == module))
+/// The imports of the crate in this folder.
+fn imports_of(folder: &str) -> imports::Imports {
+    let folder = root().join(folder).join("src");
+    let read = |file: PathBuf| {
+        let name = file.strip_prefix(&folder).unwrap().display().to_string();
+        (name, std::fs::read_to_string(&file).unwrap())
     };
-    let folder = root().join("harness/src");
-    let mut seen = BTreeSet::new();
-    for file in sources(&folder) {
-        let name = file.strip_prefix(&folder).unwrap().to_str().unwrap();
-        let module = name.split(['/', '.']).next().unwrap();
-        let Some(own) = level(module).filter(|_| !name.contains("tests")) else {
-            continue;
+    imports::imports(&sources(&folder).into_iter().map(read).collect())
+}
+
+#[test]
+fn imports_point_down_the_floors() {
+    let mut wrong = Vec::new();
+    for (folder, floors) in FLOORS {
+        let floor = |module: &str| {
+            floors
+                .iter()
+                .position(|line| line.split(' ').any(|name| name == module))
         };
-        let text = std::fs::read_to_string(&file).unwrap();
-        // Unit tests, at the end of a file, may use everything.
-        let code = text
-            .rsplit_once("#[cfg(test)]")
-            .map_or(text.as_str(), |(code, _)| code);
-        for used in code.split("crate::").skip(1) {
-            let used = used.split(|c: char| !c.is_ascii_lowercase()).next().unwrap();
-            assert!(
-                !used.is_empty(),
-                "{name}: write one `use crate::` for each module"
-            );
-            assert!(
-                level(used) <= Some(own),
-                "{name}: `{module}` may not use `{used}`"
+        let imports = imports_of(folder);
+        let listed: BTreeSet<&str> = floors.iter().flat_map(|line| line.split(' ')).collect();
+        let found: BTreeSet<&str> = imports.keys().map(String::as_str).collect();
+        let unlisted = found.symmetric_difference(&listed);
+        wrong
+            .extend(unlisted.map(|module| format!("{folder}: `{module}` is on no floor, or does not exist")));
+        for (module, used) in &imports {
+            let upward = used
+                .iter()
+                .filter(|(used, _)| floor(module).is_some() && floor(used) > floor(module));
+            wrong.extend(
+                upward.map(|(used, file)| format!("{folder}/src/{file}: `{module}` may not use `{used}`")),
             );
         }
-        seen.insert(module.to_owned());
     }
-    let listed = MODULES.iter().flat_map(|line| line.split(' '));
-    assert_eq!(seen, listed.map(str::to_owned).collect());
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// Top-level modules that may use each other: the crate's folder, the modules in alphabetical order, and why.
+const CYCLES: &[(&str, &str, &str)] = &[];
+
+#[test]
+fn modules_do_not_use_each_other() {
+    let mut wrong = Vec::new();
+    for folder in ["checker"] {
+        let imports = imports_of(folder);
+        let allowed = CYCLES.iter().filter(|(of, ..)| *of == folder);
+        let allowed: BTreeSet<String> = allowed.map(|(_, modules, _)| (*modules).to_owned()).collect();
+        let found = imports::cycles(&imports);
+        wrong.extend(
+            allowed
+                .difference(&found)
+                .map(|gone| format!("{folder}: `{gone}` is no cycle any more")),
+        );
+        for cycle in found.difference(&allowed) {
+            let is_in = |module: &str| cycle.split(' ').any(|name| name == module);
+            let arrows = cycle
+                .split(' ')
+                .flat_map(|module| &imports[module])
+                .filter(|(used, _)| is_in(used));
+            let arrows: Vec<String> = arrows.map(|(used, file)| format!("{file} uses {used}")).collect();
+            wrong.push(format!("{folder}: `{cycle}` is a cycle: {}", arrows.join(", ")));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }

@@ -1,12 +1,12 @@
 //! A bag: items are independent of each other, but for operations that found nothing there (docs/algorithms.md,
 //! Priority queues and bags).
 
+use super::item_table::ItemTable;
 use super::presence::{counts, place_empties};
-use super::table::Table;
 use super::{Conflict, Schedule};
 
 /// An item is put in as late as possible, and taken as early; so it is there only when it must be.
-pub(super) fn order(table: &Table) -> Result<Vec<u32>, Conflict> {
+pub(super) fn order(table: &ItemTable) -> Result<Vec<u32>, Conflict> {
     let mut schedule = Schedule::new(table);
     for (gap, empty) in place_empties(table, &counts(table))? {
         schedule.add(gap, 1, 0, empty.operation);

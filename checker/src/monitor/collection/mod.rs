@@ -10,26 +10,27 @@
 //! several equal items an operation saw or took in `repeats`.
 
 mod bag;
-mod deadlines;
-mod fronts;
-mod levels;
+mod crashed_removals;
+mod duplicate_items;
+mod item_table;
+mod min_tree;
 mod presence;
 mod priority_queue;
 mod queue;
-mod removals;
-mod repeats;
+mod queue_front;
+mod removal_deadlines;
 mod shrink;
 mod stack;
-mod table;
 
 use rustc_hash::FxHashMap;
 
-use super::{Finding, Monitor};
-use crate::linearizability::entry::{Classes, Entry};
-use crate::model::collection::Effect;
-use crate::model::{Class, Specification, bag as bag_model, collection as collection_model};
+use self::item_table::{Failure, ItemTable, Moment};
+use super::{Monitor, MonitorResult};
+use crate::models::collection::{Effect, effect};
+use crate::models::{bag as bag_model, collection as collection_model};
+use crate::specification::Specification;
+use crate::subhistory::{Classes, Entry};
 use partita_history::Value;
-use table::{Failure, Moment, Table};
 
 /// No operation, or no item.
 const NONE: u32 = u32::MAX;
@@ -96,13 +97,13 @@ impl Conflict {
 /// A kind of collection.
 struct Kind {
     /// A linearization, if nothing is left open.
-    order: fn(&Table) -> Result<Vec<u32>, Conflict>,
+    order: fn(&ItemTable) -> Result<Vec<u32>, Conflict>,
     /// Whether items are numbered in their own order, and not as they come.
     is_sorted: bool,
     /// Whether what went in last comes out first.
     takes_last: bool,
     /// Which items removals of unknown outcome took, if any.
-    removals: removals::Rule,
+    removals: crashed_removals::Rule,
 }
 
 /// Operations with gaps.
@@ -113,7 +114,7 @@ struct Schedule {
 }
 
 impl Schedule {
-    fn new(table: &Table) -> Schedule {
+    fn new(table: &ItemTable) -> Schedule {
         Schedule {
             end: table.end,
             operations: Vec::with_capacity(2 * table.items.len()),
@@ -154,10 +155,13 @@ pub(crate) fn queue(classes: &Classes, specification: &dyn Specification) -> Opt
         order: queue::order,
         is_sorted: false,
         takes_last: false,
-        removals: removals::Rule::FirstCome { peeks_matter: true },
+        removals: crashed_removals::Rule::FirstCome { peeks_matter: true },
     };
-    let initial = collection_model::items(&specification.initial());
-    Some(make(&KIND, classes, collection_model::effect, &initial))
+    Some(make(
+        &KIND,
+        classes,
+        &collection_model::items(&specification.initial()),
+    ))
 }
 
 /// The monitor of a stack.
@@ -166,10 +170,13 @@ pub(crate) fn stack(classes: &Classes, specification: &dyn Specification) -> Opt
         order: stack::order,
         is_sorted: false,
         takes_last: true,
-        removals: removals::Rule::ByDeadline(stack::deadlines),
+        removals: crashed_removals::Rule::ByDeadline(stack::deadlines),
     };
-    let initial = collection_model::items(&specification.initial());
-    Some(make(&KIND, classes, collection_model::effect, &initial))
+    Some(make(
+        &KIND,
+        classes,
+        &collection_model::items(&specification.initial()),
+    ))
 }
 
 /// The monitor of a priority queue.
@@ -181,10 +188,13 @@ pub(crate) fn priority_queue(
         order: priority_queue::order,
         is_sorted: true,
         takes_last: false,
-        removals: removals::Rule::ByDeadline(priority_queue::deadlines),
+        removals: crashed_removals::Rule::ByDeadline(priority_queue::deadlines),
     };
-    let initial = collection_model::items(&specification.initial());
-    Some(make(&KIND, classes, collection_model::effect, &initial))
+    Some(make(
+        &KIND,
+        classes,
+        &collection_model::items(&specification.initial()),
+    ))
 }
 
 /// The monitor of a bag.
@@ -193,18 +203,12 @@ pub(crate) fn bag(classes: &Classes, specification: &dyn Specification) -> Optio
         order: bag::order,
         is_sorted: false,
         takes_last: false,
-        removals: removals::Rule::FirstCome { peeks_matter: false },
+        removals: crashed_removals::Rule::FirstCome { peeks_matter: false },
     };
-    let initial = bag_model::items(&specification.initial());
-    Some(make(&KIND, classes, bag_model::effect, &initial))
+    Some(make(&KIND, classes, &bag_model::items(&specification.initial())))
 }
 
-fn make(
-    kind: &'static Kind,
-    classes: &Classes,
-    effect: fn(&Class) -> Effect<'_>,
-    initial: &[Value],
-) -> Box<dyn Monitor> {
+fn make(kind: &'static Kind, classes: &Classes, initial: &[Value]) -> Box<dyn Monitor> {
     let named = classes.iter().filter_map(|class| match effect(class) {
         Effect::Put(item) | Effect::Take(item) | Effect::Peek(item) => Some(item),
         Effect::Empty | Effect::Remove => None,
@@ -239,7 +243,7 @@ fn make(
 }
 
 impl Monitor for Collection {
-    fn judge(&self, entries: &[Entry]) -> Finding {
+    fn judge(&self, entries: &[Entry]) -> MonitorResult {
         debug_assert!(entries.is_sorted_by_key(|entry| entry.invoked));
         let operations: Vec<Operation> = entries
             .iter()
@@ -250,7 +254,9 @@ impl Monitor for Collection {
             })
             .collect();
         match judge(self.kind, &operations, self.items, &self.initial) {
-            Finding::Fail(core) => Finding::Fail(shrink::shrink(self.kind, &operations, &self.initial, core)),
+            MonitorResult::Fail(core) => {
+                MonitorResult::Fail(shrink::shrink(self.kind, &operations, &self.initial, core))
+            }
             finding => finding,
         }
     }
@@ -258,7 +264,7 @@ impl Monitor for Collection {
 
 /// Judges operations in the order of their invocations, on items below `items`, of which `initial` were there from
 /// the beginning, in this order.
-fn judge(kind: &Kind, operations: &[Operation], items: usize, initial: &[u32]) -> Finding {
+fn judge(kind: &Kind, operations: &[Operation], items: usize, initial: &[u32]) -> MonitorResult {
     // A few of many: tables by item would be mostly empty.
     if operations.len() < items / 16 {
         let (operations, items, initial) = renumbered(operations, initial);
@@ -267,19 +273,20 @@ fn judge(kind: &Kind, operations: &[Operation], items: usize, initial: &[u32]) -
     judge_all(kind, operations, items, initial)
 }
 
-fn judge_all(kind: &Kind, operations: &[Operation], items: usize, initial: &[u32]) -> Finding {
-    let found = Table::new(operations, items, initial).and_then(|table| removals::judge(kind, &table));
+fn judge_all(kind: &Kind, operations: &[Operation], items: usize, initial: &[u32]) -> MonitorResult {
+    let found =
+        ItemTable::new(operations, items, initial).and_then(|table| crashed_removals::judge(kind, &table));
     let found = match found {
-        Err(Failure::Repeated) => repeats::judge(kind, operations, items, initial),
+        Err(Failure::Repeated) => duplicate_items::judge(kind, operations, items, initial),
         found => found,
     };
     match found {
-        Ok(order) => Finding::Pass(order),
+        Ok(order) => MonitorResult::Pass(order),
         Err(Failure::Conflict(conflict)) => {
-            Finding::Fail(close(operations, items, initial, conflict.operations))
+            MonitorResult::Fail(close(operations, items, initial, conflict.operations))
         }
-        Err(Failure::NotApplicable(why)) => Finding::NotApplicable(why),
-        Err(Failure::Repeated) => Finding::NotApplicable("an item is put in more than once"),
+        Err(Failure::NotApplicable(why)) => MonitorResult::NotApplicable(why),
+        Err(Failure::Repeated) => MonitorResult::NotApplicable("an item is put in more than once"),
     }
 }
 

@@ -1,10 +1,10 @@
 //! When items certainly were there, all taken together.
 
 use super::Conflict;
-use super::table::{Moment, Span, Table};
+use super::item_table::{ItemTable, Moment, Span};
 
 /// For each gap, how many items certainly were there.
-pub(super) fn counts(table: &Table) -> Vec<u32> {
+pub(super) fn counts(table: &ItemTable) -> Vec<u32> {
     let mut counts = vec![0u32; table.never() as usize];
     for (from, until, _) in table.presences() {
         counts[from as usize] = counts[from as usize].wrapping_add(1);
@@ -19,7 +19,7 @@ pub(super) fn counts(table: &Table) -> Vec<u32> {
 }
 
 /// For each operation that found nothing there, the first gap in which nothing had to be.
-pub(super) fn place_empties(table: &Table, counts: &[u32]) -> Result<Vec<(Moment, Span)>, Conflict> {
+pub(super) fn place_empties(table: &ItemTable, counts: &[u32]) -> Result<Vec<(Moment, Span)>, Conflict> {
     if table.empties.is_empty() {
         return Ok(Vec::new());
     }

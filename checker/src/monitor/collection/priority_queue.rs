@@ -9,9 +9,9 @@
 
 use std::collections::BinaryHeap;
 
-use super::levels::Levels;
+use super::item_table::{Item, ItemTable, Moment, Span};
+use super::min_tree::MinTree;
 use super::presence::{Cover, place_empties};
-use super::table::{Item, Moment, Span, Table};
 use super::{Conflict, Schedule};
 
 /// In one gap: what was put in before is seen and taken, the largest first; what finds nothing there; what stays is
@@ -21,13 +21,13 @@ const EMPTY: u32 = 1;
 const IN: u32 = 2;
 
 /// A linearization.
-pub(super) fn order(table: &Table) -> Result<Vec<u32>, Conflict> {
+pub(super) fn order(table: &ItemTable) -> Result<Vec<u32>, Conflict> {
     let largest = largest(table);
     let mut schedule = Schedule::new(table);
     for (gap, empty) in place_empties(table, &largest)? {
         schedule.add(gap, EMPTY, 0, empty.operation);
     }
-    let levels = Levels::new(&largest);
+    let levels = MinTree::new(&largest);
     let count = table.items.len() as u32;
     let mut peeks = Vec::new();
     for (i, item) in (0..).zip(&table.items) {
@@ -66,7 +66,7 @@ pub(super) fn order(table: &Table) -> Result<Vec<u32>, Conflict> {
 }
 
 /// For each gap, the largest item that had to be there: its index and 1, or 0 if none had.
-fn largest(table: &Table) -> Vec<u32> {
+fn largest(table: &ItemTable) -> Vec<u32> {
     let mut presences: Vec<_> = table.presences().collect();
     presences.sort_unstable();
     let mut presences = presences.into_iter().peekable();
@@ -85,14 +85,14 @@ fn largest(table: &Table) -> Vec<u32> {
 }
 
 /// The item itself, and larger ones of which one had to be there in each gap of the window.
-fn larger(table: &Table, item: u32, window: (Moment, Moment)) -> Vec<u32> {
+fn larger(table: &ItemTable, item: u32, window: (Moment, Moment)) -> Vec<u32> {
     let cover = Cover::new(table.presences().filter(|&(.., other)| other > item));
     let chain = cover.chain(window, None).unwrap_or_default();
     [item].into_iter().chain(chain).collect()
 }
 
 /// For each of some items that are left, when it must be gone so that smaller ones can be taken or seen.
-pub(super) fn deadlines(table: &Table, items: &[u32]) -> Vec<Moment> {
+pub(super) fn deadlines(table: &ItemTable, items: &[u32]) -> Vec<Moment> {
     let rank = |i: u32, _: &Item| i + 1;
-    super::deadlines::deadlines(table, items, table.items.len() + 1, rank, rank)
+    super::removal_deadlines::deadlines(table, items, table.items.len() + 1, rank, rank)
 }

@@ -9,9 +9,9 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::fronts::{Front, Fronts};
+use super::item_table::{Item, ItemTable, Moment, Span};
 use super::presence::{counts, place_empties};
-use super::table::{Item, Moment, Span, Table};
+use super::queue_front::{Front, Fronts};
 use super::{Conflict, NONE};
 
 /// An item, or an operation that found nothing there: as if something were put in, and taken at once.
@@ -30,7 +30,7 @@ enum What<'a> {
 }
 
 /// A linearization.
-pub(super) fn order(table: &Table) -> Result<Vec<u32>, Conflict> {
+pub(super) fn order(table: &ItemTable) -> Result<Vec<u32>, Conflict> {
     let fronts = Fronts::new(table)?;
     let mut entrants: Vec<Entrant<'_>> = table
         .items
@@ -109,7 +109,7 @@ fn in_order<'a>(entrants: &[Entrant<'a>], by_begin: &[u32], by_end: &[u32]) -> V
 }
 
 /// All operations in order, the items being in theirs.
-fn merge(table: &Table, queue: &[Entrant<'_>]) -> Vec<u32> {
+fn merge(table: &ItemTable, queue: &[Entrant<'_>]) -> Vec<u32> {
     let mut last = 0;
     let put_in = |entrant: &Entrant<'_>| {
         last = entrant.put.0.max(last);

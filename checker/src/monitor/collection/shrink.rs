@@ -1,7 +1,8 @@
 //! Leaves out items that a violation does not need: deleting all operations on an item keeps a linearizable history
 //! linearizable (docs/algorithms.md, Smaller counterexamples).
 
-use super::{Finding, Kind, Operation, judge, renumbered};
+use super::{Kind, Operation, judge, renumbered};
+use crate::monitor::MonitorResult;
 
 /// Violations of more items are left as they are.
 const ITEMS_MAX: usize = 48;
@@ -28,7 +29,7 @@ pub(super) fn shrink(kind: &Kind, operations: &[Operation], initial: &[u32], cor
         }
         let picked: Vec<Operation> = rest.iter().map(|&i| operations[i as usize]).collect();
         let (picked, items, initial) = renumbered(&picked, initial);
-        if let Finding::Fail(smaller) = judge(kind, &picked, items, &initial) {
+        if let MonitorResult::Fail(smaller) = judge(kind, &picked, items, &initial) {
             core = smaller.into_iter().map(|i| rest[i as usize]).collect();
         }
     }

@@ -4,19 +4,20 @@
 //! permits, and of locks with an owner, an observation that the sweep does not happen to make true raises a doubt; of
 //! semaphores, a sweep that makes it true is then tried.
 
-mod owned;
-mod permits;
+mod owned_mutex;
+mod semaphore;
 
 use partita_history::Value;
 use rustc_hash::FxHashMap;
 
-use self::owned::Owned;
-use self::permits::Permits;
-use super::stream::{Stream, Translated};
+use self::owned_mutex::Owned;
+use self::semaphore::Permits;
+use super::online_sweep::{OnlineSweep, Translated};
 use super::switch::{self, Switch};
-use super::{Classes, Entry, Finding, Monitor};
-use crate::model::lock::{ACQUIRE, HELD, NOT_HELD, RELEASE};
-use crate::model::{Class, Specification};
+use super::{Monitor, MonitorResult};
+use crate::models::lock_common::{ACQUIRE, HELD, NOT_HELD, RELEASE};
+use crate::specification::{OpClass, Specification};
+use crate::subhistory::{Classes, Entry};
 
 const MANY: &str = "several permits are acquired or released at once";
 
@@ -29,13 +30,13 @@ pub(crate) fn mutex_monitor(
 }
 
 /// The sweep of a lock without an owner.
-pub(crate) fn mutex_stream(specification: &dyn Specification) -> Box<dyn Stream> {
+pub(crate) fn mutex_stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> {
     Box::new(mutex(specification))
 }
 
 fn mutex(specification: &dyn Specification) -> Translated<Switch> {
     // What an acquisition can't find.
-    let acquire = Class {
+    let acquire = OpClass {
         action: ACQUIRE,
         argument: Value::Null,
         result: Value::Null,
@@ -44,7 +45,7 @@ fn mutex(specification: &dyn Specification) -> Translated<Switch> {
     Translated::new(Switch::new(is_held), |class| Ok(turn(class)))
 }
 
-fn turn(class: &Class) -> switch::Step {
+fn turn(class: &OpClass) -> switch::Step {
     match class.action {
         ACQUIRE => switch::Step::Turn(true),
         RELEASE => switch::Step::Turn(false),
@@ -75,11 +76,11 @@ struct Several {
 }
 
 impl Monitor for Several {
-    fn judge(&self, entries: &[Entry]) -> Finding {
+    fn judge(&self, entries: &[Entry]) -> MonitorResult {
         match self.sweep.judge(entries) {
-            Finding::NotApplicable(why) => match self.guess.judge(entries) {
-                Finding::Pass(order) => Finding::Pass(order),
-                Finding::Fail(_) | Finding::NotApplicable(_) => Finding::NotApplicable(why),
+            MonitorResult::NotApplicable(why) => match self.guess.judge(entries) {
+                MonitorResult::Pass(order) => MonitorResult::Pass(order),
+                MonitorResult::Fail(_) | MonitorResult::NotApplicable(_) => MonitorResult::NotApplicable(why),
             },
             finding => finding,
         }
@@ -88,7 +89,7 @@ impl Monitor for Several {
 
 /// The sweep of a semaphore.
 /// The sweep of a semaphore.
-pub(crate) fn semaphore_stream(specification: &dyn Specification) -> Box<dyn Stream> {
+pub(crate) fn semaphore_stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> {
     match all_permits(specification) {
         1 => Box::new(single()),
         all => Box::new(several(all, false)),
@@ -113,11 +114,11 @@ fn single() -> Translated<Switch> {
 fn several(all: i64, guesses: bool) -> Translated<Permits> {
     Translated::new(Permits::new(all, guesses), move |class| {
         match (class.action, &class.argument) {
-            (ACQUIRE, Value::Int(1)) => Ok(permits::Step::Acquire),
-            (RELEASE, Value::Int(1)) => Ok(permits::Step::Release),
+            (ACQUIRE, Value::Int(1)) => Ok(semaphore::Step::Acquire),
+            (RELEASE, Value::Int(1)) => Ok(semaphore::Step::Release),
             // Fewer are free, or taken, than were asked for.
-            (HELD, Value::Int(permits)) => Ok(permits::Step::SawAtLeast(all.saturating_sub(permits - 1))),
-            (NOT_HELD, Value::Int(permits)) => Ok(permits::Step::SawAtMost(permits - 1)),
+            (HELD, Value::Int(permits)) => Ok(semaphore::Step::SawAtLeast(all.saturating_sub(permits - 1))),
+            (NOT_HELD, Value::Int(permits)) => Ok(semaphore::Step::SawAtMost(permits - 1)),
             _ => Err(MANY),
         }
     })
@@ -132,7 +133,7 @@ pub(crate) fn owned_mutex_monitor(
 }
 
 /// The sweep of a lock that only its holder can release.
-pub(crate) fn owned_mutex_stream(specification: &dyn Specification) -> Box<dyn Stream> {
+pub(crate) fn owned_mutex_stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> {
     Box::new(owned_mutex(specification))
 }
 
@@ -152,10 +153,10 @@ fn owned_mutex(specification: &dyn Specification) -> Translated<Owned> {
     };
     Translated::new(Owned::new(initial), move |class| {
         Ok(match class.action {
-            ACQUIRE => owned::Step::Acquire(name(&class.argument)),
-            RELEASE => owned::Step::Release(name(&class.argument)),
-            HELD => owned::Step::SawHeld,
-            _ => owned::Step::SawNotHeldBy(name(&class.argument)),
+            ACQUIRE => owned_mutex::Step::Acquire(name(&class.argument)),
+            RELEASE => owned_mutex::Step::Release(name(&class.argument)),
+            HELD => owned_mutex::Step::SawHeld,
+            _ => owned_mutex::Step::SawNotHeldBy(name(&class.argument)),
         })
     })
 }

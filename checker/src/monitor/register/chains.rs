@@ -1,7 +1,7 @@
 //! Chains of versions, and the order between them (docs/algorithms.md, Registers, Compare-and-set).
 
 use super::versions::{Version, Versions};
-use super::{DAWN, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
+use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
 
 /// A moment at which an operation of this version begins or ends.
 pub(super) type Bound = (Time, u32);
@@ -37,7 +37,7 @@ impl Chain {
 pub(super) fn written(operations: &[Operation], version: &Version) -> (Time, Time) {
     operations
         .get(version.writer as usize)
-        .map_or((DAWN, DAWN), |writer| (writer.began, writer.ended))
+        .map_or((BEGINNING, BEGINNING), |writer| (writer.began, writer.ended))
 }
 
 /// The completed or needed operation of a version that begins or ends at that moment.
@@ -142,7 +142,7 @@ fn walk(operations: &[Operation], versions: &Versions, root: u32) -> Result<(Cha
     let mut chain = Chain {
         root,
         first_end: (NEVER, root),
-        last_begin: (DAWN, root),
+        last_begin: (BEGINNING, root),
     };
     let mut length = 0;
     for value in successors(versions, root) {

@@ -13,24 +13,24 @@
 //! happens to have room for it, or if u was certainly there all the while.
 
 mod chains;
-mod evidence;
-mod refusals;
+mod counterexample;
+mod failed_cas;
 pub(crate) mod versions;
 
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 
-use super::{Finding, Monitor};
-use crate::linearizability::entry::{Classes, Entry};
-use crate::model::{Access, Specification};
-use chains::Chains;
-use versions::Versions;
+use self::chains::Chains;
+use self::versions::Versions;
+use super::{Monitor, MonitorResult};
+use crate::specification::{Access, Specification};
+use crate::subhistory::{Classes, Entry, intern};
 
 /// A moment: a position and 1, so that there is one before all events.
 pub(crate) type Time = u32;
 /// Before all events: when the initial value was written.
-pub(crate) const DAWN: Time = 0;
+pub(crate) const BEGINNING: Time = 0;
 /// After all events: when a pending operation ends.
 pub(crate) const NEVER: Time = Time::MAX;
 /// No operation, or no value.
@@ -108,22 +108,24 @@ pub(crate) enum Failure {
 }
 
 /// Judges operations in the order of their invocations on values below `values`; gives a linearization.
-fn judge(operations: &[Operation], values: u32) -> Finding {
+fn judge(operations: &[Operation], values: u32) -> MonitorResult {
     let versions = match Versions::new(operations, values) {
         Ok(versions) => versions,
         Err((versions, Failure::Violation(found))) => {
-            return Finding::Fail(evidence::closed(operations, &versions, found));
+            return MonitorResult::Fail(counterexample::closed(operations, &versions, found));
         }
-        Err((_, Failure::NotApplicable(why))) => return Finding::NotApplicable(why),
+        Err((_, Failure::NotApplicable(why))) => return MonitorResult::NotApplicable(why),
     };
     let found = Chains::new(operations, &versions).and_then(|chains| {
         let order = chains.order(operations, &versions);
-        refusals::insert(operations, &versions, &chains, order)
+        failed_cas::insert(operations, &versions, &chains, order)
     });
     match found {
-        Ok(order) => Finding::Pass(order),
-        Err(Failure::Violation(found)) => Finding::Fail(evidence::closed(operations, &versions, found)),
-        Err(Failure::NotApplicable(why)) => Finding::NotApplicable(why),
+        Ok(order) => MonitorResult::Pass(order),
+        Err(Failure::Violation(found)) => {
+            MonitorResult::Fail(counterexample::closed(operations, &versions, found))
+        }
+        Err(Failure::NotApplicable(why)) => MonitorResult::NotApplicable(why),
     }
 }
 
@@ -145,10 +147,7 @@ pub(crate) fn steps(classes: &Classes, specification: &dyn Specification) -> Opt
     let initial = specification.initial();
     let mut values = FxHashMap::default();
     values.insert(&initial, INITIAL);
-    let mut number = |value| {
-        let next = values.len() as u32;
-        *values.entry(value).or_insert(next)
-    };
+    let mut number = |value| intern(&mut values, value);
     let mut steps = Vec::with_capacity(classes.len());
     for class in classes.iter() {
         steps.push(match specification.access(class)? {
@@ -168,7 +167,7 @@ pub(crate) fn steps(classes: &Classes, specification: &dyn Specification) -> Opt
 }
 
 impl Monitor for Register {
-    fn judge(&self, entries: &[Entry]) -> Finding {
+    fn judge(&self, entries: &[Entry]) -> MonitorResult {
         debug_assert!(entries.is_sorted_by_key(|entry| entry.invoked));
         let mut operations: Vec<Operation> = entries
             .iter()

@@ -1,6 +1,6 @@
 //! Which versions there were, and what each was made from (docs/algorithms.md, Compare-and-set).
 
-use super::{DAWN, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
+use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
 
 /// A value that was written, read, or swapped.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +27,7 @@ const UNKNOWN: Version = Version {
     successor: NONE,
     reason: NONE,
     reads: 0,
-    read_began: DAWN,
+    read_began: BEGINNING,
     read_ended: NEVER,
 };
 

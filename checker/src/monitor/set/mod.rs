@@ -7,24 +7,24 @@
 //! A set that is only added to, and read as a whole, is judged as a grow-only set. With other operations, a read of
 //! the whole set connects the elements: then only violations without it are found.
 
-mod doubtful;
+mod unknown_results;
 
 use partita_history::Value;
 use rustc_hash::FxHashMap;
 
-use super::stream::Stream;
+use super::online_sweep::OnlineSweep;
 use super::sweep::{self, NEVER, Operation, Order, Sweep, Violation};
 use super::switch::{Step, Switch};
-use super::whole;
-use super::{Classes, Entry, Finding, Monitor};
-use crate::model::set::{ABSENT, ADD, ADDED, FOUND, READ, REMOVE, REMOVED};
-use crate::model::{Class, Specification};
+use super::{Monitor, MonitorResult, grow_only};
+use crate::models::set::{ABSENT, ADD, ADDED, FOUND, READ, REMOVE, REMOVED};
+use crate::specification::{OpClass, Specification, items_of};
+use crate::subhistory::{Classes, Entry, intern};
 
 const WHOLE: &str = "the whole set is read, and not only added to";
 const UNKNOWN: &str = "it is not known which additions and removals changed the set";
 
 /// What an operation on an element does; none for a read of the whole set.
-fn step(class: &Class) -> Option<Step> {
+fn step(class: &OpClass) -> Option<Step> {
     match class.action {
         ADDED => Some(Step::Turn(true)),
         REMOVED => Some(Step::Turn(false)),
@@ -36,33 +36,22 @@ fn step(class: &Class) -> Option<Step> {
     }
 }
 
-/// What the set has at first.
-fn contents(specification: &dyn Specification) -> Vec<Value> {
-    match specification.initial() {
-        Value::List(elements) => elements,
-        _ => Vec::new(),
-    }
-}
-
 /// The monitor of a set.
 pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> Option<Box<dyn Monitor>> {
     if classes.iter().all(|class| matches!(class.action, ADD | READ))
         && classes.iter().any(|class| class.action == READ)
     {
-        return whole::grow_only_set(classes, specification);
+        return grow_only::grow_only_set(classes, specification);
     }
     let mut names: FxHashMap<&Value, u32> = FxHashMap::default();
-    let mut name = |element| {
-        let next = names.len() as u32;
-        *names.entry(element).or_insert(next)
-    };
+    let mut name = |element| intern(&mut names, element);
     let steps = classes
         .iter()
         .map(|class| Some((name(&class.argument), step(class)?)))
         .collect();
     let mut initial = vec![false; names.len()];
-    for element in contents(specification) {
-        if let Some(&name) = names.get(&element) {
+    for element in items_of(&specification.initial()) {
+        if let Some(&name) = names.get(element) {
             initial[name as usize] = true;
         }
     }
@@ -70,7 +59,7 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
 }
 
 /// The sweep of a set.
-pub(crate) fn stream(specification: &dyn Specification) -> Box<dyn Stream> {
+pub(crate) fn stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> {
     Box::new(Streamed::new(specification))
 }
 
@@ -85,7 +74,7 @@ struct Set {
 type OnElement = Operation<(u32, Step)>;
 
 impl Monitor for Set {
-    fn judge(&self, entries: &[Entry]) -> Finding {
+    fn judge(&self, entries: &[Entry]) -> MonitorResult {
         let is_read = |entry: &Entry| self.steps[entry.class as usize].is_none();
         let has_reads = entries.iter().any(is_read);
         let operations = (0..)
@@ -100,14 +89,14 @@ impl Monitor for Set {
             })
             .collect();
         match self.judge_elements(operations) {
-            Finding::Pass(_) if has_reads => Finding::NotApplicable(WHOLE),
+            MonitorResult::Pass(_) if has_reads => MonitorResult::NotApplicable(WHOLE),
             finding => finding,
         }
     }
 }
 
 impl Set {
-    fn judge_elements(&self, mut operations: Vec<OnElement>) -> Finding {
+    fn judge_elements(&self, mut operations: Vec<OnElement>) -> MonitorResult {
         let initial = renumbered(&mut operations, &self.initial);
         let mut sweep = Elements::new(&operations, &initial);
         let swept = sweep::run(&mut sweep, &operations);
@@ -119,13 +108,13 @@ impl Set {
             );
         }
         if sweep.troubled.is_empty() {
-            return Finding::Pass(swept.into_sequence());
+            return MonitorResult::Pass(swept.into_sequence());
         }
         let mut is_known = true;
         for &element in &sweep.troubled {
             let of_it = of_element(&operations, element);
-            match doubtful::resolve(initial[element as usize], &of_it) {
-                doubtful::Resolution::Resolved(resolved) => {
+            match unknown_results::resolve(initial[element as usize], &of_it) {
+                unknown_results::Resolution::Resolved(resolved) => {
                     let mut resolved = resolved.iter();
                     for operation in &mut operations {
                         if operation.step.0 == element
@@ -135,15 +124,15 @@ impl Set {
                         }
                     }
                 }
-                doubtful::Resolution::Violation(core) => return Finding::Fail(core),
-                doubtful::Resolution::Unknown => is_known = false,
+                unknown_results::Resolution::Violation(core) => return MonitorResult::Fail(core),
+                unknown_results::Resolution::Unknown => is_known = false,
             }
         }
         if !is_known {
-            return Finding::NotApplicable(UNKNOWN);
+            return MonitorResult::NotApplicable(UNKNOWN);
         }
         let mut sweep = Elements::new(&operations, &initial);
-        Finding::Pass(sweep::run(&mut sweep, &operations).into_sequence())
+        MonitorResult::Pass(sweep::run(&mut sweep, &operations).into_sequence())
     }
 }
 
@@ -264,15 +253,15 @@ struct Element {
 impl Streamed {
     fn new(specification: &dyn Specification) -> Streamed {
         Streamed {
-            initial: contents(specification),
+            initial: items_of(&specification.initial()).to_vec(),
             elements: FxHashMap::default(),
             doubt: None,
         }
     }
 }
 
-impl Stream for Streamed {
-    fn begin(&mut self, operation: &Operation<&Class>, order: &mut Order) -> Result<(), &'static str> {
+impl OnlineSweep for Streamed {
+    fn begin(&mut self, operation: &Operation<&OpClass>, order: &mut Order) -> Result<(), &'static str> {
         let Some(step) = step(operation.step) else {
             self.doubt = Some(WHOLE);
             return Ok(());
@@ -295,7 +284,7 @@ impl Stream for Streamed {
         Ok(())
     }
 
-    fn end(&mut self, operation: &Operation<&Class>, order: &mut Order) -> Result<(), Violation> {
+    fn end(&mut self, operation: &Operation<&OpClass>, order: &mut Order) -> Result<(), Violation> {
         let (Some(step), Some(element)) = (
             step(operation.step),
             self.elements.get_mut(&operation.step.argument),

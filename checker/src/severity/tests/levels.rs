@@ -4,16 +4,16 @@ use partita_history::History;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use super::brute;
 use super::generate::{self, Shape};
-use super::seeds;
-use crate::linearizability::entry::{self, Object};
-use crate::model::{Model, Options};
-use crate::monitor;
-use crate::severity::ladder::ladder;
-use crate::severity::origin::origins;
-use crate::severity::result::{Consistency, Holds, Level};
-use crate::severity::scene::Scene;
+use super::{brute_force, seeds};
+use crate::engine::Object;
+use crate::severity::consistency_levels::levels;
+use crate::severity::read_origin::origins;
+use crate::severity::register_history::RegisterHistory;
+use crate::specification::{Model, Options};
+use crate::subhistory;
+use crate::tests::algorithms;
+use crate::verdict::severity::{Consistency, Holds, Level};
 
 /// A history of each kind in turn.
 pub(super) fn random(seed: u64, unique: bool) -> (History, &'static Model) {
@@ -43,13 +43,13 @@ pub(super) fn with_object<T>(history: &History, model: &Model, then: impl FnOnce
     };
     let specification = (model.specification)(&options);
     let operations: Vec<usize> = history.by_key().into_values().flatten().collect();
-    let (entries, classes) = entry::classify(history, &operations, &*specification).unwrap();
+    let (entries, classes) = subhistory::classify(history, &operations, &*specification).unwrap();
     then(&Object {
         history,
         specification: &*specification,
         key: None,
-        monitor: monitor::of(&classes, &*specification),
-        may_search: true,
+        monitor: algorithms(&*specification).monitor(&classes, &*specification),
+        algorithms: algorithms(&*specification),
         classes,
         entries,
     })
@@ -71,10 +71,11 @@ const IMPLIED: [(Consistency, Consistency); 7] = [
     (Consistency::Pram, Consistency::MonotonicWrites),
 ];
 
-fn compare(scene: &Scene<'_>, seen: &mut [[u32; 3]; 10]) -> Result<(), String> {
-    let levels = ladder(scene, &origins(scene), &|| false);
+fn compare(register: &RegisterHistory<'_>, seen: &mut [[u32; 3]; 10]) -> Result<(), String> {
+    let levels = levels(register, &origins(register), &|| false);
     let by_definition = |consistency: Consistency| {
-        consistency != Consistency::Eventual && (scene.muddle.is_none() || consistency <= Consistency::Safe)
+        consistency != Consistency::Eventual
+            && (register.ambiguity.is_none() || consistency <= Consistency::Safe)
     };
     for (level, seen) in levels.iter().zip(seen) {
         let Level { consistency, holds } = level;
@@ -83,7 +84,9 @@ fn compare(scene: &Scene<'_>, seen: &mut [[u32; 3]; 10]) -> Result<(), String> {
             Holds::No { .. } => 1,
             Holds::NotKnown { .. } => 2,
         }] += 1;
-        if by_definition(*consistency) && !brute::agrees(holds, brute::holds(scene, *consistency)) {
+        if by_definition(*consistency)
+            && !brute_force::agrees(holds, brute_force::holds(register, *consistency))
+        {
             return Err(format!("{consistency:?}: {holds:?}"));
         }
     }
@@ -93,7 +96,8 @@ fn compare(scene: &Scene<'_>, seen: &mut [[u32; 3]; 10]) -> Result<(), String> {
             return Err(format!("{stronger:?} holds, {weaker:?} does not"));
         }
     }
-    let is_linearizable = brute::is_linearizable(scene, scene.object.specification, &scene.object.entries);
+    let is_linearizable =
+        brute_force::is_linearizable(register, register.object.specification, &register.object.entries);
     if is_linearizable && levels.iter().any(|level| matches!(level.holds, Holds::No { .. })) {
         return Err(format!("linearizable, but {levels:?}"));
     }
@@ -105,8 +109,8 @@ fn fuzz(unique: bool, seeds: std::ops::Range<u64>) -> [[u32; 3]; 10] {
     for seed in seeds {
         let (history, model) = random(seed, unique);
         let compared = with_object(&history, model, |object| {
-            let scene = Scene::new(object, &object.entries).unwrap();
-            compare(&scene, &mut seen)
+            let register = RegisterHistory::new(object, &object.entries).unwrap();
+            compare(&register, &mut seen)
         });
         if let Err(message) = compared {
             panic!("seed {seed}, unique {unique}: {message}\n{history:#?}");

@@ -1,13 +1,13 @@
-mod across;
-mod brute;
+mod brute_force;
+mod causal_across_keys;
+mod examples;
 mod generate;
 mod levels;
 mod sizes;
-mod stories;
 
 use std::ops::Range;
 
-use crate::linearizability::tests::histories;
+use crate::tests::histories;
 
 /// So many seeds, unless more or fewer are asked for.
 fn seeds(from: u64, normally: u64) -> Range<u64> {

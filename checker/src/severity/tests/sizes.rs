@@ -1,17 +1,16 @@
 //! Δ, Γ and k against every candidate, each judged by the oracle.
 
-use super::brute;
 use super::levels::{random, with_object};
-use super::seeds;
-use crate::linearizability::entry::Entry;
-use crate::linearizability::search::Budget;
-use crate::severity::origin::origins;
-use crate::severity::result::{Extent, Unit};
-use crate::severity::scene::{Moment, NEVER, Scene};
-use crate::severity::shift::Zones;
-use crate::severity::stale::stale_reads;
-use crate::severity::window::{self, Window};
-use crate::severity::{measure, widen};
+use super::{brute_force, seeds};
+use crate::search::Budget;
+use crate::severity::k_atomicity::{self, Window};
+use crate::severity::read_origin::origins;
+use crate::severity::register_history::{Moment, NEVER, RegisterHistory};
+use crate::severity::stale_reads::stale_reads;
+use crate::severity::staleness::Zones;
+use crate::severity::{clock_error, measure};
+use crate::subhistory::Entry;
+use crate::verdict::severity::{Extent, Unit};
 
 const UNLIMITED: Budget<'static> = Budget {
     configurations: u64::MAX,
@@ -28,16 +27,16 @@ fn small(moment: Moment) -> Moment {
 }
 
 /// The entries with moments for positions, moved: reads' beginnings back, ends on.
-fn moved(scene: &Scene<'_>, back: Moment, on: Moment) -> Vec<Entry> {
+fn moved(register: &RegisterHistory<'_>, back: Moment, on: Moment) -> Vec<Entry> {
     // Far enough from zero.
     let at = |moment: Moment| u32::try_from(moment + 100_000).unwrap();
-    let pairs = scene.object.entries.iter().zip(&scene.acts);
+    let pairs = register.object.entries.iter().zip(&register.ops);
     pairs
-        .map(|(entry, act)| {
-            let back = if act.step.produces().is_none() { back } else { 0 };
+        .map(|(entry, op)| {
+            let back = if op.step.produces().is_none() { back } else { 0 };
             Entry {
-                invoked: at(small(act.began) - back),
-                deadline: (act.ended != NEVER).then(|| at(small(act.ended) + on)),
+                invoked: at(small(op.began) - back),
+                deadline: (op.ended != NEVER).then(|| at(small(op.ended) + on)),
                 ..*entry
             }
         })
@@ -45,14 +44,14 @@ fn moved(scene: &Scene<'_>, back: Moment, on: Moment) -> Vec<Entry> {
 }
 
 /// The least of all sizes that can matter which makes it linearizable.
-fn least(scene: &Scene<'_>, at: impl Fn(Moment) -> Vec<Entry>) -> Option<u64> {
-    let begins = scene.acts.iter().map(|act| small(act.began));
+fn least(register: &RegisterHistory<'_>, at: impl Fn(Moment) -> Vec<Entry>) -> Option<u64> {
+    let begins = register.ops.iter().map(|op| small(op.began));
     let ends = || {
-        scene
-            .acts
+        register
+            .ops
             .iter()
-            .filter(|act| act.ended != NEVER)
-            .map(|act| small(act.ended))
+            .filter(|op| op.ended != NEVER)
+            .map(|op| small(op.ended))
     };
     let mut sizes: Vec<Moment> = begins
         .flat_map(|begin| ends().map(move |end| begin - end))
@@ -61,7 +60,8 @@ fn least(scene: &Scene<'_>, at: impl Fn(Moment) -> Vec<Entry>) -> Option<u64> {
     sizes.retain(|&size| size >= 0);
     sizes.sort_unstable();
     sizes.dedup();
-    let fits = |size: &Moment| brute::is_linearizable(scene, scene.object.specification, &at(*size));
+    let fits =
+        |size: &Moment| brute_force::is_linearizable(register, register.object.specification, &at(*size));
     let least = sizes.into_iter().find(fits)?;
     u64::try_from((least + PARTS / 2) / PARTS).ok()
 }
@@ -74,13 +74,13 @@ fn agrees(extent: &Extent, expected: Option<u64>) -> bool {
     }
 }
 
-fn compare(scene: &Scene<'_>, found: &mut [u32; 2]) -> Result<(), String> {
-    let object = scene.object;
-    let delta = least(scene, |back| moved(scene, back, 0));
-    let gamma = least(scene, |on| moved(scene, 0, on));
+fn compare(register: &RegisterHistory<'_>, found: &mut [u32; 2]) -> Result<(), String> {
+    let object = register.object;
+    let delta = least(register, |back| moved(register, back, 0));
+    let gamma = least(register, |on| moved(register, 0, on));
     found[0] += u32::from(delta.is_some_and(|delta| delta > 0));
     found[1] += u32::from(gamma.is_some_and(|gamma| gamma > 0));
-    let (stale_by, clock_error) = match Zones::new(scene) {
+    let (stale_by, clock_error) = match Zones::new(register) {
         Ok(zones) => (zones.stale_by(), zones.clock_error()),
         Err(why) => (Extent::Boundless(why.clone()), Extent::Boundless(why)),
     };
@@ -90,7 +90,7 @@ fn compare(scene: &Scene<'_>, found: &mut [u32; 2]) -> Result<(), String> {
     if !agrees(&clock_error, gamma) {
         return Err(format!("Γ is {gamma:?}, said to be {clock_error:?}"));
     }
-    let widened = widen::clock_error(object, Unit::Nanoseconds, &|| false);
+    let widened = clock_error::clock_error(object, Unit::Nanoseconds, &|| false);
     if !agrees(&widened, gamma) {
         return Err(format!("Γ is {gamma:?}, by widening {widened:?}"));
     }
@@ -103,11 +103,13 @@ fn staleness_and_clock_error_are_the_least_that_mend() {
     for seed in seeds(100_000, 5_000) {
         let (history, model) = random(seed, true);
         with_object(&history, model, |object| {
-            let scene = Scene::new(object, &object.entries).unwrap();
-            if scene.muddle.is_some() || crate::severity::scene::unit_of(object) == Unit::Events {
+            let register = RegisterHistory::new(object, &object.entries).unwrap();
+            if register.ambiguity.is_some()
+                || crate::severity::register_history::unit_of(object) == Unit::Events
+            {
                 return;
             }
-            if let Err(message) = compare(&scene, &mut found) {
+            if let Err(message) = compare(&register, &mut found) {
                 panic!("seed {seed}: {message}\n{history:#?}");
             }
         });
@@ -126,21 +128,21 @@ fn versions_are_the_least_window_that_mends() {
     for seed in seeds(140_000, 10_000) {
         let (history, model) = random(seed, seed % 2 == 0);
         with_object(&history, model, |object| {
-            let scene = Scene::new(object, &object.entries).unwrap();
+            let register = RegisterHistory::new(object, &object.entries).unwrap();
             let fits = |missed: usize| {
                 let window = Window::new(object.specification, object.classes.iter(), missed + 1);
-                brute::is_linearizable(&scene, &window, &object.entries)
+                brute_force::is_linearizable(&register, &window, &object.entries)
             };
-            if !brute::is_plain(&scene) || fits(0) {
+            if !brute_force::is_plain(&register) || fits(0) {
                 return;
             }
             let expected = (1..12).find(|&missed| fits(missed)).map(|missed| missed as u64);
-            let least = stale_reads(&scene, &origins(&scene)).versions.max;
+            let least = stale_reads(&register, &origins(&register)).versions.max;
             assert!(
                 expected.is_none_or(|expected| least <= expected),
                 "seed {seed}: {least} {expected:?}"
             );
-            match (window::versions(&scene, least, UNLIMITED), expected) {
+            match (k_atomicity::versions(&register, least, UNLIMITED), expected) {
                 (Extent::Exactly(versions), Some(expected)) if versions == expected => {
                     found[expected.min(3) as usize] += 1;
                 }

@@ -1,10 +1,10 @@
 //! Peels items off (docs/algorithms.md, Stacks), in time O(n log n): each gap is looked at once, and so is each
 //! operation.
 
-use super::stabbing::Stabbing;
-use super::tally::Tally;
+use super::cover_counts::CoverCounts;
+use super::interval_tree::IntervalTree;
 use crate::monitor::collection::NONE;
-use crate::monitor::collection::table::{Moment, Span, Table};
+use crate::monitor::collection::item_table::{ItemTable, Moment, Span};
 
 /// An operation of an item: putting it in, the peeks in the order of invocations, taking it.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +25,7 @@ pub(super) struct Steps {
 }
 
 impl Steps {
-    fn new(table: &Table) -> Steps {
+    fn new(table: &ItemTable) -> Steps {
         let mut all = Vec::with_capacity(2 * table.items.len());
         let mut firsts = Vec::with_capacity(table.items.len() + 1);
         for (i, item) in (0..).zip(&table.items) {
@@ -73,7 +73,7 @@ pub(super) struct Stuck {
 }
 
 /// `counts` says how many items had to be there in each gap.
-pub(super) fn peel(table: &Table, counts: &[u32]) -> Result<Peeled, Stuck> {
+pub(super) fn peel(table: &ItemTable, counts: &[u32]) -> Result<Peeled, Stuck> {
     let presences: Vec<_> = table.presences().collect();
     let mut peeling = Peeling::new(table);
     let mut tally = peeling.start(counts, &presences);
@@ -126,9 +126,9 @@ struct Peeling {
     /// Items of which all steps have a gap, not yet peeled off.
     bare: Vec<u32>,
     /// By item: steps without a gap.
-    own: Stabbing,
+    own: IntervalTree,
     /// By start: the same.
-    started: Stabbing,
+    started: IntervalTree,
     /// For each place in `started`, the step; and the other way round.
     by_start: Vec<u32>,
     places: Vec<u32>,
@@ -141,7 +141,7 @@ struct Peeling {
 }
 
 impl Peeling {
-    fn new(table: &Table) -> Peeling {
+    fn new(table: &ItemTable) -> Peeling {
         let steps = Steps::new(table);
         let gaps = table.never() as usize;
         let mut starts = vec![0; gaps + 1];
@@ -173,8 +173,8 @@ impl Peeling {
         Peeling {
             held: held.collect(),
             bare: Vec::new(),
-            own: Stabbing::new(steps.all.iter().map(end)),
-            started: Stabbing::new(by_start.iter().map(|&i| end(&steps.all[i as usize]))),
+            own: IntervalTree::new(steps.all.iter().map(end)),
+            started: IntervalTree::new(by_start.iter().map(|&i| end(&steps.all[i as usize]))),
             by_start,
             places,
             starts,
@@ -186,7 +186,7 @@ impl Peeling {
     }
 
     /// Looks at the gaps that at most one item covers.
-    fn start(&mut self, counts: &[u32], presences: &[(Moment, Moment, u32)]) -> Tally {
+    fn start(&mut self, counts: &[u32], presences: &[(Moment, Moment, u32)]) -> CoverCounts {
         let mut sums = vec![0u32; counts.len()];
         for &(from, until, item) in presences {
             sums[from as usize] = sums[from as usize].wrapping_add(item);
@@ -202,7 +202,7 @@ impl Peeling {
                 _ => {}
             }
         }
-        Tally::new(counts, &sums)
+        CoverCounts::new(counts, &sums)
     }
 
     /// A gap that no item covers.

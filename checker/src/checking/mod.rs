@@ -1,0 +1,265 @@
+//! A check in two steps: the verdict, which is known first, and then what explains it.
+
+mod by_key;
+pub(crate) mod reason;
+
+use partita_history::{History, Outcome, Value};
+
+use self::by_key::ByKey;
+use crate::history_checker::{CheckContext, HistoryChecker, unspecified};
+use crate::input_error::InputError;
+use crate::lints::{self, Finding};
+use crate::specification::{Model, Options};
+use crate::verdict::{Analysis, KeyResult, Verdict};
+use crate::witness::{self, Witness, WitnessError};
+use crate::{registry, unreadable};
+
+/// A history that was judged, and not yet explained.
+///
+/// ```
+/// use partita_checker::{Model, Options, Verdict, judge};
+/// use partita_checker::history::jsonl;
+///
+/// let history = jsonl::read(
+///     br#"{"process":1,"type":"invoke","f":"read"}
+/// {"process":1,"type":"ok","f":"read","value":7}
+/// "#.as_slice(),
+///     false,
+/// )?;
+/// let register = Model::by_name("register").expect("it is in the registry");
+/// let judged = judge(&history, register, &Options::default(), &|| false)?;
+/// assert_eq!(judged.analysis().verdict, Verdict::Invalid); // at once
+/// let (analysis, _) = judged.explain(&|| false); // may take a second
+/// assert_eq!(analysis.anomalies[0].name, "read from nowhere");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub struct Judged<'h>(Kind<'h>);
+
+enum Kind<'h> {
+    ByKey(Box<ByKey<'h>>),
+    /// Judged as a whole, or with unreadable answers, which is explained at once.
+    Explained(Box<Explained>),
+}
+
+struct Explained {
+    /// All but the anomalies.
+    verdict: Analysis,
+    analysis: Analysis,
+    witnesses: Vec<Witness>,
+}
+
+/// Judges a history: whether it is linearizable, and which keys are not. `stop` is asked now and then whether to give up
+/// (for a time limit, or a cancelled run); what is then not yet known is [`Verdict::Unknown`](crate::Verdict::Unknown).
+///
+/// # Errors
+/// When an operation makes no sense to the model, or the results of a function [never did](InputError::is_not_understood).
+pub fn judge<'h>(
+    history: &'h History,
+    model: &Model,
+    options: &Options,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Result<Judged<'h>, InputError> {
+    let checker = registry::of(model, options).history_checker(options.engine);
+    judge_by(history, model, checker, &CheckContext { options, stop })
+}
+
+/// Checks a history with a [`HistoryChecker`], which need not be registered. Otherwise like [`check`].
+///
+/// # Errors
+/// When an operation makes no sense to the checker.
+pub fn check_with(
+    history: &History,
+    checker: &dyn HistoryChecker,
+    options: &Options,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Result<Analysis, InputError> {
+    let judged = judge_by(
+        history,
+        &unspecified("", ""),
+        Some(checker),
+        &CheckContext { options, stop },
+    )?;
+    Ok(Analysis {
+        model: checker.name().to_owned(),
+        ..judged.explain(stop).0
+    })
+}
+
+/// Judges with this checker, or else key by key.
+fn judge_by<'h>(
+    history: &'h History,
+    model: &Model,
+    checker: Option<&dyn HistoryChecker>,
+    context: &CheckContext<'_>,
+) -> Result<Judged<'h>, InputError> {
+    let CheckContext { options, stop } = *context;
+    // Most histories have no unreadable answer, and are gone through only once.
+    let refusal = match unreadable::has_undecoded(history) {
+        true => None,
+        false => match judge_understood(history, model, checker, context) {
+            Err(error) => Some(error),
+            judged => return judged,
+        },
+    };
+    let specification = (model.specification)(options);
+    let unreadable = match (
+        unreadable::unreadable(history.operations().enumerate(), &*specification),
+        refusal,
+    ) {
+        (Ok(found), _) if !found.is_empty() => found,
+        (Err(error), _) if error.is_not_understood() => return Err(error),
+        (_, Some(error)) | (Err(error), None) => return Err(error),
+        (Ok(_), None) => return judge_understood(history, model, checker, context),
+    };
+    let mut rest = history.clone();
+    for it in &unreadable {
+        rest.restate(it.operation, Outcome::Info, &Value::Null)
+            .expect("null has a number in every history");
+    }
+    let (mut analysis, _) = judge_understood(&rest, model, checker, context)?.explain(stop);
+    unreadable::add(&mut analysis, history, &unreadable, options.explained_max);
+    Ok(explained(analysis, Vec::new()))
+}
+
+/// Judges a history whose results the model can read.
+fn judge_understood<'h>(
+    history: &'h History,
+    model: &Model,
+    checker: Option<&dyn HistoryChecker>,
+    context: &CheckContext<'_>,
+) -> Result<Judged<'h>, InputError> {
+    let Some(checker) = checker else {
+        let judged = by_key::judge(history, model, context.options, context.stop)?;
+        return Ok(Judged(Kind::ByKey(Box::new(judged))));
+    };
+    let mut found = checker.check(history, context)?;
+    if !found.anomalies.is_empty() {
+        found.verdict = found.verdict.join(Verdict::Invalid);
+    }
+    let is_valid = found.verdict == Verdict::Valid;
+    let key = KeyResult {
+        key: None,
+        verdict: found.verdict,
+        operations: found.operations.unwrap_or(history.len()),
+        verified_events: if is_valid { history.events() } else { 0 },
+        configurations: 0,
+    };
+    let (verdict, reason) = match reason::unexercised(history, &*(model.specification)(context.options)) {
+        Some(why) if is_valid => (Verdict::NotExercised, why.to_owned()),
+        _ => (found.verdict, found.reason),
+    };
+    let analysis = Analysis {
+        checker: checker.name().to_owned(),
+        model: model.name.to_owned(),
+        verdict,
+        reason,
+        anomalies: found.anomalies,
+        keys: vec![key],
+        assumptions: found.assumptions,
+        isolation: found.isolation,
+    };
+    let witness = found.order.map(|order| Witness { key: None, order });
+    Ok(explained(analysis, witness.into_iter().collect()))
+}
+
+fn explained(analysis: Analysis, witnesses: Vec<Witness>) -> Judged<'static> {
+    let mut verdict = Analysis {
+        anomalies: Vec::new(),
+        ..analysis.clone()
+    };
+    let levels = verdict
+        .isolation
+        .iter_mut()
+        .flat_map(|isolation| &mut isolation.levels);
+    levels.for_each(|level| level.broken_by = None);
+    Judged(Kind::Explained(Box::new(Explained {
+        verdict,
+        analysis,
+        witnesses,
+    })))
+}
+
+impl Judged<'_> {
+    /// What is known: all but the anomalies. The reason names them once they are explained.
+    pub fn analysis(&self) -> &Analysis {
+        match &self.0 {
+            Kind::ByKey(judged) => judged.analysis(),
+            Kind::Explained(explained) => &explained.verdict,
+        }
+    }
+
+    /// Explains the violations, and gives for each linearizable key the linearization found, as
+    /// [`check_with_witness`](crate::check_with_witness) does. That has a budget of its own, counted in steps: a
+    /// second or so for each violation, and a fraction of that if `stop` says already that the time is up. If it says
+    /// so later, what is not yet told is told in short.
+    pub fn explain(self, stop: &(dyn Fn() -> bool + Sync)) -> (Analysis, Vec<Witness>) {
+        match self.0 {
+            Kind::ByKey(judged) => judged.explain(stop),
+            Kind::Explained(explained) => (explained.analysis, explained.witnesses),
+        }
+    }
+}
+
+/// Judges a history. `stop` is asked now and then whether to give up (for a time limit, or a cancelled run);
+/// what is then not yet known is [`Verdict::Unknown`](crate::Verdict::Unknown).
+///
+/// Whoever wants the verdict before the violations are explained calls [`judge`] instead.
+///
+/// # Errors
+/// When an operation makes no sense to the model.
+pub fn check(
+    history: &History,
+    model: &Model,
+    options: &Options,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Result<Analysis, InputError> {
+    check_with_witness(history, model, options, stop).map(|(analysis, _)| analysis)
+}
+
+/// As [`check`], and gives for each linearizable key the linearization found, unless only the breadth-first
+/// search could find one, which keeps none. If the verdict is valid and there is one for every key,
+/// [`crate::verify`] accepts them.
+///
+/// # Errors
+/// As [`check`].
+pub fn check_with_witness(
+    history: &History,
+    model: &Model,
+    options: &Options,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Result<(Analysis, Vec<Witness>), InputError> {
+    judge(history, model, options, stop).map(|judged| judged.explain(stop))
+}
+
+/// Checks that `witnesses` prove `history` linearizable: one for each key, each complete, in real-time order,
+/// and accepted by the model.
+///
+/// # Errors
+/// The first thing that is wrong.
+pub fn verify(
+    history: &History,
+    model: &Model,
+    options: &Options,
+    witnesses: &[Witness],
+) -> Result<(), WitnessError> {
+    match (
+        registry::of(model, options).history_checker(options.engine),
+        witnesses,
+    ) {
+        (None, _) => witness::verify_by_key(history, model, options, witnesses),
+        (Some(checker), [witness]) => checker.verify(history, options, &witness.order),
+        (Some(_), []) if !model.has_specification() => Err(WitnessError::NoOrder),
+        (Some(_), other) => Err(WitnessError::Keys {
+            key: None,
+            count: other.len(),
+        }),
+    }
+}
+
+/// Looks for traces of a wrong or a weak test in a history that `model` is to judge under `options`. Mistakes come
+/// first. Operations that the model does not understand are passed over: [`crate::check`] tells of them.
+///
+/// Takes time and memory near-linear in the length of the history.
+pub fn lint(history: &History, model: &Model, options: &Options) -> Vec<Finding> {
+    lints::findings(history, model, options, registry::of(model, options).lints)
+}

@@ -1,0 +1,45 @@
+//! Locks with fencing tokens: tokens grow, and nobody acquires a lock that is held.
+
+use partita_history::Value;
+
+use super::Contradiction;
+use crate::models::lock_common::{ACQUIRE, HELD};
+use crate::subhistory::{CompletedOp, Subhistory};
+
+pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
+    let done = ops.completed();
+    let acquired: Vec<&CompletedOp<'_>> = done.iter().filter(|done| done.class.action == ACQUIRE).collect();
+    let releases: Vec<usize> = (0..ops.entries.len())
+        .filter(|&at| !matches!(ops.class(at).action, ACQUIRE | HELD))
+        .collect();
+    let released = |begun: usize| releases[..begun].iter().copied();
+    // Of those that ended, the highest token.
+    let mut highest: Vec<(u32, i64, usize)> = Vec::new();
+    for (before, op) in acquired.iter().enumerate() {
+        // As many as acquired it before have released it by now.
+        let begun = releases.partition_point(|&at| ops.entries[at].invoked <= op.deadline);
+        if before > begun {
+            let others = acquired[..before].iter().map(|done| done.at);
+            return Some(Contradiction::new(op.at, others.chain(released(begun))));
+        }
+        let Value::Int(token) = op.class.result else {
+            continue;
+        };
+        let ended = highest.partition_point(|&(ended, ..)| ended < op.invoked);
+        if let Some(&(_, other, by)) = ended.checked_sub(1).map(|at| &highest[at])
+            && other >= token
+        {
+            let others = acquired[..before].iter().map(|done| done.at);
+            return Some(Contradiction::new(
+                op.at,
+                others.chain(released(begun)).chain([by]),
+            ));
+        }
+        let last = highest
+            .last()
+            .map_or((token, op.at), |&(_, token, by)| (token, by));
+        let (token, by) = last.max((token, op.at));
+        highest.push((op.deadline, token, by));
+    }
+    None
+}

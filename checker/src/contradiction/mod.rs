@@ -1,0 +1,55 @@
+//! What contradicts itself without any order: looked for before any search, in near-linear time, with repeated values
+//! and operations of unknown outcome.
+//!
+//! Each rule counts or compares what must be so in *every* order: something was found that nothing had left by then,
+//! something was taken more often than it was put in, something that was certainly there was not found. So what a rule
+//! finds is a violation; that it finds nothing says nothing. There is a file for each kind of object, and
+//! [`orphan`](super::orphan) for registers.
+
+pub(crate) mod append_log;
+pub(crate) mod collection;
+pub(crate) mod counter;
+pub(crate) mod fenced_lock;
+pub(crate) mod kv;
+pub(crate) mod multi_register;
+pub(crate) mod orphan_read;
+pub(crate) mod set;
+pub(crate) mod versioned_register;
+pub(crate) mod write_once_register;
+
+use crate::subhistory::Subhistory;
+
+/// Operations that have no linearization.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Contradiction {
+    /// Indices into the entries, in ascending order. They have none even by themselves.
+    pub(crate) operations: Vec<usize>,
+    /// The operation that ends last of those that must have ended for that.
+    pub(crate) culprit: usize,
+    /// Whether the culprit may contradict others besides these: it touched several things, and only one was looked at.
+    pub(crate) is_partial: bool,
+}
+
+impl Contradiction {
+    fn new(culprit: usize, others: impl IntoIterator<Item = usize>) -> Contradiction {
+        let mut operations: Vec<usize> = others.into_iter().chain([culprit]).collect();
+        operations.sort_unstable();
+        operations.dedup();
+        Contradiction {
+            operations,
+            culprit,
+            is_partial: false,
+        }
+    }
+}
+
+/// A model's own rules.
+pub(crate) type Rules = fn(Subhistory<'_>) -> Option<Contradiction>;
+
+/// A contradiction, if an orphan read or the model's rules show one.
+pub(crate) fn find(ops: Subhistory<'_>, rules: Option<Rules>) -> Option<Contradiction> {
+    match orphan_read::find(ops) {
+        Some(orphan) => Some(Contradiction::new(orphan.reader, orphan.core())),
+        None => rules?(ops),
+    }
+}

@@ -1,0 +1,92 @@
+//! All keys, in parallel, and with the same result whatever the timing.
+//!
+//! No key starves the others. All are judged in rounds: in each, a key may visit so many configurations, and what was
+//! not enough for it is tried again in the next one, with many times as many. So the easy keys are done before a hard one
+//! takes what is left of the time. In a round, the largest keys come first, so that none of them is left for the end. The
+//! searches share the memory: each has an equal part, and a key for which that is too little is judged again, alone, with
+//! all of it, when all others are done.
+
+use std::cmp::Reverse;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use rayon::iter::{ParallelBridge, ParallelIterator};
+
+use super::Object;
+use super::one_key::{self, Judgement, KeyOutcome, Shortage};
+use crate::search::Budget;
+
+/// How many configurations a key may visit in the first round: a few milliseconds.
+const FIRST_ROUND: u64 = 20_000;
+/// How many times as many in each further one.
+const GROWTH: u64 = 8;
+
+/// Judges all keys, in the threads of the rayon pool that this is called in.
+pub(crate) fn judge_all(
+    objects: &[Object<'_>],
+    budget: Budget<'_>,
+    first_violation_only: bool,
+) -> Vec<Judgement> {
+    let mut order: Vec<usize> = (0..objects.len()).collect();
+    order.sort_by_key(|&i| Reverse(objects[i].entries.len()));
+    // The place in the order of the first key known to be violated: what comes after it need not be judged.
+    let violated = AtomicUsize::new(usize::MAX);
+    let lanes = rayon::current_num_threads().min(objects.len()).max(1);
+    let is_idle = |rank: usize| first_violation_only && violated.load(Ordering::Relaxed) < rank;
+    let judge = |rank: usize, bytes: u64, configurations: u64| {
+        let stop = || (budget.stop)() || is_idle(rank);
+        let part = Budget {
+            bytes,
+            stop: &stop,
+            ..budget
+        };
+        let judgement = one_key::judge_within(&objects[order[rank]], part, configurations);
+        if matches!(judgement.outcome, KeyOutcome::Violated(_)) {
+            violated.fetch_min(rank, Ordering::Relaxed);
+        }
+        judgement
+    };
+    let part = budget.bytes / lanes as u64;
+    let mut judgements: Vec<Judgement> = vec![Judgement::none(); order.len()];
+    let mut waiting: Vec<usize> = (0..order.len()).collect();
+    // One that is alone has nobody to leave time to.
+    let mut configurations = match waiting.len() {
+        1 => budget.configurations,
+        _ => FIRST_ROUND.min(budget.configurations),
+    };
+    while !waiting.is_empty() {
+        let round: Vec<(usize, Judgement)> = if lanes == 1 {
+            let judge = |&rank: &usize| (rank, judge(rank, part, configurations));
+            waiting.iter().map(judge).collect()
+        } else {
+            let ranks = waiting.iter().copied().par_bridge();
+            ranks
+                .map(|rank| (rank, judge(rank, part, configurations)))
+                .collect()
+        };
+        for (rank, judgement) in round {
+            judgements[rank].and_then(judgement);
+        }
+        if configurations == budget.configurations {
+            break;
+        }
+        waiting.retain(|&rank| judgements[rank].wants == Shortage::Configurations);
+        configurations = configurations.saturating_mul(GROWTH).min(budget.configurations);
+    }
+    if lanes > 1 {
+        for (rank, judgement) in judgements.iter_mut().enumerate() {
+            if judgement.wants == Shortage::Memory && !is_idle(rank) {
+                let second = judge(rank, budget.bytes, budget.configurations);
+                judgement.and_then(second);
+            }
+        }
+    }
+    if first_violation_only {
+        let violated = violated.load(Ordering::Relaxed);
+        for judgement in judgements.iter_mut().skip(violated.saturating_add(1)) {
+            *judgement = Judgement::none();
+        }
+    }
+    let mut judged: Vec<(usize, Judgement)> = order.into_iter().zip(judgements).collect();
+    judged.sort_by_key(|&(i, _)| i);
+    judged.into_iter().map(|(_, judgement)| judgement).collect()
+}

@@ -1,0 +1,83 @@
+//! Objects that need not have started alike, or of which nobody knows how they started ([`InitialState`]).
+
+use partita_history::{History, OpId, Value};
+use rustc_hash::FxHashMap;
+
+use crate::input_error::InputError;
+use crate::specification::{InitialState, Model, Options, Specification};
+use crate::subhistory;
+
+/// For each key, the specifications from which its object may have started.
+pub(crate) struct KeySpecifications {
+    shared: Box<dyn Specification>,
+    /// Of the keys that have their own, by their place among all keys; the first is tried first.
+    own: FxHashMap<usize, Vec<Box<dyn Specification>>>,
+}
+
+impl KeySpecifications {
+    /// # Errors
+    /// When the model can't tell what may have been there.
+    pub(crate) fn new(
+        history: &History,
+        keys: &[(Option<&Value>, Vec<OpId>)],
+        model: &Model,
+        options: &Options,
+    ) -> Result<KeySpecifications, InputError> {
+        let make = |initial: &Value| (model.specification)(&options.starting_as(initial.clone()));
+        let mut this = KeySpecifications {
+            shared: (model.specification)(options),
+            own: FxHashMap::default(),
+        };
+        for (place, (key, operations)) in keys.iter().enumerate() {
+            let own = match (&options.before, key) {
+                (InitialState::Same, _) | (InitialState::Each(_), None) => continue,
+                (InitialState::Each(each), Some(key)) => match each.get(key) {
+                    Some(initial) => vec![make(initial)],
+                    None => continue,
+                },
+                (InitialState::Any, _) => {
+                    let origins = origins(history, operations, &*this.shared, model.name)?;
+                    origins.iter().map(make).collect()
+                }
+            };
+            this.own.insert(place, own);
+        }
+        Ok(this)
+    }
+
+    /// The one of the key at that place that is tried first.
+    pub(crate) fn first(&self, place: usize) -> &dyn Specification {
+        self.of(place).next().unwrap_or(&*self.shared)
+    }
+
+    /// The one with this number, in the order in which they are tried.
+    pub(crate) fn nth(&self, place: usize, origin: usize) -> &dyn Specification {
+        self.of(place).nth(origin).unwrap_or(&*self.shared)
+    }
+
+    /// Those of the key at that place, of which there is one at least.
+    pub(crate) fn of(&self, place: usize) -> impl Iterator<Item = &dyn Specification> {
+        let own = self.own.get(&place).filter(|own| !own.is_empty());
+        let shared = own.is_none().then_some(&self.shared);
+        own.into_iter()
+            .flatten()
+            .chain(shared)
+            .map(|specification| &**specification)
+    }
+}
+
+fn origins(
+    history: &History,
+    operations: &[OpId],
+    specification: &dyn Specification,
+    model: &str,
+) -> Result<Vec<Value>, InputError> {
+    let (entries, classes) = subhistory::classify(history, operations, specification)?;
+    let ran = classes.resolve(&entries);
+    specification.origins(&ran).ok_or_else(|| {
+        let first = operations.first().copied().unwrap_or_default();
+        let message =
+            format!("an object of the model `{model}` can't be checked without knowing what it held at first: give `initial`");
+        InputError::new(first, &history.operation(first), message)
+    })
+}

@@ -1,0 +1,154 @@
+//! "No such key" is an answer, and so is the value that a language has for what was never set.
+
+use partita_history::format::is_no_such_key;
+use partita_history::{EventType, History, Operation, Outcome, PairingError, Value, counted};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::Note;
+use crate::registry::DEFAULT;
+use crate::specification::{Function, InitialState, Model, Options, Specification};
+
+/// Takes reads that ended in such an error, or returned such words, for reads of null, and says so.
+pub(super) fn settle(
+    history: &mut History,
+    specification: &dyn Specification,
+    options: &Options,
+) -> Result<(), PairingError> {
+    let is_nothing = |text: &str| matches!(text, "nil" | "(nil)" | "<nil>" | "None" | "null" | "NULL");
+    let mut is_missing: FxHashMap<&str, bool> = FxHashMap::default();
+    let mut found = Vec::new();
+    for (id, operation) in history.operations().enumerate().filter(|(_, it)| it.f == "read") {
+        let words = match (operation.outcome, operation.output, operation.error) {
+            (Outcome::Ok, Value::Str(text), _) => {
+                // A number is a value, though it be 404.
+                let says_so = || {
+                    text.len() < 64
+                        && !text.contains(|c: char| c.is_ascii_digit())
+                        && is_no_such_key(text, "")
+                };
+                (is_nothing(text) || *is_missing.entry(text).or_insert_with(says_so)).then_some(text.as_str())
+            }
+            (Outcome::Fail | Outcome::Info, _, Some(error)) => {
+                let key = operation.key.map_or(String::new(), Value::to_string);
+                is_no_such_key(error, &key).then_some(error)
+            }
+            _ => None,
+        };
+        let answered = Operation {
+            outcome: Outcome::Ok,
+            output: &Value::Null,
+            ..operation
+        };
+        if let Some(words) = words.filter(|_| specification.classify(&answered).is_ok()) {
+            found.push((id, words.to_owned()));
+        }
+    }
+    if found.is_empty() {
+        return Ok(());
+    }
+    let given = history.operations().flat_map(|it| match it.input {
+        Value::List(items) => items.as_slice(),
+        input => std::slice::from_ref(input),
+    });
+    let written: FxHashSet<&Value> = given.collect();
+    found.retain(|&(id, _)| {
+        let read = history.operation(id);
+        read.outcome != Outcome::Ok || !written.contains(read.output)
+    });
+    // Who says that keys begin as 0 says what a missing one stands for.
+    let is_zero = is_blank(&options.initial) && !written.contains(&options.initial);
+    let nothing = if is_zero { &options.initial } else { &Value::Null };
+    for (id, _) in &found {
+        history.restate(*id, Outcome::Ok, nothing)?;
+    }
+    if let Some((_, words)) = found.first() {
+        history.notes.push(format!(
+            "`{words}` is an answer: taken for a read that found nothing ({})",
+            counted(found.len() as u64, "operation")
+        ));
+    }
+    Ok(())
+}
+
+fn is_blank(value: &Value) -> bool {
+    matches!(value, Value::Null | Value::Int(0)) || *value == Value::from("")
+}
+
+/// Takes a delete beside writes for a write of what a missing key reads as.
+pub(super) fn deletes(
+    history: &mut History,
+    named: Option<&Model>,
+    options: &Options,
+    notes: &mut Vec<Note>,
+) -> Result<(), PairingError> {
+    const DELETE: Function = Function::new("delete", &["del", "remove"]);
+    let (deletes, others): (Vec<&str>, Vec<&str>) =
+        history.functions().into_iter().partition(|f| DELETE.is_called(f));
+    let specification = (DEFAULT.specification)(options);
+    let known = specification.functions();
+    let meant = |f: &str| Some(known.iter().find(|it| it.is_called(f))?.name);
+    if deletes.is_empty()
+        || !named.is_none_or(|model| matches!(model.name, "register" | "cas-register"))
+        || !others.iter().any(|f| meant(f) == Some("write"))
+        || others.iter().any(|f| meant(f).is_none())
+        // An argument may be a key or a condition.
+        || history.operations().any(|it| deletes.contains(&it.f) && !is_blank(it.input))
+    {
+        return Ok(());
+    }
+    super::rename(history, known, notes)?;
+    settle(history, &*specification, options)?;
+    let said = Some(options.initial.clone()).filter(is_blank);
+    let nothing = zero_value(history, DEFAULT, options).or(said).unwrap_or_default();
+    *history = history.retell_operations(|it| {
+        let key = it.key.map_or(String::new(), Value::to_string);
+        DELETE.is_called(it.f).then(|| match it.error {
+            Some(error) if is_no_such_key(error, &key) => {
+                vec![("read", Value::Null, EventType::Ok, nothing.clone())]
+            }
+            _ => vec![("write", nothing.clone(), it.outcome.into(), Value::Null)],
+        })
+    })?;
+    history
+        .notes
+        .push("a delete is taken for a write of what a missing key reads as".to_owned());
+    Ok(())
+}
+
+/// Says so if only some operations have keys: the others are judged apart from them.
+pub(super) fn note_keyless(history: &mut History) {
+    let keyless = history.operations().filter(|it| it.key.is_none()).count();
+    if (1..history.len()).contains(&keyless) {
+        history.notes.push(format!(
+            "{} without a key, though others have one: taken to be on an object of their own",
+            counted(keyless as u64, "operation")
+        ));
+    }
+}
+
+/// What registers held at first, if nobody said it, and the clients show that they read a missing key as `""` or, in Go,
+/// as 0. For a history that was [interpreted](super::interpret).
+pub fn zero_value(history: &History, model: &Model, options: &Options) -> Option<Value> {
+    let is_given = options.before != InitialState::Same || !options.initial.is_null();
+    if is_given || !matches!(model.name, "register" | "cas-register") {
+        return None;
+    }
+    let is_found = |value: &Value| {
+        let mut ended = history.operations().filter(|it| it.outcome == Outcome::Ok);
+        ended.any(|it| match it.f {
+            "read" => it.output == value,
+            "cas" => it.input.as_pair().is_some_and(|(from, _)| from == value),
+            _ => false,
+        })
+    };
+    let is_go = history.dialect().has_zero_values;
+    let empty = Value::from("");
+    let zero = if is_found(&empty) && (is_go || history.operations().all(|it| *it.input != empty)) {
+        empty
+    } else if is_go && is_found(&Value::Int(0)) {
+        Value::Int(0)
+    } else {
+        return None;
+    };
+    (!is_found(&Value::Null)).then_some(zero)
+}

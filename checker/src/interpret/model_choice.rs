@@ -1,0 +1,169 @@
+//! Which model a history fits.
+
+use partita_history::{History, Operation, Outcome, PairingError, Value};
+use rustc_hash::FxHashSet;
+
+use super::transactions;
+use crate::input_error::InputError;
+use crate::models::transaction::TXN;
+use crate::registry::{ALL, DEFAULT};
+use crate::specification::{Function, Model, Options};
+use crate::unreadable;
+
+/// Why a history can't be judged.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ModelMismatch {
+    /// An operation makes no sense: the model that was named does not know its function, or its call and completion disagree.
+    #[error("{error}")]
+    Function {
+        /// The first such operation.
+        error: InputError,
+        /// The models that fit, the best first.
+        fitting: Vec<&'static str>,
+    },
+    /// No model was named, and none fits.
+    #[error("no model fits a history of {}", functions.join(", "))]
+    None {
+        /// The functions of the history.
+        functions: Vec<String>,
+        /// Why the model that knows all of them does not fit, if there is one: its name, and what is wrong.
+        nearest: Option<(&'static str, String)>,
+    },
+    /// It has transactions of which no model knows all parts.
+    #[error(
+        "operation {operation} is a transaction with `{part}`: transactions read (`r`), and either write registers \
+         (`w`) or append to lists (`append`), but not both in one history"
+    )]
+    Transactions {
+        /// The first operation that is one.
+        operation: usize,
+        /// What it does that does not fit.
+        part: String,
+    },
+    /// There is too much of something.
+    #[error(transparent)]
+    Pairing(#[from] PairingError),
+}
+
+fn knows(functions: &[Function], f: &str) -> bool {
+    functions
+        .iter()
+        .any(|it| it.is_called(f) || it.is_called_until_empty(f))
+}
+
+/// The models that know all functions of a history and make sense of it, the best first: those that can read most results,
+/// and then those that know every function by the name that it has here.
+pub fn fitting(history: &History, options: &Options) -> Vec<&'static Model> {
+    let names = history.functions();
+    let mut found: Vec<(usize, bool, &Model)> = Vec::new();
+    for model in ALL {
+        let functions = (model.specification)(options).functions();
+        if names.iter().all(|f| knows(functions, f))
+            && let Ok(unreadable) = unreadable(history, model, options)
+        {
+            let is_own = |f: &&str| functions.iter().any(|it| it.name == *f);
+            found.push((unreadable, !names.iter().all(is_own), model));
+        }
+    }
+    found
+        .sort_by_key(|&(unreadable, has_others, model)| (unreadable, has_others, model.name != DEFAULT.name));
+    found.into_iter().map(|(.., model)| model).collect()
+}
+
+/// How many results a model can't read.
+///
+/// # Errors
+/// When a call makes no sense to it, or the results of a function never do.
+fn unreadable(history: &History, model: &Model, options: &Options) -> Result<usize, InputError> {
+    let specification = (model.specification)(options);
+    let functions = specification.functions();
+    let names = history.functions();
+    let meant = |f: &str| functions.iter().find(|function| function.is_called(f));
+    let meant: Vec<Option<&Function>> = names.iter().map(|f| meant(f)).collect();
+    let operations = history.operations().enumerate().filter_map(|(id, operation)| {
+        let f = meant[names.binary_search(&operation.f).ok()?]?.name;
+        Some((id, Operation { f, ..operation }))
+    });
+    unreadable::unreadable(operations, &*specification).map(|found| found.len())
+}
+
+/// The model that was named, or else the default one if it knows all functions, or else the one that fits best.
+pub(super) fn choose(
+    history: &History,
+    named: Option<&'static Model>,
+    options: &Options,
+) -> Result<&'static Model, ModelMismatch> {
+    let functions = |model: &Model| (model.specification)(options).functions();
+    let names = history.functions();
+    if named.is_none() && transactions::has_only(&names) {
+        return transactions::choose(history, options);
+    }
+    let wanted = named.unwrap_or(DEFAULT);
+    let known = functions(wanted);
+    // A user's own model need not say.
+    if known.is_empty() {
+        return Ok(wanted);
+    }
+    let Some(unknown) = names.iter().find(|f| !knows(known, f)) else {
+        if named.is_none() && reads_many_at_once(history) {
+            let many = ALL.iter().filter(|model| knows(functions(model), TXN));
+            let mut fitting = many.filter(|model| unreadable(history, model, options).is_ok());
+            return Ok(fitting.next().unwrap_or(wanted));
+        }
+        return Ok(wanted);
+    };
+    let fitting = fitting(history, options);
+    // Nothing tells a counter from a set but that nothing is added twice.
+    let mut added = FxHashSet::default();
+    let is_unread_set = history.operations().all(|it| match it.f {
+        "add" => added.insert((it.key, it.input)) && (it.output.is_null() || it.output == it.input),
+        _ => it.outcome != Outcome::Ok,
+    });
+    let set = fitting
+        .iter()
+        .find(|model| is_unread_set && model.name == "grow-only-set");
+    if named.is_none()
+        && let Some(best) = set.or(fitting.first())
+    {
+        return Ok(best);
+    }
+    if named.is_some() {
+        let mut operations = history.operations().enumerate();
+        let first = operations.find(|(_, operation)| operation.f == *unknown);
+        let (id, operation) = first.unwrap_or_else(|| (0, history.operation(0)));
+        let known: Vec<&str> = known.iter().map(|function| function.name).collect();
+        let message = format!("the model `{}` knows {}", wanted.name, known.join(", "));
+        return Err(ModelMismatch::Function {
+            error: InputError::new(id, &operation, message),
+            fitting: fitting.into_iter().map(|model| model.name).collect(),
+        });
+    }
+    let mut knowing = ALL
+        .iter()
+        .filter(|model| names.iter().all(|f| knows(functions(model), f)));
+    Err(ModelMismatch::None {
+        functions: names.iter().map(|f| (*f).to_owned()).collect(),
+        nearest: knowing
+            .find_map(|model| Some((model.name, unreadable(history, model, options).err()?.to_string()))),
+    })
+}
+
+/// Whether reads return several `[key, value]`, and some of them what nobody wrote as it stands: as of registers that are
+/// written one by one, and read together.
+fn reads_many_at_once(history: &History) -> bool {
+    let is_pairs = |value: &Value| match value {
+        Value::List(parts) => !parts.is_empty() && parts.iter().all(|part| part.as_pair().is_some()),
+        _ => false,
+    };
+    let results = || {
+        let read = history
+            .operations()
+            .filter(|it| it.outcome == Outcome::Ok && it.input.is_null());
+        read.map(|it| it.output)
+    };
+    if !results().any(is_pairs) || !results().all(|it| is_pairs(it) || it.as_unreadable().is_some()) {
+        return false;
+    }
+    let written: FxHashSet<&Value> = history.operations().map(|it| it.input).collect();
+    results().any(|result| !written.contains(result))
+}

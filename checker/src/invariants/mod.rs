@@ -1,0 +1,93 @@
+//! What the models share of which one look at each answer is enough, in the order in which the answers came.
+
+pub(crate) mod bank;
+pub(crate) mod unique_ids;
+
+use partita_history::{History, OpId};
+use rustc_hash::FxHashMap;
+
+use crate::history_checker::CheckResult;
+use crate::input_error::InputError;
+use crate::specification::{OpClass, Specification};
+use crate::verdict::{Anomaly, Verdict};
+use crate::witness::{WitnessError, verify_key};
+
+/// How many violations are explained: more would tell nothing new.
+const ANOMALIES_MAX: usize = 10;
+/// After so many operations it is asked whether to give up.
+const OPERATIONS_A_LOOK: usize = 4096;
+
+/// What is wrong with an answer: a name, the operations that show it, and the story.
+type Wrong = (&'static str, Vec<OpId>, String);
+
+/// Looks at each answer that says something, in the order in which they came: so the first violation is found where it became
+/// certain. `reason` makes a sentence of the number of answers, that of the wrong ones, and the name of the first violation.
+fn judge(
+    history: &History,
+    specification: &dyn Specification,
+    stop: &(dyn Fn() -> bool + Sync),
+    mut look: impl FnMut(OpId, OpClass) -> Option<Wrong>,
+    reason: impl Fn(usize, usize, Option<&str>) -> String,
+) -> Result<CheckResult, InputError> {
+    let mut answers = Vec::new();
+    for (id, operation) in history.operations().enumerate() {
+        let class = specification
+            .classify(&operation)
+            .map_err(|message| InputError::new(id, &operation, message))?;
+        if let (Some(class), Some(completed)) = (class, operation.completed) {
+            answers.push((completed.position, id, class));
+        }
+    }
+    answers.sort_unstable_by_key(|&(position, ..)| position);
+    let mut found = CheckResult::default();
+    let mut order = Vec::with_capacity(answers.len());
+    let mut wrong = 0;
+    for (_, id, class) in answers {
+        if order.len() % OPERATIONS_A_LOOK == OPERATIONS_A_LOOK - 1 && stop() {
+            found.verdict = Verdict::Unknown;
+            break;
+        }
+        order.push(id);
+        let Some((name, operations, story)) = look(id, class) else {
+            continue;
+        };
+        wrong += 1;
+        if found.anomalies.len() < ANOMALIES_MAX {
+            let mut anomaly = Anomaly::new(history, name, operations, story);
+            anomaly.key = history.operation(id).key.cloned();
+            found.anomalies.push(anomaly);
+        }
+    }
+    let first = found.anomalies.first().map(|anomaly| anomaly.name.as_str());
+    found.reason = reason(order.len(), wrong, first);
+    found.operations = Some(order.len());
+    if wrong > 0 {
+        found.verdict = Verdict::Invalid;
+    } else if found.verdict == Verdict::Unknown {
+        found.reason = format!(
+            "The time was up after {} answers, which show no violation.",
+            order.len()
+        );
+    } else {
+        found.verdict = Verdict::Valid;
+        found.order = Some(order);
+    }
+    Ok(found)
+}
+
+/// Replays an order, key by key.
+fn verify(history: &History, specification: &dyn Specification, order: &[OpId]) -> Result<(), WitnessError> {
+    let keys: Vec<_> = history.by_key().into_iter().collect();
+    let of_keys = keys.iter().enumerate();
+    let places: FxHashMap<OpId, usize> = of_keys
+        .flat_map(|(place, (_, operations))| operations.iter().map(move |&id| (id, place)))
+        .collect();
+    let mut orders = vec![Vec::new(); keys.len()];
+    for &id in order {
+        let place = places.get(&id).ok_or(WitnessError::Misplaced(id))?;
+        orders[*place].push(id);
+    }
+    keys.iter()
+        .zip(&orders)
+        .try_for_each(|((_, operations), order)| verify_key(history, specification, operations, order))
+}

@@ -1,0 +1,79 @@
+//! The invariant of an id generator: no id is given out twice.
+
+use std::collections::hash_map::Entry;
+
+use partita_history::{History, OpId, Value};
+use rustc_hash::FxHashMap;
+
+use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
+use crate::input_error::InputError;
+use crate::models::unique_ids::MODEL;
+use crate::prose::{Clock, client_via, sentence};
+use crate::specification::describe::{Name, Quoted};
+use crate::specification::{Options, items_of};
+use crate::witness::WitnessError;
+
+/// The name of the only violation.
+const TWICE: &str = "id given twice";
+
+/// Looks each id up among those that were given before.
+pub(crate) struct UniqueIdsChecker;
+
+impl HistoryChecker for UniqueIdsChecker {
+    fn name(&self) -> &str {
+        "unique ids"
+    }
+
+    fn summary(&self) -> &str {
+        MODEL.summary
+    }
+
+    fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
+        let specification = (MODEL.specification)(context.options);
+        let initial = specification.initial();
+        let clock = Clock::new(history);
+        let mut given: FxHashMap<(Option<&Value>, &Value), OpId> = FxHashMap::default();
+        let look = |id, _| {
+            let operation = history.operation(id);
+            let was_given = items_of(&initial).binary_search(operation.output).is_ok();
+            let first = match given.entry((operation.key, operation.output)) {
+                Entry::Vacant(place) if !was_given => {
+                    place.insert(id);
+                    return None;
+                }
+                Entry::Vacant(_) => None,
+                Entry::Occupied(first) => Some(*first.get()),
+            };
+            let of = operation
+                .key
+                .map_or(String::new(), |key| format!(" of {}", Name("", Some(key))));
+            let got = format!(
+                "{} {} got the id {}{of}",
+                sentence(&clock.ended(operation)),
+                client_via(operation),
+                Quoted(operation.output)
+            );
+            let Some(first) = first else {
+                let story = format!("{got}, which had been given before the history began.");
+                return Some((TWICE, vec![id], story));
+            };
+            let other = history.operation(first);
+            let story = format!(
+                "{got}, but {} had got it {}: an id must never be given twice.",
+                client_via(other),
+                clock.ended(other)
+            );
+            Some((TWICE, vec![first, id], story))
+        };
+        let reason = |ids: usize, again: usize, _: Option<&str>| match again {
+            0 => format!("All {ids} ids are different."),
+            1 => format!("Of {ids} ids, one was given twice."),
+            again => format!("Of {ids} ids, {again} had been given before."),
+        };
+        super::judge(history, &*specification, context.stop, look, reason)
+    }
+
+    fn verify(&self, history: &History, options: &Options, order: &[OpId]) -> Result<(), WitnessError> {
+        super::verify(history, &*(MODEL.specification)(options), order)
+    }
+}

@@ -1,0 +1,133 @@
+//! Accounts between which money is moved (docs/algorithms.md, Invariants).
+//!
+//! | f | value invoked | value completed |
+//! |---|---|---|
+//! | `transfer` | anything: `[from, to, amount]`, say | anything |
+//! | `read` | anything | the balances of all accounts: a map, or a list of `[account, balance]` |
+//!
+//! All reads must show the same accounts and the same total, and no balance below zero. Which accounts there are, and what is in
+//! them, the reads say themselves, or `initial`, which is written as they are. Each key is a bank by itself.
+
+use partita_history::{Operation, Outcome, Value};
+
+use super::helpers::{Setup, class, common_methods, function, integer};
+use crate::specification::describe::{self, Name, Quoted};
+use crate::specification::{Function, Model, OpClass, Specification, functions, items_of};
+
+pub(crate) const MODEL: Model = Model {
+    name: "bank",
+    summary: "transfer, read all balances: the total stays the same, no balance is negative",
+    specification: |options| {
+        let expected = "the balances of all accounts, as a map";
+        let setup = Setup::new("bank", options, Value::Null, expected, |initial| {
+            balances(initial).map(|balances| sum(&balances))
+        });
+        Box::new(Bank(setup))
+    },
+};
+
+const TRANSFER: &str = "transfer";
+const READ: &str = "read";
+const FUNCTIONS: &[Function] = &[Function::new(TRANSFER, &["move", "pay"]), functions::READ];
+
+/// A read of which one balance is below zero; its argument is that account and its balance.
+const OVERDRAWN: &str = "read an overdrawn account";
+
+/// Its state is what must stay the same: the accounts, and their total; null before anybody has read it.
+struct Bank(Setup);
+
+/// The accounts with their balances, by name, if that is what the value is.
+fn balances(value: &Value) -> Option<Vec<(Value, i64)>> {
+    // JSON can write the names of accounts only as text.
+    let named = |account: &Value| integer(account).filter(|number| number.to_string() == account.to_string());
+    let balance = |(account, balance): (&Value, &Value)| match integer(balance)? {
+        Value::Int(balance) => Some((named(account).unwrap_or_else(|| account.clone()), balance)),
+        _ => None,
+    };
+    let mut balances: Vec<_> = match value {
+        Value::Map(map) => map
+            .entries()
+            .iter()
+            .map(|(account, held)| balance((account, held)))
+            .collect::<Option<_>>()?,
+        Value::List(pairs) => pairs
+            .iter()
+            .map(|pair| balance(pair.as_pair()?))
+            .collect::<Option<_>>()?,
+        _ => return None,
+    };
+    balances.sort();
+    Some(balances)
+}
+
+/// `[accounts, total]`
+fn sum(balances: &[(Value, i64)]) -> Value {
+    let total = balances
+        .iter()
+        .fold(0_i64, |total, (_, balance)| total.saturating_add(*balance));
+    let accounts = balances.iter().map(|(account, _)| account.clone()).collect();
+    Value::pair(Value::List(accounts), Value::Int(total))
+}
+
+impl Specification for Bank {
+    common_methods!();
+
+    fn classify(&self, operation: &Operation) -> Result<Option<OpClass>, String> {
+        self.0.check()?;
+        let f = function("bank", FUNCTIONS, operation)?;
+        if f == TRANSFER || operation.outcome != Outcome::Ok {
+            return Ok(None);
+        }
+        let Some(balances) = balances(operation.output) else {
+            return Err("`read` must give each account with its balance, an integer".to_owned());
+        };
+        let overdrawn = balances.iter().find(|(_, balance)| *balance < 0);
+        Ok(Some(match overdrawn {
+            Some((account, balance)) => {
+                let which = Value::pair(account.clone(), Value::Int(*balance));
+                class(OVERDRAWN, which, Value::Null)
+            }
+            None => class(READ, Value::Null, sum(&balances)),
+        }))
+    }
+
+    fn step(&self, state: &Value, class: &OpClass) -> Option<Value> {
+        let is_possible = class.action == READ && (state.is_null() || *state == class.result);
+        is_possible.then(|| class.result.clone())
+    }
+
+    fn describe(&self, operation: &Operation) -> String {
+        let bank = operation
+            .key
+            .map_or(String::new(), |key| format!(" of {}", Name("", Some(key))));
+        match (operation.f, operation.input) {
+            (READ, _) => format!("read all accounts{bank}{}", describe::found(operation)),
+            (_, Value::List(transfer)) if transfer.len() == 3 => format!(
+                "transfer {} from {} to {}{bank}{}",
+                transfer[2],
+                transfer[0],
+                transfer[1],
+                describe::known(operation)
+            ),
+            (_, transfer) => format!(
+                "transfer {}{bank}{}",
+                Quoted(transfer),
+                describe::known(operation)
+            ),
+        }
+    }
+
+    fn describe_state(&self, _: Option<&Value>, state: &Value) -> String {
+        match state.as_pair() {
+            Some((accounts, total)) => format!("{} accounts hold {total} in total", items_of(accounts).len()),
+            None => "nobody has read the accounts".to_owned(),
+        }
+    }
+
+    fn describe_need(&self, class: &OpClass) -> String {
+        match class.result.as_pair() {
+            Some((_, total)) => format!("it read {total} in total"),
+            None => "it read a balance below zero".to_owned(),
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! Transactions that read and write registers.
+//!
+//! | f | value invoked | value completed |
+//! |---|---|---|
+//! | `txn` | a list of `["r", key, null]` and `["w", key, value]` | the same, with the values that were read |
+//!
+//! Initially every register holds null, or the `initial` value; a list of `[key, value]` gives each its own. No value may be
+//! written to a register twice: then `multi-register` fits, which searches. More is said at the top of `transaction.rs`.
+
+use partita_transactions::Objects;
+
+use super::transaction::{Transactions, Writes};
+use crate::specification::{Facts, Model};
+
+pub(crate) const MODEL: Model = Model {
+    name: "rw-register",
+    summary: "transactions that read and write registers; isolation levels",
+    specification: |options| Box::new(Transactions::new(&WRITES, options)),
+};
+
+static WRITES: Writes = Writes {
+    facts: Facts { model: MODEL.name },
+    names: &["w", "write"],
+    effect: |_, written| written.clone(),
+    objects: Objects::Registers,
+};

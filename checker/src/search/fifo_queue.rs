@@ -1,0 +1,520 @@
+//! A search for first-in, first-out queues, whatever is in them how often.
+//!
+//! The items come out in the order in which they went in. So an order of all operations is an order of the items, in
+//! which each is put in after the one before, and seen and taken after the one before. This search finds the items one by
+//! one. What it has to remember is which operations it has used up at either end of the queue, and when that was at the
+//! earliest: of the contents, however long they are, it knows nothing. With c clients there are no more than 2^c such
+//! configurations for each item, while the contents may have come about in as many ways as there are histories.
+//!
+//! - Times: an operation takes effect at the time of its invocation, or when the one before it at its end of the queue
+//!   does, if that is later. Earlier is never worse, but for what finds the queue empty: that is a moment which all that
+//!   goes in later comes after.
+//! - An item that was put in by an operation of unknown outcome matters until the last operation that names it ends.
+//! - Of operations that do the same the first one is used first, if it also ends first. A removal of unknown outcome takes
+//!   whatever is at the front.
+
+use partita_history::Value;
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::hash_table::GrowingMap;
+use super::layout::Layout;
+use super::{Budget, SearchResult};
+use crate::models::collection::{self, Effect};
+use crate::subhistory::{Subhistory, intern};
+
+/// No item.
+const NONE: u32 = u32::MAX;
+/// How many operations may be open at one end.
+const SLOTS_MAX: u32 = 128;
+/// How many times the operations may be listed as open, on average and besides.
+const LISTED: (usize, usize) = (64, 1 << 20);
+
+/// What an operation does at its end of the queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum QueueOp {
+    Put(u32),
+    Take(u32),
+    Peek(u32),
+    FindNothing,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Operation {
+    entry: u32,
+    does: QueueOp,
+    invoked: u32,
+    /// When it must have taken effect, or is of no more use.
+    deadline: u32,
+    may_never_happen: bool,
+    slot: u32,
+}
+
+impl Operation {
+    /// Whether whatever `other` can do first, this one can, too.
+    fn goes_before(&self, other: &Operation) -> bool {
+        self.does == other.does
+            && self.invoked <= other.invoked
+            && (other.may_never_happen || !self.may_never_happen && self.deadline <= other.deadline)
+    }
+}
+
+/// The operations at one end, by their deadlines; and for each, those that are open then.
+#[derive(Debug, Default)]
+struct End {
+    operations: Vec<Operation>,
+    /// For each, how many of it and those after it must happen.
+    due: Vec<usize>,
+    open: Vec<u32>,
+    /// Where the list of each begins and ends.
+    lists: Vec<(usize, usize)>,
+}
+
+impl End {
+    /// None if too many are open at a time.
+    fn new(mut operations: Vec<Operation>) -> Option<End> {
+        operations.sort_by_key(|operation| operation.deadline);
+        let mut by_invocation: Vec<u32> = (0..operations.len() as u32).collect();
+        by_invocation.sort_by_key(|&i| operations[i as usize].invoked);
+        let mut due = vec![0; operations.len() + 1];
+        for (i, operation) in operations.iter().enumerate().rev() {
+            due[i] = due[i + 1] + usize::from(!operation.may_never_happen);
+        }
+        let mut end = End {
+            lists: Vec::with_capacity(operations.len()),
+            operations,
+            due,
+            open: Vec::new(),
+        };
+        let (listed, besides) = LISTED;
+        let listed_max = listed * end.operations.len() + besides;
+        let (mut free, mut slots, mut begun) = (Vec::new(), 0, 0);
+        let mut open: std::collections::BTreeSet<u32> = std::collections::BTreeSet::new();
+        for i in 0..end.operations.len() as u32 {
+            let deadline = end.operations[i as usize].deadline;
+            while let Some(&next) = by_invocation.get(begun)
+                && end.operations[next as usize].invoked <= deadline
+            {
+                let slot = free.pop().unwrap_or_else(|| {
+                    slots += 1;
+                    slots - 1
+                });
+                end.operations[next as usize].slot = slot;
+                open.insert(next);
+                begun += 1;
+            }
+            let from = end.open.len();
+            end.open.extend(&open);
+            end.lists.push((from, end.open.len()));
+            open.remove(&i);
+            free.push(end.operations[i as usize].slot);
+            if slots > SLOTS_MAX || end.open.len() > listed_max {
+                return None;
+            }
+        }
+        Some(end)
+    }
+
+    /// Those that are open when the first ends that is not used.
+    fn open(&self, used: Used) -> impl Iterator<Item = &Operation> {
+        let (from, to) = self.lists.get(used.first as usize).copied().unwrap_or((0, 0));
+        self.open[from..to].iter().map(|&i| &self.operations[i as usize])
+    }
+
+    /// Those that may be the next to take effect and have not.
+    fn next(&self, used: Used) -> impl Iterator<Item = &Operation> {
+        self.open(used).filter(move |operation| !used.has(operation))
+    }
+
+    /// Of these, one of those that do the same, unless several may be the right one.
+    fn choices(&self, used: Used, is_meant: impl Fn(&Operation) -> bool) -> Vec<Operation> {
+        let mut choices: Vec<Operation> = Vec::new();
+        for operation in self.next(used).filter(|operation| is_meant(operation)) {
+            if !choices.iter().any(|other| other.goes_before(operation)) {
+                choices.retain(|other| !operation.goes_before(other));
+                choices.push(*operation);
+            }
+        }
+        choices
+    }
+
+    /// The first that is neither used nor past, at this time; none if it is too late for one that must have happened.
+    fn settle(&self, mut used: Used, now: u32) -> Option<Used> {
+        while let Some(operation) = self.operations.get(used.first as usize) {
+            if used.has(operation) {
+                used.slots &= !(1 << operation.slot);
+            } else if now <= operation.deadline {
+                break;
+            } else if !operation.may_never_happen {
+                return None;
+            }
+            used.first += 1;
+        }
+        Some(used)
+    }
+
+    /// Whether all have taken effect that must.
+    fn is_over(&self, used: Used) -> bool {
+        let happened = self.open(used).filter(|operation| used.has(operation));
+        self.due[used.first as usize] == happened.filter(|operation| !operation.may_never_happen).count()
+    }
+
+    fn deadline(&self, used: Used) -> u32 {
+        self.operations
+            .get(used.first as usize)
+            .map_or(u32::MAX, |operation| operation.deadline)
+    }
+}
+
+/// Which operations of one end are used up: all before the first, and of those that are open when that ends, these.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+struct Used {
+    first: u32,
+    slots: u128,
+}
+
+impl Used {
+    /// Whether one of those that are open is used.
+    fn has(self, operation: &Operation) -> bool {
+        self.slots >> operation.slot & 1 != 0
+    }
+
+    fn with(self, operation: &Operation) -> Used {
+        Used {
+            slots: self.slots | 1 << operation.slot,
+            ..self
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Configuration {
+    puts: Used,
+    outs: Used,
+    /// When something last went in, or the queue was last found empty; and when something last happened at the front.
+    put_at: u32,
+    out_at: u32,
+    /// The item at the front, if it was not taken yet.
+    front: u32,
+    /// How many of the first contents came to the front.
+    initial: u32,
+    removals: u32,
+}
+
+/// An operation takes effect.
+#[derive(Clone, Copy, Debug)]
+struct Event {
+    entry: u32,
+    at: u32,
+    /// None if it removes whatever is there.
+    does: Option<QueueOp>,
+}
+
+impl Operation {
+    fn at(&self, at: u32) -> Event {
+        Event {
+            entry: self.entry,
+            at,
+            does: Some(self.does),
+        }
+    }
+}
+
+/// A configuration on the current path, what led to it, and what may come next.
+struct Frame {
+    events: Vec<Event>,
+    next: Vec<(Configuration, Vec<Event>)>,
+}
+
+struct Queue {
+    puts: End,
+    outs: End,
+    initial: Vec<u32>,
+    /// The removals of unknown outcome, in the order of invocations.
+    removals: Vec<(u32, u32)>,
+}
+
+/// Searches, if not too many operations are open at a time; gives the number of configurations
+/// visited as well. The level of a violation is one up to which there is none.
+pub(crate) fn search(
+    layout: &Layout,
+    ops: Subhistory<'_>,
+    budget: Budget<'_>,
+) -> Option<(SearchResult, u64)> {
+    let queue = Queue::new(ops)?;
+    let start = Configuration {
+        puts: Used::default(),
+        outs: Used::default(),
+        put_at: 0,
+        out_at: 0,
+        front: NONE,
+        initial: 0,
+        removals: 0,
+    };
+    let mut seen: GrowingMap<Configuration, ()> = GrowingMap::new();
+    let mut path: Vec<Frame> = Vec::new();
+    let (mut steps, mut visited, mut furthest) = (0, 0, 0);
+    let mut arrived = queue.settle(start, Vec::new());
+    let level = |furthest: u32| layout.levels.partition_point(|level| level.position < furthest);
+    loop {
+        if let Some((configuration, events)) = arrived {
+            furthest = furthest.max(queue.reached(&configuration));
+            if queue.outs.is_over(configuration.outs) {
+                let order = queue.order(&path, events, &configuration);
+                return Some((SearchResult::Linearizable(Some(order)), visited));
+            }
+            steps += 1;
+            let before = seen.len();
+            seen.get_or_default(configuration);
+            let is_new = seen.len() > before;
+            visited += u64::from(is_new);
+            let frame = (size_of::<Frame>() + 4 * size_of::<(Configuration, Vec<Event>)>()) as u64;
+            if budget.is_spent(steps, visited, || seen.bytes() + path.len() as u64 * frame) {
+                let level = level(furthest).min(layout.levels.len().saturating_sub(1));
+                return Some((SearchResult::Spent { level }, visited));
+            }
+            if is_new {
+                let mut next = queue.next(&configuration);
+                next.reverse();
+                path.push(Frame { events, next });
+            }
+        }
+        arrived = loop {
+            let Some(frame) = path.last_mut() else {
+                let level = level(furthest).min(layout.levels.len().saturating_sub(1));
+                return Some((SearchResult::Violation { level }, visited));
+            };
+            match frame.next.pop() {
+                Some(next) => break Some(next),
+                None => drop(path.pop()),
+            }
+        };
+    }
+}
+
+impl Queue {
+    fn new(ops: Subhistory<'_>) -> Option<Queue> {
+        let entries = ops.entries;
+        let initial = collection::items(&ops.specification.initial());
+        let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
+        let mut number = |item| intern(&mut numbers, item);
+        let initial: Vec<u32> = initial.iter().map(&mut number).collect();
+        let does: Vec<Option<QueueOp>> = (0..entries.len())
+            .map(|at| match collection::effect(ops.class(at)) {
+                Effect::Put(item) => Some(QueueOp::Put(number(item))),
+                Effect::Take(item) => Some(QueueOp::Take(number(item))),
+                Effect::Peek(item) => Some(QueueOp::Peek(number(item))),
+                Effect::Empty => Some(QueueOp::FindNothing),
+                Effect::Remove => None,
+            })
+            .collect();
+        // When each item is named for the last time, and anything is.
+        let mut last: FxHashMap<u32, u32> = FxHashMap::default();
+        let mut end = 0;
+        for (does, entry) in does.iter().zip(entries) {
+            let Some(deadline) = entry.deadline else { continue };
+            if let Some(QueueOp::Take(item) | QueueOp::Peek(item)) = does {
+                let last = last.entry(*item).or_default();
+                *last = deadline.max(*last);
+            }
+            end = deadline.max(end);
+        }
+        let (mut puts, mut outs, mut removals) = (Vec::new(), Vec::new(), Vec::new());
+        for ((i, entry), does) in (0..).zip(entries).zip(does) {
+            let Some(does) = does else {
+                removals.push((entry.invoked, i));
+                continue;
+            };
+            let of_use = match does {
+                QueueOp::Put(item) => last.get(&item).copied(),
+                QueueOp::Take(_) => Some(end),
+                QueueOp::Peek(_) | QueueOp::FindNothing => None,
+            };
+            let Some(deadline) = entry.deadline.or(of_use.filter(|&end| entry.invoked <= end)) else {
+                continue;
+            };
+            let operation = Operation {
+                entry: i,
+                does,
+                invoked: entry.invoked,
+                deadline,
+                may_never_happen: entry.deadline.is_none(),
+                slot: 0,
+            };
+            match does {
+                QueueOp::Put(_) => puts.push(operation),
+                _ => outs.push(operation),
+            }
+        }
+        Some(Queue {
+            puts: End::new(puts)?,
+            outs: End::new(outs)?,
+            initial,
+            removals,
+        })
+    }
+
+    /// Until when all that ended has taken effect.
+    fn reached(&self, configuration: &Configuration) -> u32 {
+        let (puts, outs) = (&self.puts, &self.outs);
+        puts.deadline(configuration.puts)
+            .min(outs.deadline(configuration.outs))
+    }
+
+    /// Lets take effect what can do so at no cost; none if it is too late for something.
+    fn settle(
+        &self,
+        mut configuration: Configuration,
+        mut events: Vec<Event>,
+    ) -> Option<(Configuration, Vec<Event>)> {
+        loop {
+            let is_empty =
+                configuration.front == NONE && configuration.initial as usize == self.initial.len();
+            if is_empty {
+                // Whatever happens next at the front comes after the next item, or finds nothing.
+                configuration.out_at = configuration.out_at.max(configuration.put_at);
+            }
+            let Configuration { put_at, out_at, .. } = configuration;
+            configuration.puts = self.puts.settle(configuration.puts, put_at)?;
+            configuration.outs = self.outs.settle(configuration.outs, out_at)?;
+            let seen = match configuration.front {
+                NONE if is_empty && out_at == put_at => QueueOp::FindNothing,
+                NONE => break,
+                item => QueueOp::Peek(item),
+            };
+            let is_free = |operation: &&Operation| operation.does == seen && operation.invoked <= out_at;
+            let Some(free) = self.outs.next(configuration.outs).find(is_free) else {
+                break;
+            };
+            configuration.outs = configuration.outs.with(free);
+            events.push(free.at(out_at));
+        }
+        Some((configuration, events))
+    }
+
+    /// What may come next, the likeliest first.
+    fn next(&self, configuration: &Configuration) -> Vec<(Configuration, Vec<Event>)> {
+        let mut next = Vec::new();
+        let mut add = |configuration, events: Vec<Event>| next.extend(self.settle(configuration, events));
+        let outs = |is_meant: &dyn Fn(QueueOp) -> bool| {
+            self.outs
+                .choices(configuration.outs, |operation| is_meant(operation.does))
+        };
+        let mut removal = None;
+        if let Some(&(invoked, entry)) = self.removals.get(configuration.removals as usize) {
+            removal = Some((invoked, entry)).filter(|_| invoked <= self.outs.deadline(configuration.outs));
+        }
+        if configuration.front != NONE {
+            let item = configuration.front;
+            for operation in outs(&|does| matches!(does, QueueOp::Take(of) | QueueOp::Peek(of) if of == item))
+            {
+                let at = configuration.out_at.max(operation.invoked);
+                let front = match operation.does {
+                    QueueOp::Take(_) => NONE,
+                    _ => item,
+                };
+                let after = Configuration {
+                    outs: configuration.outs.with(&operation),
+                    out_at: at,
+                    front,
+                    ..*configuration
+                };
+                add(after, vec![operation.at(at)]);
+            }
+            if let Some((invoked, entry)) = removal {
+                let at = configuration.out_at.max(invoked);
+                let after = Configuration {
+                    out_at: at,
+                    front: NONE,
+                    removals: configuration.removals + 1,
+                    ..*configuration
+                };
+                let does = None;
+                add(after, vec![Event { entry, at, does }]);
+            }
+        } else if let Some(&item) = self.initial.get(configuration.initial as usize) {
+            let after = Configuration {
+                front: item,
+                initial: configuration.initial + 1,
+                ..*configuration
+            };
+            add(after, Vec::new());
+        } else {
+            // Somebody has to be there for it.
+            let is_wanted = |item: u32| {
+                let mut outs = self.outs.next(configuration.outs);
+                removal.is_some()
+                    || outs.any(
+                        |operation| matches!(operation.does, QueueOp::Take(of) | QueueOp::Peek(of) if of == item),
+                    )
+            };
+            let is_wanted =
+                |operation: &Operation| matches!(operation.does, QueueOp::Put(item) if is_wanted(item));
+            for operation in self.puts.choices(configuration.puts, is_wanted) {
+                let QueueOp::Put(item) = operation.does else {
+                    continue;
+                };
+                let at = configuration.put_at.max(operation.invoked);
+                let after = Configuration {
+                    puts: configuration.puts.with(&operation),
+                    put_at: at,
+                    out_at: configuration.out_at.max(at),
+                    front: item,
+                    ..*configuration
+                };
+                add(after, vec![operation.at(at)]);
+            }
+            for operation in outs(&|does| does == QueueOp::FindNothing) {
+                let at = configuration
+                    .out_at
+                    .max(configuration.put_at)
+                    .max(operation.invoked);
+                let after = Configuration {
+                    outs: configuration.outs.with(&operation),
+                    put_at: at,
+                    out_at: at,
+                    ..*configuration
+                };
+                add(after, vec![operation.at(at)]);
+            }
+        }
+        // What may never have happened, and would be next to be of no more use, may be left out.
+        for (end, used, is_put) in [
+            (&self.puts, configuration.puts, true),
+            (&self.outs, configuration.outs, false),
+        ] {
+            if let Some(operation) = end.operations.get(used.first as usize)
+                && operation.may_never_happen
+            {
+                let mut after = *configuration;
+                *(if is_put { &mut after.puts } else { &mut after.outs }) = used.with(operation);
+                add(after, Vec::new());
+            }
+        }
+        next
+    }
+
+    /// All operations in order: by time, those that put something in first, unless the queue was found empty in between.
+    fn order(&self, path: &[Frame], last: Vec<Event>, end: &Configuration) -> Vec<u32> {
+        let mut used = FxHashSet::default();
+        let mut times_empty = 0;
+        let mut order: Vec<(u32, u32, bool, usize, u32)> = Vec::new();
+        for event in path.iter().flat_map(|frame| &frame.events).chain(&last) {
+            let is_put = matches!(event.does, Some(QueueOp::Put(_)));
+            used.insert(event.entry);
+            order.push((times_empty, event.at, !is_put, order.len(), event.entry));
+            times_empty += u32::from(event.does == Some(QueueOp::FindNothing));
+        }
+        // What nobody took or saw went in last.
+        let rest = self.puts.operations[end.puts.first as usize..].iter();
+        let mut rest: Vec<&Operation> = rest
+            .filter(|operation| !operation.may_never_happen && !used.contains(&operation.entry))
+            .collect();
+        rest.sort_by_key(|operation| operation.invoked);
+        for operation in rest {
+            let at = end.put_at.max(operation.invoked);
+            order.push((times_empty, at, false, order.len(), operation.entry));
+        }
+        order.sort_unstable();
+        order.into_iter().map(|(.., entry)| entry).collect()
+    }
+}

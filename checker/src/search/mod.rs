@@ -1,0 +1,103 @@
+//! The two searches of the configuration graph, and what they find.
+
+mod bitset;
+mod breadth_first;
+mod configuration_graph;
+mod crashed_counts;
+mod depth_first;
+pub(crate) mod fifo_queue;
+mod hash_table;
+pub(crate) mod layout;
+mod lookahead;
+mod transition_cache;
+
+use self::configuration_graph::Graph;
+use self::layout::Layout;
+use self::lookahead::Lookahead;
+use self::transition_cache::Transitions;
+use crate::subhistory::Subhistory;
+
+/// How many steps are made between two looks at the caller's stop and at the memory.
+const STOP_INTERVAL: u64 = 1024;
+
+/// Of the configurations that were visited before, one of so many counts as visited again.
+pub(crate) const SEEN_AGAIN: u64 = 4;
+
+/// What a search may spend.
+#[derive(Clone, Copy)]
+pub(crate) struct Budget<'a> {
+    pub(crate) configurations: u64,
+    pub(crate) bytes: u64,
+    pub(crate) stop: &'a (dyn Fn() -> bool + Sync),
+}
+
+impl Budget<'_> {
+    /// Whether the search must end, after so many steps (counted from 1) and configurations.
+    pub(crate) fn is_spent(&self, steps: u64, visited: u64, bytes: impl Fn() -> u64) -> bool {
+        visited > self.configurations || steps % STOP_INTERVAL == 1 && (bytes() > self.bytes || (self.stop)())
+    }
+}
+
+/// What a search found.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum SearchResult {
+    /// A linearization, as entries in order, if the search keeps it.
+    Linearizable(Option<Vec<u32>>),
+    /// There is none: the return at this level is the first that no configuration gets past.
+    Violation {
+        /// Index into [`Layout::levels`].
+        level: usize,
+    },
+    /// The budget was spent; all returns before this level can be got past.
+    Spent {
+        /// Index into [`Layout::levels`].
+        level: usize,
+    },
+}
+
+/// Which search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Strategy {
+    /// Finds linearizations fast, and remembers every configuration.
+    DepthFirst {
+        /// With [`Lookahead`], or by the model's [`SpecialSearch`] search, if it has one: the level of a violation is then only one up to
+        /// which there is none.
+        foresight: bool,
+    },
+    /// Visits all configurations of a level, and remembers only those.
+    BreadthFirst,
+}
+
+/// A search for the objects of one model, which gives what [`run`] does; none if it can't search this history.
+pub(crate) type SpecialSearch = fn(&Layout, Subhistory<'_>, Budget<'_>) -> Option<(SearchResult, u64)>;
+
+/// Searches the operations that `problem` lays out; also returns the number of configurations visited.
+pub(crate) fn run(
+    order: Strategy,
+    layout: &Layout,
+    ops: Subhistory<'_>,
+    special: Option<SpecialSearch>,
+    budget: Budget<'_>,
+) -> (SearchResult, u64) {
+    let foresight = order == Strategy::DepthFirst { foresight: true };
+    if foresight && let Some(found) = special.and_then(|search| search(layout, ops, budget)) {
+        return found;
+    }
+    let mut graph = Graph::new(layout, Transitions::new(ops.specification, ops.classes));
+    if foresight {
+        graph.lookahead = Lookahead::new(layout, ops);
+    }
+    macro_rules! with_mask {
+        ($mask:ty) => {
+            match order {
+                Strategy::DepthFirst { .. } => depth_first::search::<$mask>(&mut graph, budget),
+                Strategy::BreadthFirst => breadth_first::search::<$mask>(&mut graph, budget),
+            }
+        };
+    }
+    match layout.slots {
+        0..=64 => with_mask!(u64),
+        65..=128 => with_mask!(u128),
+        _ => with_mask!(Box<[u64]>),
+    }
+}

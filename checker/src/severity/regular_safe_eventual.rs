@@ -1,0 +1,114 @@
+//! Guarantees that speak of each read by itself, or of the last ones: regular, safe, eventual. They are decided
+//! whether or not values are repeated.
+
+use std::collections::BTreeMap;
+
+use super::read_origin::Origin;
+use super::register_history::{RegisterHistory, RegisterOp};
+use crate::prose::{client_via, list};
+use crate::verdict::severity::Holds;
+
+/// No operation found what had certainly been overwritten before it began, or what nothing can have left yet.
+pub(super) fn regular(register: &RegisterHistory<'_>, origins: &[Origin]) -> Holds {
+    first_wrong(register, origins, |_| true)
+}
+
+/// The same, for operations that overlap no other write.
+pub(super) fn safe(register: &RegisterHistory<'_>, origins: &[Origin]) -> Holds {
+    let mutators = || register.ops.iter().filter(|op| op.step.produces().is_some());
+    let mut begins: Vec<u32> = mutators().map(|op| op.invoked).collect();
+    let mut ends: Vec<u32> = mutators().map(|op| op.deadline).collect();
+    begins.sort_unstable();
+    ends.sort_unstable();
+    first_wrong(register, origins, |op| {
+        let begun = begins.partition_point(|&begin| begin < op.deadline);
+        let over = ends.partition_point(|&end| end < op.invoked);
+        // A compare-and-set overlaps itself.
+        begun - over == usize::from(op.step.produces().is_some())
+    })
+}
+
+fn first_wrong(
+    register: &RegisterHistory<'_>,
+    origins: &[Origin],
+    counts: impl Fn(&RegisterOp) -> bool,
+) -> Holds {
+    for (i, (op, origin)) in (0..).zip(register.ops.iter().zip(origins)) {
+        let Some(value) = op
+            .step
+            .requires()
+            .filter(|_| *origin != Origin::Possible && counts(op))
+        else {
+            continue;
+        };
+        let found = format!(
+            "{} found {}",
+            client_via(register.recorded(op)),
+            register.name(value)
+        );
+        return match *origin {
+            Origin::Overwritten {
+                writer, overwriter, ..
+            } => Holds::No {
+                operations: register.ids(writer.into_iter().chain([overwriter, i])),
+                why: format!(
+                    "{found}, which {} had certainly overwritten",
+                    client_via(register.recorded(&register.ops[overwriter as usize]))
+                ),
+            },
+            Origin::Nowhere | Origin::Possible => Holds::No {
+                operations: register.ids([i]),
+                why: format!("{found}, which nothing had written yet"),
+            },
+        };
+    }
+    Holds::Yes
+}
+
+/// The last reads of all clients after the last write was over agree.
+pub(super) fn eventual(register: &RegisterHistory<'_>) -> Holds {
+    let mutators = || register.ops.iter().filter(|op| op.step.produces().is_some());
+    let quiet = mutators()
+        .filter(|op| !op.is_pending())
+        .map(|op| op.deadline)
+        .max();
+    let mut last: BTreeMap<u32, u32> = BTreeMap::new();
+    for (i, op) in (0..).zip(&register.ops) {
+        let is_read = op.step.requires().is_some() && !op.is_pending();
+        if is_read && quiet.is_none_or(|quiet| op.invoked > quiet) {
+            last.insert(op.session, i);
+        }
+    }
+    let value = |i: u32| register.ops[i as usize].step.requires();
+    let mut reads = last.values().copied();
+    let Some(first) = reads.next().filter(|_| last.len() > 1) else {
+        return Holds::NotKnown {
+            why: "fewer than two clients read after the last write had ended".to_owned(),
+        };
+    };
+    let Some(other) = reads.find(|&read| value(read) != value(first)) else {
+        return Holds::Yes;
+    };
+    if mutators().any(RegisterOp::is_pending) {
+        return Holds::NotKnown {
+            why: "the last reads differ, but a write of unknown outcome may have taken effect between them"
+                .to_owned(),
+        };
+    }
+    let describe: Vec<String> = [first, other]
+        .into_iter()
+        .map(|read| {
+            let seen = value(read)
+                .map(|value| register.name(value).to_string())
+                .unwrap_or_default();
+            format!(
+                "{} last read {seen}",
+                client_via(register.recorded(&register.ops[read as usize]))
+            )
+        })
+        .collect();
+    Holds::No {
+        operations: register.ids([first, other]),
+        why: format!("after all writes had ended, {}", list(&describe)),
+    }
+}

@@ -1,0 +1,162 @@
+//! What a check assumes, and how much it may spend.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use partita_history::Value;
+use partita_transactions::Level;
+
+/// What a `fail`ed operation with a precondition, such as a compare-and-set, says.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum FailMeaning {
+    /// It did not happen, and nothing else is known (as in Knossos).
+    #[default]
+    Dropped,
+    /// It also proves that the precondition did not hold at some moment while it ran (as in Porcupine's etcd
+    /// model).
+    Observed,
+}
+
+/// What a completed read of null says.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum NilReads {
+    /// The value was null.
+    #[default]
+    Exact,
+    /// Nothing (as in Knossos, where null stands for "not known").
+    Any,
+}
+
+/// What was there before the first operation.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum InitialState {
+    /// Every object started as [`Options::initial`] says. If that is null, transactions may still find what nobody wrote,
+    /// as long as all agree on it; [`InitialState::nothing`] rules that out.
+    #[default]
+    Same,
+    /// The objects of these keys started as these values, and all others as [`Options::initial`] says.
+    Each(BTreeMap<Value, Value>),
+    /// Nobody knows, as when a system was used before: each object held something, and all operations agree on what.
+    Any,
+}
+
+impl InitialState {
+    /// It is known that no key held anything, as in a test that makes its own keys.
+    pub fn nothing() -> InitialState {
+        InitialState::Each(BTreeMap::new())
+    }
+}
+
+/// What decides whether there is a linearization.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Engine {
+    /// A monitor where one applies, otherwise the search.
+    #[default]
+    Auto,
+    /// Monitors alone: near-linear, and [`crate::Verdict::Unknown`] where none applies.
+    Monitor,
+    /// The search alone.
+    Search,
+}
+
+/// What a check assumes, and how much it may spend.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Options {
+    /// The state before the first operation; null stands for the model's own.
+    pub initial: Value,
+    /// Whether all objects started so.
+    pub before: InitialState,
+    /// The meaning of `fail`.
+    pub fail: FailMeaning,
+    /// The meaning of a read of null.
+    pub nil_reads: NilReads,
+    /// What decides.
+    pub engine: Engine,
+    /// How many configurations may be visited for one key.
+    pub configurations_max: u64,
+    /// How much memory, in bytes, all searches that run at a time may fill together, apart from the history itself.
+    pub memory_bytes_max: u64,
+    /// Whether one violation is enough: as soon as there is one, the keys with fewer operations than its own are
+    /// given up, and their verdict is unknown.
+    pub first_violation_only: bool,
+    /// How many violations are explained in full; further ones are only counted.
+    pub explained_max: usize,
+    /// The isolation level that decides the verdict on transactions. Other histories have none.
+    pub consistency: Level,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Options {
+            initial: Value::Null,
+            before: InitialState::Same,
+            fail: FailMeaning::Dropped,
+            nil_reads: NilReads::Exact,
+            engine: Engine::Auto,
+            configurations_max: u64::MAX,
+            memory_bytes_max: 2 << 30,
+            first_violation_only: false,
+            explained_max: 5,
+            consistency: Level::StrictSerializable,
+        }
+    }
+}
+
+impl Options {
+    /// What is assumed of the object of one key.
+    pub(crate) fn of_key(&self, key: Option<&Value>) -> Cow<'_, Options> {
+        match (&self.before, key) {
+            (InitialState::Each(each), Some(key)) if each.contains_key(key) => {
+                Cow::Owned(self.starting_as(each[key].clone()))
+            }
+            _ => Cow::Borrowed(self),
+        }
+    }
+
+    /// The same, but for how objects start.
+    pub(crate) fn starting_as(&self, initial: Value) -> Options {
+        Options {
+            initial,
+            before: InitialState::Same,
+            ..self.clone()
+        }
+    }
+
+    /// The assumptions in words, for the report.
+    pub(crate) fn assumptions(&self) -> Vec<String> {
+        let initial = match (&self.before, &self.initial) {
+            (InitialState::Any, _) => {
+                "nobody knows what each object held before the first operation, but all operations must agree on it"
+                    .to_owned()
+            }
+            (_, Value::Null) => "every object starts in the model's own initial state".to_owned(),
+            (_, value) => format!("every object starts as {value}"),
+        };
+        let initial = match &self.before {
+            InitialState::Each(each) if !each.is_empty() => {
+                format!("{initial}, except for {} whose state was given", each.len())
+            }
+            _ => initial,
+        };
+        let fail = match self.fail {
+            FailMeaning::Dropped => {
+                "a failed operation had no effect, and proves nothing else unless it recorded what it saw"
+            }
+            FailMeaning::Observed => {
+                "a failed operation had no effect; if it had a precondition (a compare-and-set, an acquisition, a \
+                 removal), the precondition was false at some moment while it ran"
+            }
+        };
+        let nil = match self.nil_reads {
+            NilReads::Exact => "a read of null found null",
+            NilReads::Any => "a read of null proves nothing",
+        };
+        vec![
+            initial,
+            fail.to_owned(),
+            nil.to_owned(),
+            "an operation of unknown outcome may take effect at any moment after its invocation, or never"
+                .to_owned(),
+        ]
+    }
+}

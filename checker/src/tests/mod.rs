@@ -1,0 +1,49 @@
+//! The engine against the exhaustive oracle, on random histories and on recorded ones.
+
+mod collections;
+mod corpora;
+mod custom_generator;
+mod differential;
+mod explanations;
+mod initial_states;
+mod model_generator;
+mod models;
+mod monitors;
+mod online;
+mod parallel;
+mod register_anomalies;
+mod register_generator;
+mod scale;
+mod simple_cases;
+mod sweeps;
+mod sweeps_long;
+
+use crate::engine::Algorithms;
+use crate::registry::{self, ALL, Registration};
+use crate::specification::{Engine, Model, Specification};
+
+/// Somewhat more random histories than the mutation tests ask for (checker/README.md).
+pub(crate) const ENOUGH: u64 = 5_000;
+
+/// How many random histories a test judges: `normally`, unless `PARTITA_HISTORIES` asks for another number.
+pub(crate) fn histories(normally: u64) -> u64 {
+    match std::env::var("PARTITA_HISTORIES") {
+        Ok(number) => number.parse().expect("PARTITA_HISTORIES is a number"),
+        Err(_) => normally,
+    }
+}
+
+/// The models that a random history of a few values is good enough for. Transactions write no value twice.
+pub(crate) fn without_levels() -> impl Iterator<Item = &'static Model> + Clone {
+    ALL.iter().filter(|model| !model.has_levels())
+}
+
+/// What the registry has for a built-in specification.
+pub(crate) fn registration(specification: &dyn Specification) -> &'static Registration {
+    registry::named(specification.facts().model)
+}
+
+/// All algorithms of a built-in specification.
+pub(crate) fn algorithms(specification: &dyn Specification) -> Algorithms {
+    registration(specification).algorithms(Engine::Auto)
+}

@@ -1,0 +1,210 @@
+//! Which top-level modules of a crate use which others, read from its source.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// For each top-level module, the others that it uses, each with a file in which it does.
+pub(super) type Imports = BTreeMap<String, BTreeMap<String, String>>;
+
+/// The imports of a crate, from the text of each file by its path below `src/`. Tests may use everything, and are left out.
+pub(super) fn imports(files: &BTreeMap<String, String>) -> Imports {
+    let files = files.iter().filter(|(name, _)| !name.contains("tests"));
+    let files: BTreeMap<&str, Vec<&str>> = files.map(|(name, text)| (name.as_str(), tokens(text))).collect();
+    let is_root = |name: &str| matches!(name, "lib.rs" | "main.rs");
+    let modules: BTreeSet<&str> = files
+        .keys()
+        .filter(|name| !is_root(name))
+        .map(|name| module(name)[0])
+        .collect();
+
+    // What a name at the root stands for: `crate::Verdict` is `verdict`, and an inline facade is all that it re-exports.
+    let mut exported: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (_, tokens) in files.iter().filter(|(name, _)| is_root(name)) {
+        let (mut depth, mut facade) = (0, None);
+        for (at, &token) in tokens.iter().enumerate() {
+            match token {
+                "{" => depth += 1,
+                "}" => depth -= 1,
+                "mod" if depth == 0 => facade = Some(tokens[at + 1]),
+                "use" => {
+                    for (path, name) in paths(&tokens[at + 1..]).0 {
+                        let from = path
+                            .iter()
+                            .find(|part| !matches!(**part, "crate" | "self" | "super"));
+                        let name = facade.filter(|_| depth > 0).unwrap_or(name);
+                        exported
+                            .entry(name)
+                            .or_default()
+                            .extend(from.and_then(|from| modules.get(from)));
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    let mut imports: Imports = modules
+        .iter()
+        .map(|&module| (module.to_owned(), BTreeMap::new()))
+        .collect();
+    for (name, tokens) in files.iter().filter(|(name, _)| !is_root(name)) {
+        let own = module(name);
+        let starts =
+            (1..tokens.len()).filter(|&at| matches!(tokens[at], "crate" | "super") && tokens[at - 1] != "::");
+        for (path, _) in starts.flat_map(|at| paths(&tokens[at..]).0) {
+            let up = path.iter().take_while(|part| **part == "super").count();
+            let first = match path[0] {
+                "crate" => path.get(1),
+                _ => path.get(up).filter(|_| up >= own.len()),
+            };
+            let used = match first {
+                Some(&"*") => modules.clone(),
+                Some(first) if modules.contains(first) => BTreeSet::from([*first]),
+                Some(first) => exported.get(first).cloned().unwrap_or_default(),
+                None => continue,
+            };
+            let others = used.into_iter().filter(|used| *used != own[0]);
+            let found = imports.get_mut(own[0]).unwrap();
+            found.extend(others.map(|used| (used.to_owned(), (*name).to_owned())));
+        }
+    }
+    imports
+}
+
+/// The groups of modules that use each other, directly or through others: each as its names in order, separated by spaces.
+pub(super) fn cycles(imports: &Imports) -> BTreeSet<String> {
+    let reachable = |from: &str| {
+        let (mut seen, mut open) = (BTreeSet::new(), vec![from.to_owned()]);
+        while let Some(module) = open.pop() {
+            open.extend(
+                imports[&module]
+                    .keys()
+                    .filter(|&used| seen.insert(used.clone()))
+                    .cloned(),
+            );
+        }
+        seen
+    };
+    let reached: BTreeMap<&String, BTreeSet<String>> =
+        imports.keys().map(|from| (from, reachable(from))).collect();
+    let group = |(from, to): (&&String, &BTreeSet<String>)| {
+        let both_ways: Vec<&str> = to
+            .iter()
+            .filter(|other| reached[other].contains(*from))
+            .map(String::as_str)
+            .collect();
+        both_ways.join(" ")
+    };
+    reached
+        .iter()
+        .map(group)
+        .filter(|group| !group.is_empty())
+        .collect()
+}
+
+/// The path of the module in this file.
+fn module(file: &str) -> Vec<&str> {
+    file.trim_end_matches(".rs")
+        .trim_end_matches("/mod")
+        .split('/')
+        .collect()
+}
+
+/// The words and punctuation of a file, without comments, strings and the unit tests at its end.
+fn tokens(text: &str) -> Vec<&str> {
+    let mut rest = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+    let mut tokens = Vec::new();
+    while let Some(first) = rest.chars().next() {
+        let until = |from: usize, end: &str| {
+            rest[from..]
+                .find(end)
+                .map_or(rest.len(), |at| from + at + end.len())
+        };
+        let word = rest
+            .find(|c: char| !c.is_alphanumeric() && c != '_')
+            .unwrap_or(rest.len());
+        let hashes = rest[word..].len() - rest[word..].trim_start_matches('#').len();
+        let (length, is_code) = if rest.starts_with("//") {
+            (until(0, "\n"), false)
+        } else if matches!(&rest[..word], "r" | "br") && rest[word + hashes..].starts_with('"') {
+            (
+                until(word + hashes + 1, &format!("\"{}", "#".repeat(hashes))),
+                false,
+            )
+        } else if let Some(quote) = ["'\"'", "'\\\"'"].iter().find(|quote| rest.starts_with(**quote)) {
+            (quote.len(), false)
+        } else if first == '"' {
+            let mut is_escaped = true;
+            let end = rest.find(|c| {
+                let is_end = c == '"' && !is_escaped;
+                is_escaped = c == '\\' && !is_escaped;
+                is_end
+            });
+            (end.expect("a string ends") + 1, false)
+        } else if rest.starts_with("::") {
+            (2, true)
+        } else {
+            (word.max(first.len_utf8()), !first.is_whitespace())
+        };
+        tokens.extend(is_code.then(|| &rest[..length]));
+        rest = &rest[length..];
+    }
+    tokens
+}
+
+/// The paths that these tokens begin with, groups expanded, each with the name that it gets; and how many tokens that took.
+fn paths<'a>(tokens: &[&'a str]) -> (Vec<(Vec<&'a str>, &'a str)>, usize) {
+    match tokens {
+        ["{", ..] => {
+            let (mut all, mut at) = (Vec::new(), 1);
+            while tokens[at] != "}" {
+                let (found, length) = paths(&tokens[at..]);
+                all.extend(found);
+                at += length + usize::from(tokens[at + length] == ",");
+            }
+            (all, at + 1)
+        }
+        [first, "::", rest @ ..] => {
+            let (mut found, length) = paths(rest);
+            found.iter_mut().for_each(|(path, _)| path.insert(0, first));
+            (found, length + 2)
+        }
+        [last, "as", name, ..] => (vec![(vec![*last], *name)], 3),
+        _ => (vec![(vec![tokens[0]], tokens[0])], 1),
+    }
+}
+
+#[test]
+fn imports_are_found_however_they_are_written() {
+    let files = [
+        (
+            "lib.rs",
+            "pub use c::{One, Two as Other}; pub mod facade { pub use crate::d::X; }",
+        ),
+        ("a.rs", "use crate::{b::{self, X}, Other};"),
+        (
+            "b/mod.rs",
+            "// crate::a\nconst X: (char, &str) = ('\"', \"\\\" crate::a\");",
+        ),
+        ("b/inner.rs", "use super::a; fn f() { super::super::c::f() }"),
+        ("b/tests.rs", "use crate::a;"),
+        (
+            "c.rs",
+            "use crate::facade::X;\n#[cfg(test)]\nmod tests { use crate::a; }",
+        ),
+        (
+            "d.rs",
+            "pub(super) use super::b::X; const Y: &str = r#\"\"crate::a\"#;",
+        ),
+    ];
+    let imports = imports(
+        &files
+            .map(|(name, text)| (name.to_owned(), text.to_owned()))
+            .into(),
+    );
+    let arrows: Vec<String> = imports
+        .iter()
+        .flat_map(|(from, used)| used.keys().map(move |to| format!("{from}>{to}")))
+        .collect();
+    assert_eq!(arrows, ["a>b", "a>c", "b>c", "c>d", "d>b"]);
+    assert_eq!(cycles(&imports), BTreeSet::from(["b c d".to_owned()]));
+}
