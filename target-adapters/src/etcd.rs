@@ -3,13 +3,13 @@
 //! `etcd-leased` attaches every key that is written to a lease, which is kept alive.
 
 mod administrator;
-mod answers;
+mod errors;
 pub(crate) mod joining;
 mod lease;
 mod members;
 mod observer;
-mod release;
 mod transactions;
+mod upgrades;
 
 use std::io;
 use std::net::IpAddr;
@@ -27,9 +27,9 @@ use self::administrator::EtcdAdministrator;
 use self::lease::{Kept, Lease};
 use self::members::peer_url;
 use self::observer::EtcdObserver;
-use crate::accounts::{self, Accounts};
+use crate::bank_client::{self, Accounts};
+use crate::executable;
 use crate::http::{self, NoAnswer};
-use crate::program;
 use crate::{
     Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, Compatibility, Completion,
     Node, Observer, Options, Program, Reads, Request, Start, Target,
@@ -106,7 +106,7 @@ impl Target for Etcd {
             // If the lease ended, nobody could tell whether what was written depends on what was lost by that.
             _ if self.is_leased => &[],
             "multi-register" | "multi-list" => &["txn"],
-            accounts::OBJECT => accounts::FUNCTIONS,
+            bank_client::OBJECT => bank_client::FUNCTIONS,
             _ => &[],
         }
     }
@@ -121,12 +121,12 @@ impl Target for Etcd {
     }
 
     fn compatibility(&self, from: &Program, to: &Program) -> Compatibility {
-        release::compatibility(from, to)
+        upgrades::compatibility(from, to)
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
         let path = options.binary.as_deref().unwrap_or(Path::new("etcd"));
-        program::ask(path, "etcd", PACKAGE, |text| {
+        executable::ask(path, "etcd", PACKAGE, |text| {
             let version = text
                 .lines()
                 .find_map(|line| line.strip_prefix("etcd Version: "))?;
@@ -208,7 +208,7 @@ impl Target for Etcd {
             lease: self.lease(),
         };
         Ok(match options.object {
-            accounts::OBJECT => Box::new(Accounts::new(client, options.timeout)),
+            bank_client::OBJECT => Box::new(Accounts::new(client, options.timeout)),
             _ => Box::new(client),
         })
     }
@@ -427,7 +427,7 @@ fn complete(request: Request<'_>, answer: &Answer) -> Completion {
 
 fn refuse(request: Request<'_>, status: u16, answer: &Answer) -> Completion {
     let text = answer.refusal();
-    match answers::refusal(text) {
+    match errors::refusal(text) {
         Some(why) => Completion::refused(request, format!("{text} ({why})")),
         None => Completion::unknown(request, format!("HTTP {status} {text}")),
     }

@@ -4,18 +4,19 @@
 //! Each adapter decides what an answer or error says about an operation ([`Completion`]). It has a table of errors that
 //! certainly had no effect; after any other error the outcome is unknown (`info`).
 
-mod accounts;
-mod defined;
+mod bank_client;
+mod definition;
+mod deprecated;
+mod drop_root;
 mod etcd;
+mod executable;
 mod http;
 mod maelstrom;
 mod mariadb;
+mod micro_ops;
 mod nats;
-mod ordinary;
-mod own;
-mod parts;
+mod partita_servers;
 mod postgres;
-mod program;
 mod redis;
 mod tcp;
 mod zookeeper;
@@ -23,21 +24,19 @@ mod zookeeper;
 use std::path::Path;
 
 pub use partita_target::{
-    Administrator, BoxFuture, Capability, Carried, Change, Changed, Checksum, Client, ClientError,
-    ClientOptions, ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES,
-    Downgrade, FaultCommands, MESSAGES, Node, Observer, Options, Program, Reads, Remark, Request,
-    RunDefaults, Start, Status, Surroundings, Target,
+    Administrator, BoxFuture, Capability, Change, Changed, Checksum, Client, ClientError, ClientOptions,
+    ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES, Downgrade,
+    FaultCommands, MESSAGES, Node, Observer, Options, ProcessEnv, Program, Reads, RecordedMessage, Remark,
+    Request, RunDefaults, Start, Status, Target,
 };
 
+pub use deprecated::*;
 pub use etcd::joining::Joining as EtcdJoining;
-/// The earlier name of [`Capability`], which keeps working.
-#[doc(hidden)]
-pub use partita_target::Capability as Matter;
 
 use partita_protocols::ProtocolKind;
 
 /// All targets: our own servers, one for each protocol, and others.
-pub static ALL: &[&dyn Target] = &own::and::<{ ProtocolKind::ALL.len() + OTHERS.len() }>(OTHERS);
+pub static ALL: &[&dyn Target] = &partita_servers::and::<{ ProtocolKind::ALL.len() + OTHERS.len() }>(OTHERS);
 
 /// The systems that others made.
 static OTHERS: &[&dyn Target] = &[
@@ -64,7 +63,7 @@ pub fn find(name: &str) -> Option<&'static dyn Target> {
 /// # Errors
 /// When something is wrong with the file: what, and in which line.
 pub fn read(definition: &Path) -> Result<&'static dyn Target, String> {
-    defined::target(definition)
+    definition::target(definition)
 }
 
 /// Whether this is the path of a definition file, and not the name of a target.

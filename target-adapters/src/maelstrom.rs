@@ -7,12 +7,12 @@
 
 mod bridge;
 mod client;
+mod diagnostics;
 mod errors;
-mod log;
 mod message;
+mod message_log;
 mod observer;
 mod peers;
-mod remarks;
 mod services;
 
 use std::io;
@@ -22,11 +22,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::client::MaelstromClient;
+use self::diagnostics::Remarks;
 use self::observer::MaelstromObserver;
-use self::remarks::Remarks;
 use crate::{
     BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Remark, Start, Target,
-    program,
+    executable,
 };
 
 /// A node of the user's own.
@@ -79,7 +79,7 @@ impl Target for Maelstrom {
                 "give the program of your node, as in: partita run maelstrom --binary ./my_node.py".into(),
             );
         };
-        program::check(binary)?;
+        executable::check(binary)?;
         // Nodes start in their own directories. A name without a folder is looked up on the search path.
         let path = if binary.components().count() > 1 {
             std::path::absolute(binary).map_err(|error| format!("`{}`: {error}", binary.display()))?

@@ -2,14 +2,14 @@
 //!
 //! Clients use SQL over TCP, with a client of our own ([`protocol`]). Each works on the node that it began with.
 
-mod answers;
 mod client;
 mod connection;
-mod objects;
+mod errors;
 mod observer;
+mod operations;
 mod protocol;
-mod settings;
-mod starting;
+mod session_settings;
+mod startup;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -19,11 +19,11 @@ use std::time::Duration;
 use client::DatabaseClient;
 use connection::Connection;
 use observer::DatabaseObserver;
-use starting::{DATABASE_FOLDER, Place, Starting, TEMPORARY_FOLDER};
+use startup::{DATABASE_FOLDER, Place, Starting, TEMPORARY_FOLDER};
 
 use crate::{
     BoxFuture, Capability, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start,
-    Target, program,
+    Target, executable,
 };
 
 /// MariaDB.
@@ -108,7 +108,9 @@ impl Target for MariaDb {
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {
-        let offered = objects::FUNCTIONS.iter().find(|(offered, _)| *offered == object);
+        let offered = operations::FUNCTIONS
+            .iter()
+            .find(|(offered, _)| *offered == object);
         offered.map_or(&[], |(_, functions)| functions)
     }
 
@@ -118,7 +120,7 @@ impl Target for MariaDb {
     }
 
     fn isolations(&self) -> &'static [&'static str] {
-        settings::NAMES
+        session_settings::NAMES
     }
 
     fn usual_nodes(&self) -> usize {
@@ -149,7 +151,7 @@ impl Target for MariaDb {
             None if installed[0].is_file() => installed[0],
             None => installed[1],
         };
-        let program = program::ask(path, "mariadbd", self.package, version)?;
+        let program = executable::ask(path, "mariadbd", self.package, version)?;
         if self.is_cluster && provider(&program.path).is_none() {
             return Err(format!(
                 "Galera's library {PROVIDER} is in none of the folders {} of /usr, /usr/local or the server's own \
@@ -157,7 +159,8 @@ impl Target for MariaDb {
                 PROVIDER_FOLDERS.join(", ")
             ));
         }
-        if options.isolation.as_deref() == Some(settings::SNAPSHOT) && !knows_snapshots(&program.path) {
+        if options.isolation.as_deref() == Some(session_settings::SNAPSHOT) && !knows_snapshots(&program.path)
+        {
             return Err(format!(
                 "{} has no snapshot isolation (innodb_snapshot_isolation): use 10.6.18, 10.11.8 or later, or another --isolation",
                 program.version
@@ -285,10 +288,10 @@ async fn create_tables(at: SocketAddr, source: Option<IpAddr>) -> Result<(), con
         .query(&format!("CREATE DATABASE IF NOT EXISTS {DATABASE}"))
         .await?;
     connection.query(&format!("USE {DATABASE}")).await?;
-    for statement in objects::TABLES {
+    for statement in operations::TABLES {
         connection.query(statement).await?;
     }
-    connection.query(&objects::open_accounts()).await?;
+    connection.query(&operations::open_accounts()).await?;
     Ok(())
 }
 

@@ -13,9 +13,9 @@
 //! `$JS.API.STREAM.MSG.GET` is answered by the leader of the stream alone. But the leader does not ask whether it
 //! still is the leader, so that one that was cut off may give an old answer.
 
-mod answers;
 mod client;
 mod connection;
+mod errors;
 mod observer;
 mod protocol;
 
@@ -30,8 +30,8 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::{
-    BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Target, http,
-    program,
+    BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Target,
+    executable, http,
 };
 
 /// NATS JetStream.
@@ -82,7 +82,7 @@ impl Target for Nats {
             None if installed[0].is_file() => installed[0],
             None => installed[1],
         };
-        program::ask(path, "nats-server", PACKAGE, |text| {
+        executable::ask(path, "nats-server", PACKAGE, |text| {
             let version = text.trim().strip_prefix("nats-server: v")?;
             Some(format!("NATS {version}"))
         })

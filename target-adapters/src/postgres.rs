@@ -3,15 +3,15 @@
 //! The first node is the primary, and stays it, unless [`patroni`] looks after the servers: then a replica takes its place when it
 //! is gone. Clients do everything at the primary, except for local reads, which they do at their own node.
 
-mod answers;
 mod client;
 mod connection;
-mod node;
+mod errors;
+mod executable;
 mod observer;
+mod operations;
 mod patroni;
-mod program;
-mod tables;
-mod work;
+mod schema;
+mod startup;
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -22,8 +22,8 @@ use observer::PostgresObserver;
 use patroni::Patroni;
 
 use crate::{
-    BoxFuture, Client, ClientError, ClientOptions, Compatibility, Node, Observer, Options, Program, Start,
-    Surroundings, Target,
+    BoxFuture, Client, ClientError, ClientOptions, Compatibility, Node, Observer, Options, ProcessEnv,
+    Program, Start, Target,
 };
 
 /// PostgreSQL.
@@ -39,7 +39,7 @@ pub(crate) struct Postgres {
 pub(crate) const PLAIN: Postgres = Postgres {
     name: "postgres",
     summary: "PostgreSQL 12 or later; more nodes than one are streaming replicas (Debian: apt-get install postgresql)",
-    package: program::PACKAGE,
+    package: executable::PACKAGE,
     patroni: None,
 };
 /// With Patroni, as it is by default.
@@ -104,7 +104,7 @@ impl Target for Postgres {
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {
-        work::functions(object)
+        operations::functions(object)
     }
 
     fn reads_locally(&self) -> bool {
@@ -118,14 +118,14 @@ impl Target for Postgres {
     fn compatibility(&self, from: &Program, to: &Program) -> Compatibility {
         match self.patroni {
             Some(_) => Compatibility::FULL,
-            None => program::compatibility(from, to),
+            None => executable::compatibility(from, to),
         }
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
         match self.patroni {
             Some(_) => patroni::locate(options.binary.as_deref()),
-            None => program::locate(options.binary.as_deref()).and_then(program::recent),
+            None => executable::locate(options.binary.as_deref()).and_then(executable::recent),
         }
     }
 
@@ -143,16 +143,16 @@ impl Target for Postgres {
             Some(patroni) => command.extend(patroni.arguments(program, data, cluster, node)),
             None => {
                 let primary = cluster.first().filter(|primary| *primary != node);
-                command.extend(node::arguments(&program.path, data, node, primary));
+                command.extend(startup::arguments(&program.path, data, node, primary));
             }
         }
         command
     }
 
-    fn surroundings(&self, _: &[Node], _: &Node, _: &Path) -> Surroundings {
-        Surroundings {
+    fn surroundings(&self, _: &[Node], _: &Node, _: &Path) -> ProcessEnv {
+        ProcessEnv {
             stop_signal: self.patroni.is_none().then_some(SIGINT),
-            ..Surroundings::default()
+            ..ProcessEnv::default()
         }
     }
 
@@ -160,7 +160,7 @@ impl Target for Postgres {
         Box::pin(async {
             match self.patroni {
                 Some(_) => patroni::run(arguments),
-                None => node::run(arguments),
+                None => startup::run(arguments),
             }
         })
     }

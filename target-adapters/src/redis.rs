@@ -3,11 +3,11 @@
 //!
 //! A node is a server and a sentinel beside it.
 
-mod answers;
 mod client;
 mod connection;
+mod errors;
+mod executable;
 mod observer;
-mod program;
 mod resp;
 
 use std::io;
@@ -49,7 +49,7 @@ impl Target for RedisSentinel {
     }
 
     fn package(&self) -> Option<&'static str> {
-        Some(program::PACKAGE)
+        Some(executable::PACKAGE)
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {
@@ -70,7 +70,7 @@ impl Target for RedisSentinel {
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
-        program::locate(options.binary.as_deref())
+        executable::locate(options.binary.as_deref())
     }
 
     /// Both programs write into their files who the master is, so that they know it when they are started again.

@@ -1,9 +1,9 @@
 //! Apache ZooKeeper, over its own binary protocol.
 
-mod answers;
 mod client;
+mod errors;
+mod executable;
 mod jute;
-mod program;
 mod session;
 
 use std::io;
@@ -66,7 +66,7 @@ impl Target for ZooKeeper {
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
-        program::locate(options.binary.as_deref())
+        executable::locate(options.binary.as_deref())
     }
 
     fn prepare(&self, cluster: &[Node], node: &Node, data: &Path) -> io::Result<()> {
@@ -102,10 +102,13 @@ impl Target for ZooKeeper {
         data: &Path,
         _: Start,
     ) -> Vec<String> {
-        let java = program::java(&program.path);
+        let java = executable::java(&program.path);
         let words = std::iter::once(java.get_program()).chain(java.get_args());
         let mut command: Vec<String> = words.map(|word| word.to_string_lossy().into_owned()).collect();
-        command.extend([program::SERVER.into(), data.join("zoo.cfg").display().to_string()]);
+        command.extend([
+            executable::SERVER.into(),
+            data.join("zoo.cfg").display().to_string(),
+        ]);
         command
     }
 

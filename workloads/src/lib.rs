@@ -3,7 +3,7 @@
 mod agreement;
 mod bank;
 mod counter;
-mod groups;
+mod key_groups;
 mod keys;
 mod list_append;
 mod lock;

@@ -6,7 +6,7 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value};
 use rand::RngExt;
 
-use crate::groups::{Groups, read_each};
+use crate::key_groups::{Groups, read_each};
 use crate::settings::READ_PERCENT;
 use crate::transactions::{Objects, Transactions, part, txn};
 

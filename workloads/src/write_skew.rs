@@ -4,7 +4,7 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value};
 use rand::RngExt;
 
-use crate::groups::{Groups, read_each};
+use crate::key_groups::{Groups, read_each};
 use crate::transactions::{Objects, Transactions, part, txn};
 
 /// A transaction looks whether any of two keys exists, and writes one of them. Of two that both found none, the first would have

@@ -21,7 +21,7 @@ pub enum Cycle {
 
 /// What a cycle needs beside data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Through {
+pub enum ExtraOrder {
     /// Nothing.
     Data,
     /// The order of one client's transactions.
@@ -63,14 +63,14 @@ pub enum AnomalyKind {
     /// A transaction sees a write and misses what its writer had seen.
     CausalityViolation,
     /// Transactions each of which had to come before the next, and the last before the first.
-    Cycle(Cycle, Through),
+    Cycle(Cycle, ExtraOrder),
 }
 
 impl AnomalyKind {
     /// Its name, as the literature and Elle have it.
     pub fn name(self) -> &'static str {
         use Cycle::*;
-        use Through::*;
+        use ExtraOrder::*;
         match self {
             AnomalyKind::DuplicateElements => "duplicate-elements",
             AnomalyKind::ReadFromNowhere => "read-from-nowhere",
@@ -107,7 +107,7 @@ impl AnomalyKind {
     /// What it is, in a sentence for people who know databases, but not the literature.
     pub fn gloss(self) -> &'static str {
         use Cycle::*;
-        use Through::*;
+        use ExtraOrder::*;
         match self {
             AnomalyKind::DuplicateElements => "An element that was appended once was read twice in one list.",
             AnomalyKind::ReadFromNowhere => "A transaction read a value that nobody had written.",
@@ -178,8 +178,8 @@ impl AnomalyKind {
     /// The weakest levels that forbid it; those that contain one of them forbid it, too.
     pub fn forbidden_by(self) -> &'static [Level] {
         use Cycle::*;
+        use ExtraOrder::*;
         use Level::*;
-        use Through::*;
         match self {
             AnomalyKind::DuplicateElements | AnomalyKind::Cycle(G0, Data) => &[ReadUncommitted],
             AnomalyKind::ReadFromNowhere

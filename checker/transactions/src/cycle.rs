@@ -1,9 +1,9 @@
 //! Short cycles, as evidence.
 
 use crate::graph::Kind;
-use crate::scene::Txn;
-use crate::view::{Shape, Vertex, View};
-use crate::{AnomalyKind, Cycle, EdgeKind, Through};
+use crate::graph_view::{Shape, Vertex, View};
+use crate::version_index::Txn;
+use crate::{AnomalyKind, Cycle, EdgeKind, ExtraOrder};
 
 /// So many edges are followed in search of a shorter cycle than the first one.
 const STEPS_MAX: usize = 2_000_000;
@@ -200,9 +200,9 @@ pub(crate) fn classify(links: &[Link]) -> AnomalyKind {
         _ => Cycle::GNonadjacent,
     };
     let through = match (count(EdgeKind::RealTime), count(EdgeKind::Process)) {
-        (0, 0) => Through::Data,
-        (0, _) => Through::Process,
-        _ => Through::RealTime,
+        (0, 0) => ExtraOrder::Data,
+        (0, _) => ExtraOrder::Process,
+        _ => ExtraOrder::RealTime,
     };
     AnomalyKind::Cycle(class, through)
 }

@@ -6,8 +6,8 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::scene::{Act, NONE, Scene, Txn};
-use crate::timeline::Timeline;
+use crate::real_time::Timeline;
+use crate::version_index::{Act, NONE, Scene, Txn};
 
 /// Why one vertex comes before another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -36,35 +36,37 @@
 struct Readme;
 
 mod anomaly;
+mod check_levels;
 mod cycle;
+mod deprecated;
+mod display;
+mod explain_cycle;
+mod explain_edge;
 mod findings;
+mod g_single;
 mod graph;
+mod graph_view;
 mod input_error;
-mod judge;
 mod level;
 mod lists;
-mod micro;
+mod micro_ops;
 mod options;
-mod orders;
+mod real_time;
 mod registers;
 mod report;
-mod scene;
-mod skew;
-mod story;
-mod timeline;
 mod verify;
-mod view;
+mod version_index;
+mod version_order;
 mod visibility;
-mod why;
-mod words;
 
 use partita_history::History;
 
-pub use anomaly::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, Through};
+pub use anomaly::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder};
+pub use deprecated::*;
 pub use input_error::InputError;
 pub use level::Level;
 pub use options::{Initial, Objects, Options, Sources};
-pub use report::{Holds, Report, Rung};
+pub use report::{Holds, LevelResult, Report};
 pub use verify::{OrderError, verify, verify_with};
 
 /// Which levels a history of transactions keeps to, and what breaks the others.
@@ -80,5 +82,5 @@ pub fn check(
         Objects::Lists => lists::scan(history, &options.initial)?,
         Objects::Registers => registers::scan(history, options)?,
     };
-    Ok(judge::judge(scene, options, stop))
+    Ok(check_levels::judge(scene, options, stop))
 }

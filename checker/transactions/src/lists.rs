@@ -3,17 +3,17 @@
 //! Elements are unique, so a list tells in which order they were appended. All reads of a key must be beginnings of the
 //! longest one. So of each read only its length is kept.
 
-mod key;
-mod own;
+mod internal_consistency;
+mod versions;
 
 use partita_history::{History, Outcome, Value};
 use rustc_hash::FxHashMap;
 
 use crate::graph::Graph;
-use crate::micro::{Micro, elements, items, micro};
-use crate::scene::{Act, NONE, Scene, Txn};
+use crate::micro_ops::{Micro, elements, items, micro};
+use crate::version_index::{Act, NONE, Scene, Txn};
 use crate::{AnomalyKind, Initial, InputError, Objects};
-use own::Own;
+use internal_consistency::Own;
 
 /// The longest read of a key, and how far the others agree with it.
 #[derive(Clone, Copy)]
@@ -72,7 +72,7 @@ pub(crate) fn scan<'a>(history: &'a History, initial: &Initial) -> Result<Scene<
     let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
     let mut longest: Vec<Longest<'_>> = Vec::new();
     let mut own = Own::default();
-    let mut doubled = key::Doubled::default();
+    let mut doubled = versions::Doubled::default();
     for (id, operation) in history.operations().enumerate() {
         if id >= Graph::TXNS_MAX {
             let message = format!("more than {id} transactions can't be judged together");
@@ -118,7 +118,7 @@ pub(crate) fn scan<'a>(history: &'a History, initial: &Initial) -> Result<Scene<
     }
     scene.first_act.push(scene.acts.len() as u32);
     drop(numbers);
-    key::order_versions(&mut scene, &longest, &doubled, initial)?;
+    versions::order_versions(&mut scene, &longest, &doubled, initial)?;
     Ok(scene)
 }
 

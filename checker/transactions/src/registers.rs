@@ -2,16 +2,16 @@
 //!
 //! Values are unique, so a read tells who wrote what it found; it tells nothing of the order of the writes.
 
-mod assumed;
+mod assumed_order;
 
 use partita_history::{History, OpId, Outcome, Value};
 use rustc_hash::FxHashMap;
 
 use crate::findings::Findings;
 use crate::graph::{Graph, Kind};
-use crate::micro::{Micro, items, micro};
-use crate::scene::{Act, NONE, Scene, Txn};
-use crate::{AnomalyKind, InputError, Objects, Options, words};
+use crate::micro_ops::{Micro, items, micro};
+use crate::version_index::{Act, NONE, Scene, Txn};
+use crate::{AnomalyKind, InputError, Objects, Options, display};
 
 /// Who wrote a value.
 #[derive(Clone, Copy)]
@@ -120,7 +120,7 @@ pub(crate) fn scan<'a>(history: &'a History, options: &Options) -> Result<Scene<
     }
     scene.forget_unseen(&is_seen);
     first_updates(&mut scene);
-    assumed::add(&mut scene, &options.sources);
+    assumed_order::add(&mut scene, &options.sources);
     Ok(scene)
 }
 
@@ -179,7 +179,7 @@ fn before<'v>(
     let mut unwritten = vec![None; writes.len()];
     let mut is_contradicted = vec![false; writes.len()];
     for operation in history.operations().filter(|it| it.outcome == Outcome::Ok) {
-        for step in crate::micro::micros(&operation, Objects::Registers) {
+        for step in crate::micro_ops::micros(&operation, Objects::Registers) {
             let Micro::Read(name, value) = step else {
                 continue;
             };
@@ -227,7 +227,7 @@ impl<'a> Reader<'_, 'a> {
         // What it knows of each key, and whether it wrote that itself.
         let mut known: Vec<(&Value, &Value, bool)> = Vec::new();
         let mut is_wrong = false;
-        for step in crate::micro::micros(&operation, Objects::Registers) {
+        for step in crate::micro_ops::micros(&operation, Objects::Registers) {
             let (name, key) = (step.key(), self.numbers[step.key()]);
             let before = known.iter().rposition(|(other, ..)| *other == name);
             match step {
@@ -250,7 +250,7 @@ impl<'a> Reader<'_, 'a> {
                         if value != expected && !is_wrong {
                             is_wrong = true;
                             self.findings.add(AnomalyKind::Internal, name, &[txn], || {
-                                let who = words::name_and_client(history, txn);
+                                let who = display::name_and_client(history, txn);
                                 let did = if is_own { "wrote" } else { "read" };
                                 format!("{who} {did} {name} = {expected}, and then read {name} = {value}.")
                             });
@@ -275,7 +275,7 @@ impl<'a> Reader<'_, 'a> {
         acts: &mut Vec<Act>,
     ) {
         let name = self.keys[key as usize];
-        let who = || words::name_and_client(history, txn);
+        let who = || display::name_and_client(history, txn);
         let Some(&write) = self.writes[key as usize].get(value) else {
             let before = self.before[key as usize];
             if before.can_be(value) {
@@ -291,7 +291,7 @@ impl<'a> Reader<'_, 'a> {
             }
             return;
         };
-        let writer = || words::name_and_client(history, write.txn);
+        let writer = || display::name_and_client(history, write.txn);
         if write.version == NONE {
             self.findings.add(AnomalyKind::G1a, name, &[txn, write.txn], || {
                 format!(
@@ -346,12 +346,12 @@ fn first_updates(scene: &mut Scene<'_>) {
                 continue;
             }
             let (name, history) = (scene.keys[read.key() as usize], scene.history);
-            let found = crate::why::found(scene, txn, *read);
+            let found = crate::explain_edge::found(scene, txn, *read);
             scene.findings.add(AnomalyKind::LostUpdate, name, &[first, txn], || {
                 format!(
                     "{} and {} both read {found} and then changed {name}, so one of them did not see the other's change.",
-                    words::name_and_client(history, first),
-                    words::name_and_client(history, txn)
+                    display::name_and_client(history, first),
+                    display::name_and_client(history, txn)
                 )
             });
         }

@@ -17,7 +17,7 @@ pub enum Holds {
 
 /// Whether the history keeps to one level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rung {
+pub struct LevelResult {
     /// The level.
     pub level: Level,
     /// Whether the history keeps to it.
@@ -32,7 +32,7 @@ pub struct Report {
     /// Whether the level that was asked for holds.
     pub verdict: Holds,
     /// All levels, in the order of [`Level::ALL`].
-    pub ladder: Vec<Rung>,
+    pub ladder: Vec<LevelResult>,
     /// The strongest levels that certainly hold.
     pub strongest: Vec<Level>,
     /// The weakest levels that are certainly broken.

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::scene::{Act, NONE, Scene, Txn};
+use crate::version_index::{Act, NONE, Scene, Txn};
 
 /// Which writes a transaction has to see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

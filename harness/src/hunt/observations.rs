@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_history::Outcome;
 use partita_reports::run::Metric;
 use partita_reports::{NodeLog, Run, logged_us};
-use partita_targets::Carried;
+use partita_targets::RecordedMessage;
 use serde::{Deserialize, Serialize};
 
 use super::templates::template;
@@ -61,7 +61,7 @@ const TERMS_MAX: usize = 3;
 /// All that an episode showed.
 ///
 /// `messages` has what each node sent and received, in order, if the target records it.
-pub(crate) fn observe(run: &Run, messages: &[Vec<Carried>]) -> BTreeSet<Observation> {
+pub(crate) fn observe(run: &Run, messages: &[Vec<RecordedMessage>]) -> BTreeSet<Observation> {
     let mut seen = Seen::default();
     seen.logs(&run.logs);
     seen.roles(&run.metrics);
@@ -138,7 +138,7 @@ impl Seen {
         }
     }
 
-    fn messages(&mut self, messages: &[Carried]) {
+    fn messages(&mut self, messages: &[RecordedMessage]) {
         // Clients are many, and all alike.
         let is_client = |name: &str| name.starts_with('c');
         let named = messages.iter().map(|message| {
@@ -256,7 +256,7 @@ mod tests {
 
     #[test]
     fn messages_follow_one_another_at_a_node() {
-        let carried = |arrived, src: &str, dest: &str, word: &str| Carried {
+        let carried = |arrived, src: &str, dest: &str, word: &str| RecordedMessage {
             at_us: 0,
             arrived,
             src: src.into(),

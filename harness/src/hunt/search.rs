@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 use partita_checker::Verdict;
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_reports::Run;
-use partita_targets::Carried;
+use partita_targets::RecordedMessage;
 
 use super::choice;
 use super::corpus::{Corpus, Found, Lesson, Schedule};
@@ -291,7 +291,7 @@ fn episode(plan: &Plan, runs: &Path, is_needless: &dyn Fn() -> bool) -> anyhow::
 }
 
 /// What a run teaches.
-fn lesson(plan: &Plan, run: &Run, messages: &[Vec<Carried>]) -> Lesson {
+fn lesson(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> Lesson {
     let injected = run.history.faults.iter().map(|event| &event.value);
     let took = injected
         .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took));

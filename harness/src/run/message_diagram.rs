@@ -8,7 +8,7 @@ use std::path::Path;
 use partita_history::{History, OpId};
 use partita_reports::run::Summary;
 use partita_reports::sequence::{Arrow, Diagram, Mark, MarkKind};
-use partita_targets::{Carried, MESSAGES};
+use partita_targets::{MESSAGES, RecordedMessage};
 
 use super::directory;
 
@@ -78,7 +78,7 @@ impl Violation<'_> {
 ///
 /// # Errors
 /// When the records can't be read.
-pub(crate) fn of_nodes(run: &Path, nodes: &[String]) -> io::Result<Vec<Vec<Carried>>> {
+pub(crate) fn of_nodes(run: &Path, nodes: &[String]) -> io::Result<Vec<Vec<RecordedMessage>>> {
     let mut all = Vec::new();
     for node in nodes {
         let mut records = Vec::new();
@@ -93,7 +93,11 @@ pub(crate) fn of_nodes(run: &Path, nodes: &[String]) -> io::Result<Vec<Vec<Carri
 }
 
 /// Reads the records of these times.
-fn read(lines: impl BufRead, is_wanted: impl Fn(u64) -> bool, records: &mut Vec<Carried>) -> io::Result<()> {
+fn read(
+    lines: impl BufRead,
+    is_wanted: impl Fn(u64) -> bool,
+    records: &mut Vec<RecordedMessage>,
+) -> io::Result<()> {
     // A node may have a file of its own by that name.
     for line in lines.split(b'\n') {
         let Ok(line) = String::from_utf8(line?) else {
@@ -104,20 +108,20 @@ fn read(lines: impl BufRead, is_wanted: impl Fn(u64) -> bool, records: &mut Vec<
             .and_then(|rest| rest.split(',').next());
         if time.and_then(|time| time.parse().ok()).is_some_and(&is_wanted) {
             // The last line of a killed node may be cut short.
-            records.extend(serde_json::from_str::<Carried>(&line));
+            records.extend(serde_json::from_str::<RecordedMessage>(&line));
         }
     }
     Ok(())
 }
 
 fn draw(
-    mut records: Vec<Carried>,
+    mut records: Vec<RecordedMessage>,
     zero: u64,
     nodes: &[String],
     violation: Option<&Violation<'_>>,
 ) -> Option<Diagram> {
     records.sort_by_key(|record| record.at_us);
-    let key = |record: &Carried| (record.src.clone(), record.dest.clone(), record.id);
+    let key = |record: &RecordedMessage| (record.src.clone(), record.dest.clone(), record.id);
     let arrivals = records.iter().filter(|record| record.arrived);
     let arrivals: BTreeMap<_, _> = arrivals.map(|record| (key(record), record.at_us)).collect();
     let mut sent: Vec<_> = records.iter().filter(|record| !record.arrived).collect();
@@ -221,7 +225,7 @@ mod tests {
 
     #[test]
     fn the_wrong_answer_is_marked_in_the_first_lanes() {
-        let sent = |(at_us, (src, dest)): (u64, (&str, &str))| Carried {
+        let sent = |(at_us, (src, dest)): (u64, (&str, &str))| RecordedMessage {
             at_us,
             arrived: false,
             src: src.into(),

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use partita_target::{FaultCommands, Surroundings};
+use partita_target::{FaultCommands, ProcessEnv};
 
 use super::{Cluster, ClusterError};
 use crate::network::Evidence;
@@ -175,7 +175,7 @@ impl Cluster {
 /// Runs a command to its end. Returns how it ended, and the last line that it printed, to follow that.
 ///
 /// It is in a process group of its own, so Ctrl-C does not reach it, nor a server that it starts.
-fn run(words: &[String], surroundings: &Surroundings, log: &Path) -> io::Result<(ExitStatus, String)> {
+fn run(words: &[String], surroundings: &ProcessEnv, log: &Path) -> io::Result<(ExitStatus, String)> {
     let folder = log.parent().unwrap_or(Path::new("."));
     fs::create_dir_all(folder)?;
     let mut output = OpenOptions::new()
@@ -234,9 +234,9 @@ mod tests {
                 inject: shell("touch hit"),
                 heal: shell("rm hit"),
                 probe: shell(probe),
-                surroundings: Surroundings {
+                surroundings: ProcessEnv {
                     directory: Some(folder.to_owned()),
-                    ..Surroundings::default()
+                    ..ProcessEnv::default()
                 },
             },
             log: folder.join("log"),

@@ -108,12 +108,13 @@
 //! ```
 
 mod administrator;
-mod carried;
 mod client;
+mod command_fault;
 mod compatibility;
-mod fault;
+mod deprecated;
+mod diagnostics;
 mod observer;
-mod remark;
+mod recorded_message;
 mod target;
 
 use std::future::Future;
@@ -121,15 +122,16 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 
 pub use administrator::{Administrator, Capability, Change, Changed};
-pub use carried::{Carried, MESSAGES};
 pub use client::{Client, ClientOptions, Completion, Reads, Request};
+pub use command_fault::{CommandFault, FaultCommands};
 pub use compatibility::{Compatibility, Downgrade};
-pub use fault::{CommandFault, FaultCommands};
+pub use deprecated::*;
+pub use diagnostics::Remark;
 pub use observer::{Checksum, Observer, Status};
 pub use partita_history::{Outcome, Value};
-pub use remark::Remark;
+pub use recorded_message::{MESSAGES, RecordedMessage};
 pub use target::{
-    ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, Program, RunDefaults, Start, Surroundings, Target,
+    ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,
 };
 
 /// A future that can be sent to another thread. It makes traits with async methods usable as objects.

@@ -135,9 +135,9 @@ pub trait Target: Send + Sync {
     ) -> Vec<String>;
 
     /// The folder and environment in which the command of a node runs.
-    fn surroundings(&self, cluster: &[Node], node: &Node, data: &Path) -> Surroundings {
+    fn surroundings(&self, cluster: &[Node], node: &Node, data: &Path) -> ProcessEnv {
         let _ = (cluster, node, data);
-        Surroundings::default()
+        ProcessEnv::default()
     }
 
     /// The text of the definition file that describes the target, if there is one. The run keeps it.
@@ -331,7 +331,7 @@ pub struct RunDefaults {
 
 /// The folder and environment of a program.
 #[derive(Clone, Debug, Default)]
-pub struct Surroundings {
+pub struct ProcessEnv {
     /// Its folder, if not the node's own.
     pub directory: Option<PathBuf>,
     /// Variables to add to its environment.

@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::members::{Member, member_at, peer_url};
 use super::observer::{self, Header, StatusBody, number};
-use super::{Answer, COMPACTED, release};
+use super::{Answer, COMPACTED, upgrades};
 use crate::http::{self, NoAnswer};
 use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node, Program};
 
@@ -287,7 +287,7 @@ impl Administrator for EtcdAdministrator {
 
     fn allow_downgrade<'a>(&'a self, to: &'a Program) -> BoxFuture<'a, Result<String, String>> {
         let nodes: Vec<_> = self.cluster.iter().map(|node| node.control).collect();
-        Box::pin(async move { release::allow_downgrade(&self.http, &nodes, to).await })
+        Box::pin(async move { upgrades::allow_downgrade(&self.http, &nodes, to).await })
     }
 }
 

@@ -13,7 +13,7 @@ use serde_json::{Value as Json, json};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Answer, EtcdClient, Foreign, KeyValue, decode, encode};
-use crate::{Completion, Reads, Request, parts};
+use crate::{Completion, Reads, Request, micro_ops};
 
 /// How often a transaction is tried if others come between.
 const TRIES: u32 = 5;
@@ -52,7 +52,7 @@ fn follow(transaction: &Value, held: &BTreeMap<Value, Held>) -> Result<Outcome, 
     let mut writes: BTreeMap<Value, Value> = BTreeMap::new();
     let mut seen = Vec::new();
     let mut done = Vec::new();
-    for part in parts::of(transaction) {
+    for part in micro_ops::of(transaction) {
         let [Value::Str(f), key, argument] = part else {
             return Err("a part of a transaction is [f, key, value]".into());
         };
@@ -94,7 +94,7 @@ fn follow(transaction: &Value, held: &BTreeMap<Value, Held>) -> Result<Outcome, 
 fn to_read(transaction: &Value) -> Vec<Value> {
     let mut keys = Vec::new();
     let mut written = Vec::new();
-    for part in parts::of(transaction) {
+    for part in micro_ops::of(transaction) {
         let [Value::Str(f), key, _] = part else { continue };
         match f.as_str() {
             "w" => written.push(key),
@@ -146,7 +146,7 @@ fn held(keys: &[Value], answer: &Answer) -> Result<BTreeMap<Value, Held>, Foreig
 /// Performs a `txn`.
 pub(super) async fn perform(client: &EtcdClient, request: Request<'_>) -> Completion {
     let deadline = Instant::now() + client.options.timeout;
-    let transaction = parts::in_group(request);
+    let transaction = micro_ops::in_group(request);
     let keys = to_read(&transaction);
     for _ in 0..TRIES {
         let mut before = BTreeMap::new();
@@ -176,7 +176,7 @@ pub(super) async fn perform(client: &EtcdClient, request: Request<'_>) -> Comple
             Ok(Outcome::NoList(held)) => return Completion::unreadable(held.to_string()),
             Err(why) => return Completion::refused(request, why),
         };
-        let done = || match parts::with_reads(request, &done) {
+        let done = || match micro_ops::with_reads(request, &done) {
             Some(parts) => Completion::ok(parts),
             None => Completion::unknown(request, "a transaction with other parts"),
         };

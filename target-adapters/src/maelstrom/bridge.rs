@@ -23,10 +23,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
 use tokio::sync::mpsc;
 
-use super::log::Log;
+use super::diagnostics::{Kind, Report, quoted};
 use super::message::{Head, Hello, Message};
+use super::message_log::Log;
 use super::peers::Peers;
-use super::remarks::{Kind, Report, quoted};
 use super::services;
 
 /// How many messages may wait for the node to read them, or for the controller to be there.

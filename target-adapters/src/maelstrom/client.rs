@@ -12,10 +12,10 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use super::diagnostics::{Kind, Remarks, Report, quoted};
 use super::errors;
 use super::message::{Hello, Message};
 use super::observer::line;
-use super::remarks::{Kind, Remarks, Report, quoted};
 use crate::{BoxFuture, Client, Completion, Node, Request, tcp};
 
 /// How long a client waits that found no node, before it says so.

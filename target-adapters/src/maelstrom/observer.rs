@@ -8,8 +8,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::diagnostics::Remarks;
 use super::message::{Hello, Message};
-use super::remarks::Remarks;
 use super::services::Services;
 use crate::{BoxFuture, Node, Observer, Status, tcp};
 

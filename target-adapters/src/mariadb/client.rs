@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::answers;
 use super::connection::{Connection, Trouble};
-use super::objects;
+use super::errors;
+use super::operations;
 use super::protocol::{Answer, Row};
-use super::settings;
+use super::session_settings;
 use crate::{BoxFuture, Client, ClientOptions, Completion, Request};
 
 /// How long a client waits that was turned away, before it says so and tries the next thing.
@@ -88,7 +88,7 @@ impl DatabaseClient {
             connection,
             is_committing: false,
         };
-        let performed = objects::perform(&mut transaction, self.options.object, request);
+        let performed = operations::perform(&mut transaction, self.options.object, request);
         match timeout_at(deadline, performed).await {
             Err(_) => transaction.cut_short(request, "timed out", "it took too long"),
             Ok(Ok(completion)) => {
@@ -101,11 +101,11 @@ impl DatabaseClient {
             Ok(Err(Trouble::Refused(error))) => {
                 let rolled_back = timeout_at(deadline, transaction.roll_back()).await;
                 let is_well = matches!(rolled_back, Ok(Ok(())));
-                let refusal = answers::refusal(error.number);
+                let refusal = errors::refusal(error.number);
                 let completion = match refusal {
                     _ if !transaction.is_committing => Completion::refused(request, error.to_string()),
                     // A node that has lost the others meanwhile does not know what they make of the transaction.
-                    Some(_) if error.number == answers::DEADLOCK && self.is_cluster && !is_well => {
+                    Some(_) if error.number == errors::DEADLOCK && self.is_cluster && !is_well => {
                         Completion::unknown(request, error.to_string())
                     }
                     Some(why) => Completion::refused(request, format!("{error} ({why})")),
@@ -113,7 +113,7 @@ impl DatabaseClient {
                 };
                 if is_well {
                     self.connection = Some(transaction.connection);
-                } else if error.number == answers::NOT_READY {
+                } else if error.number == errors::NOT_READY {
                     sleep_until(deadline.min(Instant::now() + TURNED_AWAY_WAIT)).await;
                 }
                 completion
@@ -123,7 +123,7 @@ impl DatabaseClient {
 
     async fn connect(&self) -> Result<Connection, Trouble> {
         let mut connection = Connection::open(self.at, None).await?;
-        settings::apply(&mut connection, &self.options, self.is_cluster).await?;
+        session_settings::apply(&mut connection, &self.options, self.is_cluster).await?;
         Ok(connection)
     }
 }

@@ -10,8 +10,8 @@ use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::STREAM;
-use super::answers::{Message, Trouble, acknowledged, found};
 use super::connection::{Answer, Connection};
+use super::errors::{Message, Trouble, acknowledged, found};
 use crate::{BoxFuture, Client, Completion, Request};
 
 /// The header that makes a publication conditional. 0 stands for: there is no message of this subject.

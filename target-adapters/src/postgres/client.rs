@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use super::answers;
 use super::connection::{Connection, LOGIN_LIMIT, Login, Trouble};
-use super::tables;
-use super::work::{Done, work};
-use crate::{BoxFuture, Client, ClientOptions, Completion, Node, Reads, Request, parts};
+use super::errors;
+use super::operations::{Done, work};
+use super::schema;
+use crate::{BoxFuture, Client, ClientOptions, Completion, Node, Reads, Request, micro_ops};
 
 /// How long a client waits that found no server for its operation, before it says so and tries the next thing.
 const TURNED_AWAY_WAIT: Duration = Duration::from_millis(100);
@@ -88,7 +88,7 @@ impl PostgresClient {
             Ok(Done::Refused(why)) => Completion::refused(request, why),
             Err(trouble) => {
                 let is_certain = stage == Stage::Open || only_reads;
-                let why = trouble.code.as_deref().and_then(answers::refusal);
+                let why = trouble.code.as_deref().and_then(errors::refusal);
                 match why {
                     // How the connection ended does not matter, and would sound as if it did.
                     _ if is_certain && trouble.code.is_none() => {
@@ -150,7 +150,7 @@ impl Client for PostgresClient {
 fn only_reads(request: Request<'_>) -> bool {
     match request.f {
         "read" => true,
-        "txn" => parts::only_read(request.value),
+        "txn" => micro_ops::only_read(request.value),
         _ => false,
     }
 }
@@ -248,7 +248,7 @@ pub(super) async fn create_tables(
         }
     };
     let created = async {
-        for statement in tables::creation() {
+        for statement in schema::creation() {
             let created = connection.run(&statement).await;
             created.map_err(|trouble| match trouble.code.as_deref() {
                 Some(NOT_ALLOWED) => format!(

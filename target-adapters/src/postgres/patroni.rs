@@ -17,10 +17,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::connection::USER;
-use super::node::hold;
-use super::program as postgres;
-use crate::ordinary::become_ordinary;
-use crate::{Node, Program, http, program};
+use super::executable as postgres;
+use super::startup::hold;
+use crate::drop_root::become_ordinary;
+use crate::{Node, Program, executable, http};
 
 /// How Patroni looks after the servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,10 +88,10 @@ struct Place {
 /// Finds Patroni, and what it needs.
 pub(super) fn locate(named: Option<&Path>) -> Result<Program, String> {
     let path = named.unwrap_or(Path::new("patroni"));
-    let patroni = program::ask(path, "patroni", PACKAGE, |text| {
+    let patroni = executable::ask(path, "patroni", PACKAGE, |text| {
         Some(format!("Patroni {}", text.trim().strip_prefix("patroni ")?))
     })?;
-    program::check(Path::new(ETCD)).map_err(|why| format!("{why} (apt-get install etcd-server)"))?;
+    executable::check(Path::new(ETCD)).map_err(|why| format!("{why} (apt-get install etcd-server)"))?;
     let server = postgres::locate(None)?;
     Ok(Program {
         version: format!("{}, {}", patroni.version, server.version),

@@ -7,8 +7,8 @@ use partita_history::Value;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::MASTER;
-use super::answers;
 use super::connection::Connection;
+use super::errors;
 use super::resp::Reply;
 use crate::{BoxFuture, Client, Completion, Node, Request};
 
@@ -177,7 +177,7 @@ fn address(reply: &Reply) -> Option<SocketAddr> {
 
 fn judge(request: Request<'_>, reply: Reply) -> Completion {
     match (request.f, reply) {
-        (f, Reply::Error(error)) => match answers::find(&error) {
+        (f, Reply::Error(error)) => match errors::find(&error) {
             Some(refusal) => Completion::refused(request, format!("{error} ({})", refusal.why)),
             None if f == "read" => Completion::refused(request, error),
             None => Completion::unknown(request, error),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use partita_history::Value;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::answers::{self, BAD_VERSION, NO_NODE, NODE_EXISTS};
+use super::errors::{self, BAD_VERSION, NO_NODE, NODE_EXISTS};
 use super::jute::{Reader, Writer};
 use super::session::{Answer, Kind, Session};
 use crate::{BoxFuture, Client, Completion, Reads, Request};
@@ -188,8 +188,8 @@ fn changes(kind: Kind) -> bool {
 
 fn refused(kind: Kind, error: i32) -> Trouble {
     Trouble {
-        why: answers::told(error),
-        is_open: changes(kind) && !answers::is_certain(error),
+        why: errors::told(error),
+        is_open: changes(kind) && !errors::is_certain(error),
     }
 }
 

@@ -8,7 +8,7 @@ mod reasons;
 use compare::{Tally, compare};
 use histories::random;
 use partita_history::Value;
-use partita_transactions::{Initial, Level, Objects, Options, Rung, check};
+use partita_transactions::{Initial, Level, LevelResult, Objects, Options, check};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
@@ -46,7 +46,7 @@ fn registers_are_judged_as_the_oracle_judges_them() {
 }
 
 /// Judges the history that a seed gives, after these values, which are told to the checker.
-fn judged_after(seed: u64, objects: Objects, before: &[i64]) -> Vec<Rung> {
+fn judged_after(seed: u64, objects: Objects, before: &[i64]) -> Vec<LevelResult> {
     let all = match (objects, before) {
         (Objects::Lists, _) => Value::List(before.iter().map(|&value| value.into()).collect()),
         (Objects::Registers, [.., last]) => (*last).into(),
@@ -64,7 +64,7 @@ fn judged_after(seed: u64, objects: Objects, before: &[i64]) -> Vec<Rung> {
     let report = check(&history, &options, &|| false).unwrap();
     let rungs = report.ladder.into_iter();
     rungs
-        .map(|rung| Rung {
+        .map(|rung| LevelResult {
             broken_by: None,
             ..rung
         })

@@ -1,0 +1,420 @@
+//! Which levels hold, and an example of what breaks each of the others.
+
+use partita_history::{OpId, Outcome};
+
+use crate::cycle::{self, Link};
+use crate::display::name_and_client;
+use crate::findings::Findings;
+use crate::graph::{Graph, Kind};
+use crate::graph_view::{Shape, View, components};
+use crate::version_index::{NONE, Scene, Txn};
+use crate::version_order::{self, Decision, Question};
+use crate::visibility::{self, Duty, Miss};
+use crate::{
+    AnomalyKind, Cycle, ExtraOrder, Holds, Level, LevelResult, Objects, Options, Report, explain_cycle,
+    explain_edge, g_single,
+};
+
+const WRITES: u8 = Kind::Ww.bit();
+const READS: u8 = WRITES | Kind::Wr.bit();
+const UPDATES: u8 = READS | Kind::CursorWw.bit();
+const ALL: u8 = UPDATES | Kind::Rw.bit() | Kind::Helper.bit();
+const SESSIONS: u8 = ALL | Kind::Process.bit();
+
+/// The view of the graph in which a level forbids every cycle; none for levels that are not of this kind.
+fn view(graph: &Graph, level: Level) -> Option<View<'_>> {
+    let (kinds, shape, real_time) = match level {
+        Level::ReadUncommitted => (WRITES, Shape::Whole, false),
+        Level::ReadCommitted => (READS, Shape::Whole, false),
+        Level::CursorStability => (UPDATES, Shape::Whole, false),
+        Level::RepeatableRead | Level::Serializable => (ALL, Shape::Whole, false),
+        Level::SnapshotIsolation => (ALL, Shape::Split, false),
+        Level::StrongSessionSerializable => (SESSIONS, Shape::Whole, false),
+        Level::StrongSessionSnapshotIsolation => (SESSIONS, Shape::Split, false),
+        Level::StrictSerializable => (ALL, Shape::Whole, true),
+        Level::StrongSnapshotIsolation => (ALL, Shape::Split, true),
+        Level::MonotonicAtomicView | Level::ReadAtomic | Level::Causal | Level::ParallelSnapshotIsolation => {
+            return None;
+        }
+    };
+    Some(View {
+        graph,
+        kinds,
+        shape,
+        real_time,
+    })
+}
+
+/// What to call a cycle that shows that a level is broken: as it looks, unless that would break more or less. Some of its
+/// edges may be there only because no update is lost, or because nothing fits the opposite.
+fn kind_for(level: Level, links: &[Link], holds: &[Option<Holds>]) -> AnomalyKind {
+    let kind = cycle::classify(links);
+    let is_held = |level: Level| holds[level as usize] == Some(Holds::Yes);
+    if kind.breaks(level)
+        && !Level::ALL
+            .into_iter()
+            .any(|level| kind.breaks(level) && is_held(level))
+    {
+        return kind;
+    }
+    use {Cycle::*, ExtraOrder::*};
+    match level {
+        Level::CursorStability => AnomalyKind::LostUpdate,
+        Level::MonotonicAtomicView => AnomalyKind::NonMonotonicRead,
+        Level::ReadAtomic => AnomalyKind::FracturedRead,
+        Level::Causal => AnomalyKind::CausalityViolation,
+        Level::ParallelSnapshotIsolation => AnomalyKind::Cycle(GSingle, Data),
+        Level::SnapshotIsolation => AnomalyKind::Cycle(GNonadjacent, Data),
+        Level::StrongSessionSnapshotIsolation => AnomalyKind::Cycle(GNonadjacent, Process),
+        Level::StrongSnapshotIsolation => AnomalyKind::Cycle(GNonadjacent, RealTime),
+        Level::StrongSessionSerializable => AnomalyKind::Cycle(G2Item, Process),
+        Level::StrictSerializable => AnomalyKind::Cycle(G2Item, RealTime),
+        _ => AnomalyKind::Cycle(G2Item, Data),
+    }
+}
+
+struct Judge<'s, 'a> {
+    scene: &'s Scene<'a>,
+    graph: Graph,
+    options: &'s Options,
+    stop: &'s (dyn Fn() -> bool + Sync),
+    findings: Findings,
+    /// By level.
+    holds: [Option<Holds>; Level::ALL.len()],
+    /// Some writes came in an order that nothing tells.
+    is_open: bool,
+    /// Serial levels, with an order of all writes that fits.
+    decided: Vec<(Level, Box<Scene<'a>>)>,
+    /// Levels for which there is no order of the writes, each with a cycle that the likeliest order has.
+    no_order: Vec<(Level, Vec<Link>)>,
+}
+
+/// Judges all levels.
+pub(crate) fn judge(mut scene: Scene<'_>, options: &Options, stop: &(dyn Fn() -> bool + Sync)) -> Report {
+    let findings = std::mem::take(&mut scene.findings);
+    let notes = std::mem::take(&mut scene.notes);
+    let mut judge = Judge {
+        graph: Graph::new(&scene),
+        scene: &scene,
+        options,
+        stop,
+        findings,
+        holds: [None; Level::ALL.len()],
+        is_open: version_order::is_open(&scene),
+        decided: Vec::new(),
+        no_order: Vec::new(),
+    };
+    judge.climb();
+    judge.report(notes)
+}
+
+impl Judge<'_, '_> {
+    fn is_known(&self, level: Level) -> bool {
+        self.holds[level as usize].is_some()
+    }
+
+    /// Notes an answer, and what follows from it for other levels.
+    fn note(&mut self, level: Level, holds: Holds) {
+        for other in Level::ALL {
+            let follows = match holds {
+                Holds::Yes => level.implies(other),
+                Holds::No => other.implies(level),
+                Holds::Unknown => level == other,
+            };
+            if follows && self.holds[other as usize].is_none_or(|known| known == Holds::Unknown) {
+                self.holds[other as usize] = Some(holds);
+            }
+        }
+    }
+
+    fn climb(&mut self) {
+        let kinds: Vec<AnomalyKind> = self.findings.kinds().collect();
+        for level in Level::ALL {
+            if kinds.iter().any(|kind| kind.breaks(level)) {
+                self.note(level, Holds::No);
+            }
+        }
+        // Mostly the strongest one holds, and then there is nothing more to do.
+        let strongest = [Level::StrictSerializable, Level::Serializable];
+        for level in strongest.into_iter().chain(Level::ALL) {
+            if !self.is_known(level) {
+                let holds = self.decide(level);
+                self.note(level, holds);
+            }
+        }
+    }
+
+    fn decide(&mut self, level: Level) -> Holds {
+        match level {
+            Level::MonotonicAtomicView => self.sees_all(level, Duty::FromThenOn),
+            Level::ReadAtomic => self.sees_all(level, Duty::Whole),
+            Level::Causal => self.sees_all(level, Duty::Causes),
+            Level::ParallelSnapshotIsolation => match self.has_no_skew() {
+                Holds::Yes => self.order(level),
+                holds => holds,
+            },
+            _ => {
+                let Some(view) = view(&self.graph, level) else {
+                    return Holds::Unknown;
+                };
+                match components(&view, false).cyclic.is_empty() {
+                    true => self.order(level),
+                    false => Holds::No,
+                }
+            }
+        }
+    }
+
+    /// Nothing contradicts the level yet; is there an order of the writes of which nothing tells the order?
+    fn order(&mut self, level: Level) -> Holds {
+        let is_ordered = match (level, self.scene.objects) {
+            (Level::ReadUncommitted | Level::ReadCommitted, _) => true,
+            // What nobody read may be put in any order if a transaction is one moment, as all others are before it.
+            (Level::SnapshotIsolation | Level::ParallelSnapshotIsolation, _) => false,
+            (Level::StrongSnapshotIsolation | Level::StrongSessionSnapshotIsolation, _) => false,
+            (_, objects) => objects == Objects::Lists,
+        };
+        if is_ordered || !self.is_open {
+            return Holds::Yes;
+        }
+        let only_skew = level == Level::ParallelSnapshotIsolation;
+        let base = if only_skew {
+            Level::SnapshotIsolation
+        } else {
+            level
+        };
+        let Some(view) = view(&self.graph, base) else {
+            return Holds::Unknown;
+        };
+        let question = Question {
+            kinds: view.kinds,
+            shape: view.shape,
+            real_time: view.real_time,
+            only_skew,
+        };
+        let (steps_max, stop) = (self.options.configurations_max, self.stop);
+        match version_order::decide(self.scene, &self.graph, question, steps_max, &|| stop()) {
+            Decision::Yes(decided) => {
+                if self.options.order && level.implies(Level::Serializable) {
+                    self.decided.push((level, decided));
+                }
+                Holds::Yes
+            }
+            Decision::No(links) => {
+                self.no_order.push((level, links));
+                Holds::No
+            }
+            Decision::Unknown => Holds::Unknown,
+        }
+    }
+
+    /// The strongly connected components of a level's view.
+    fn cyclic(&self, level: Level) -> Vec<Vec<u32>> {
+        let mut cyclic =
+            view(&self.graph, level).map_or_else(Vec::new, |view| components(&view, false).cyclic);
+        cyclic.sort_by_key(Vec::len);
+        cyclic
+    }
+
+    /// Those that can be in a cycle that snapshot isolation forbids.
+    fn suspects(&self) -> Vec<Txn> {
+        let components = self.cyclic(Level::SnapshotIsolation).concat();
+        view(&self.graph, Level::SnapshotIsolation).map_or_else(Vec::new, |view| view.txns(&components))
+    }
+
+    fn sees_all(&mut self, level: Level, duty: Duty) -> Holds {
+        let suspects = match self.scene.objects {
+            Objects::Lists => self.suspects(),
+            Objects::Registers => (0..self.graph.txns).collect(),
+        };
+        let steps_max = self.options.configurations_max;
+        let Ok(found) = visibility::consequences(self.scene, duty, suspects.into_iter(), steps_max) else {
+            return Holds::Unknown;
+        };
+        if let Some(miss) = found.miss {
+            self.missed(level, miss);
+            return Holds::No;
+        }
+        if let Some(pair) = self.contradiction(&found.order) {
+            self.no_order.push((level, pair));
+            return Holds::No;
+        }
+        Holds::Yes
+    }
+
+    /// What was seen tells an order of writes; a cycle if that contradicts itself.
+    fn contradiction(&self, order: &[(Txn, Txn)]) -> Option<Vec<Link>> {
+        if order.is_empty() {
+            return None;
+        }
+        let extra = order.iter().map(|&(first, second)| (first, second, Kind::Ww));
+        let mut known = self.scene.in_order(&|_, _| 0);
+        known.ordered.clone_from(&self.scene.ordered);
+        known.extra.extend(extra);
+        let graph = Graph::new(&known);
+        let view = view(&graph, Level::ReadCommitted)?;
+        let cyclic = components(&view, false).cyclic;
+        let least = cyclic.iter().min_by_key(|component| component.len())?;
+        Some(cycle::shortest(&view, least))
+    }
+
+    fn missed(&mut self, level: Level, miss: Miss) {
+        let scene = self.scene;
+        let kind = match level {
+            Level::MonotonicAtomicView => AnomalyKind::NonMonotonicRead,
+            Level::ReadAtomic => AnomalyKind::FracturedRead,
+            _ => AnomalyKind::CausalityViolation,
+        };
+        let key = scene.keys[miss.old.key() as usize];
+        self.findings.add(kind, key, &[miss.reader, miss.writer], || {
+            let [reader, writer] = [miss.reader, miss.writer].map(|txn| name_and_client(scene.history, txn));
+            let old = explain_edge::found(scene, miss.reader, miss.old);
+            let write = explain_edge::wrote(scene, miss.writer, miss.write);
+            match miss.seen {
+                Some(seen) => format!(
+                    "{reader} saw one part of what {writer} did, and missed another: it read {}, and it read {old}, although {write}.",
+                    explain_edge::found(scene, miss.reader, seen)
+                ),
+                None => format!(
+                    "{reader} saw what depends on {writer}, but not that itself: it read {old}, although {write}."
+                ),
+            }
+        });
+    }
+
+    fn has_no_skew(&mut self) -> Holds {
+        let Some(view) = view(&self.graph, Level::SnapshotIsolation) else {
+            return Holds::Unknown;
+        };
+        let stop = self.stop;
+        match g_single::single(&view, &self.cyclic(Level::SnapshotIsolation), &|| stop()) {
+            Ok(None) => Holds::Yes,
+            Ok(Some(cycle)) => {
+                self.add_cycle(Level::ParallelSnapshotIsolation, cycle);
+                Holds::No
+            }
+            Err(()) => Holds::Unknown,
+        }
+    }
+
+    fn add_cycle(&mut self, level: Level, links: Vec<Link>) {
+        let kind = kind_for(level, &links, &self.holds);
+        if self.findings.count(kind) == 0 {
+            let anomaly = explain_cycle::tell(self.scene, links, kind);
+            if let Some(skew) = explain_cycle::as_write_skew(&anomaly) {
+                self.findings.add_cycle(skew);
+            }
+            self.findings.add_cycle(anomaly);
+        }
+    }
+
+    /// Looks for a cycle in the view of a level.
+    fn show(&mut self, level: Level) {
+        if let Some(at) = self.no_order.iter().position(|(other, _)| *other == level) {
+            let (_, links) = self.no_order.swap_remove(at);
+            let kind = kind_for(level, &links, &self.holds);
+            if self.findings.count(kind) == 0 {
+                let anomaly = explain_cycle::tell_without_order(self.scene, links, kind);
+                self.findings.add_cycle(anomaly);
+            }
+            return;
+        }
+        let components = self.cyclic(level);
+        if let (Some(view), Some(least)) = (view(&self.graph, level), components.first()) {
+            let links = cycle::shortest(&view, least);
+            self.add_cycle(level, links);
+        }
+    }
+
+    /// An example for each level that is broken; and of writes that contradict each other as well as of reads.
+    fn show_all(&mut self) {
+        for level in Level::ALL {
+            let is_broken = self.holds[level as usize] == Some(Holds::No);
+            let is_shown = self.findings.kinds().any(|kind| kind.breaks(level));
+            if is_broken && !is_shown {
+                self.show(level);
+            }
+        }
+        let has = |findings: &Findings, cycles: &[Cycle]| {
+            cycles
+                .iter()
+                .any(|&cycle| findings.count(AnomalyKind::Cycle(cycle, ExtraOrder::Data)) > 0)
+        };
+        if self.holds[Level::ReadCommitted as usize] == Some(Holds::No)
+            && !has(&self.findings, &[Cycle::G0, Cycle::G1c])
+        {
+            self.show(Level::ReadCommitted);
+        }
+        if self.holds[Level::RepeatableRead as usize] == Some(Holds::No)
+            && !has(
+                &self.findings,
+                &[Cycle::GSingle, Cycle::GNonadjacent, Cycle::G2Item],
+            )
+        {
+            self.show(Level::SnapshotIsolation);
+            if !has(&self.findings, &[Cycle::GSingle, Cycle::GNonadjacent]) {
+                self.show(Level::RepeatableRead);
+            }
+        }
+    }
+
+    /// An order of the transactions that proves the level that was asked for, or else that the history is serializable.
+    fn serial_order(&self) -> Option<Vec<OpId>> {
+        let asked = match self.options.consistency {
+            asked if asked.implies(Level::Serializable) => asked,
+            _ => Level::Serializable,
+        };
+        if !self.options.order || self.holds[asked as usize] != Some(Holds::Yes) {
+            return None;
+        }
+        let decided = self.decided.iter().find(|(level, _)| level.implies(asked));
+        let graph = decided.map(|(_, scene)| Graph::new(scene));
+        let view = view(graph.as_ref().unwrap_or(&self.graph), asked)?;
+        let happened = |txn: Txn| {
+            let outcome = self.scene.history.operation(txn as OpId).outcome;
+            let mut acts = self.scene.acts_of(txn).iter();
+            outcome == Outcome::Ok || outcome == Outcome::Info && acts.any(|act| act.at != NONE)
+        };
+        let order = components(&view, true).backwards.into_iter().rev();
+        let order = order.filter(|&vertex| vertex < self.graph.txns && happened(vertex));
+        Some(order.map(|txn| txn as OpId).collect())
+    }
+
+    fn report(mut self, mut notes: Vec<String>) -> Report {
+        self.show_all();
+        let mut anomalies = std::mem::take(&mut self.findings.anomalies);
+        anomalies.sort_by_key(|anomaly| anomaly.kind);
+        let holds = |level: Level| self.holds[level as usize].unwrap_or(Holds::Unknown);
+        let ladder = Level::ALL.map(|level| LevelResult {
+            level,
+            holds: holds(level),
+            broken_by: (holds(level) == Holds::No)
+                .then(|| anomalies.iter().position(|anomaly| anomaly.kind.breaks(level)))
+                .flatten(),
+        });
+        let those = |wanted: Holds| -> Vec<Level> {
+            let levels = Level::ALL.into_iter();
+            levels.filter(|&level| holds(level) == wanted).collect()
+        };
+        notes.extend(self.findings.kinds().filter_map(|kind| {
+            let (count, shown) = (
+                self.findings.count(kind),
+                anomalies.iter().filter(|it| it.kind == kind).count(),
+            );
+            (count > shown).then(|| format!("There are {count} cases of {}; {shown} are shown.", kind.name()))
+        }));
+        let failed = (0..self.graph.txns)
+            .filter(|&txn| self.scene.is_failed(txn))
+            .count();
+        Report {
+            verdict: holds(self.options.consistency),
+            strongest: Level::strongest(&those(Holds::Yes)),
+            weakest_broken: Level::weakest(&those(Holds::No)),
+            ladder: ladder.into(),
+            anomalies,
+            order: self.serial_order(),
+            notes,
+            transactions: self.scene.len() - failed,
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! A cycle as an anomaly: its name, the reason of each edge, and the story.
+
+use partita_history::OpId;
+
+use crate::cycle::Link;
+use crate::display::{name, name_and_client};
+use crate::version_index::Scene;
+use crate::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder, explain_edge};
+
+/// The cycle, told as what it is called.
+pub(crate) fn tell(scene: &Scene<'_>, mut links: Vec<Link>, kind: AnomalyKind) -> Anomaly {
+    // It begins with what somebody missed, which is where one would look first.
+    let first = links.iter().position(|link| link.kind == EdgeKind::ReadWrite);
+    links.rotate_left(first.unwrap_or(0));
+    let cycle: Vec<Edge> = links
+        .iter()
+        .map(|&link| explain_edge::edge(scene, link))
+        .collect();
+    let keys: Vec<_> = cycle.iter().filter_map(|edge| edge.key.as_ref()).collect();
+    let is_one = keys.windows(2).all(|pair| pair[0] == pair[1]);
+    let key = keys.first().filter(|_| is_one).map(|&key| key.clone());
+    let reasons: Vec<&str> = cycle.iter().map(|edge| edge.why.as_str()).collect();
+    let order = match links.as_slice() {
+        [one, _] => format!(
+            "So {} came both before and after {}.",
+            name(one.before),
+            name(one.after)
+        ),
+        _ => "So each of them came before the next one, and the last before the first.".to_owned(),
+    };
+    Anomaly {
+        kind,
+        key,
+        operations: links.iter().map(|link| link.before as OpId).collect(),
+        story: format!(
+            "{} {}. {order}",
+            headline(scene, kind, &links),
+            reasons.join(". ")
+        ),
+        cycle,
+    }
+}
+
+/// A cycle of which some edges are only likely, as nothing tells the order of some writes; but every order has a cycle.
+pub(crate) fn tell_without_order(scene: &Scene<'_>, links: Vec<Link>, kind: AnomalyKind) -> Anomaly {
+    let told = tell(scene, links, kind);
+    let story = match told.cycle.is_empty() {
+        true => format!("{} No order of the writes fits what was read.", kind.gloss()),
+        false => format!(
+            "{} Not all writes were read in a way that tells their order, but no order of them fits what was read.",
+            told.story
+        ),
+    };
+    Anomaly { story, ..told }
+}
+
+/// The whole in a sentence.
+fn headline(scene: &Scene<'_>, kind: AnomalyKind, links: &[Link]) -> String {
+    use EdgeKind::*;
+    let AnomalyKind::Cycle(class, through) = kind else {
+        return kind.gloss().to_owned();
+    };
+    let [one, back] = links else {
+        return kind.gloss().to_owned();
+    };
+    let [a, b] = [one.before, one.after].map(|txn| name_and_client(scene.history, txn));
+    match (class, through, back.kind) {
+        (Cycle::GSingle, ExtraOrder::RealTime, RealTime) => {
+            format!(
+                "Stale read: {a} did not see what {b} had written, although {} had ended before.",
+                name(one.after)
+            )
+        }
+        (Cycle::GSingle, ExtraOrder::Process, Process) => {
+            format!(
+                "{a} did not see what the same client had written before in {}.",
+                name(one.after)
+            )
+        }
+        (Cycle::GSingle, ExtraOrder::Data, WriteRead) if one.kind == ReadWrite => {
+            format!("Read skew: {a} saw one part of what {b} did, and missed another.")
+        }
+        (Cycle::GSingle, ExtraOrder::Data, WriteWrite) if one.kind == ReadWrite => {
+            format!(
+                "{a} overwrote what {b} had written, without having seen all that {} did.",
+                name(one.after)
+            )
+        }
+        (Cycle::G2Item, ExtraOrder::Data, ReadWrite) => {
+            format!("{a} and {b} each read what the other one changed, and neither saw the change.")
+        }
+        (Cycle::G0, ExtraOrder::Data, _) => {
+            format!("Dirty write: {a} and {b} overwrote each other's writes.")
+        }
+        (Cycle::G1c, ExtraOrder::Data, _) => {
+            format!("{a} and {b} each depend on what the other one wrote.")
+        }
+        _ => kind.gloss().to_owned(),
+    }
+}
+
+/// Two transactions that each read what the other one overwrote, on different keys: it has a name of its own.
+pub(crate) fn as_write_skew(anomaly: &Anomaly) -> Option<Anomaly> {
+    let [a, b] = anomaly.cycle.as_slice() else {
+        return None;
+    };
+    let both_missed = a.kind == EdgeKind::ReadWrite && b.kind == EdgeKind::ReadWrite;
+    let is_skew =
+        anomaly.kind == AnomalyKind::Cycle(Cycle::G2Item, ExtraOrder::Data) && both_missed && a.key != b.key;
+    is_skew.then(|| Anomaly {
+        kind: AnomalyKind::WriteSkew,
+        story: format!("Write skew: {}", anomaly.story),
+        ..anomaly.clone()
+    })
+}

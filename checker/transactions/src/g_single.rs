@@ -1,0 +1,154 @@
+//! Cycles with a single overwritten read: what a transaction saw depends on something that it missed.
+//!
+//! No graph has exactly these cycles, so they are looked for from each transaction that missed something. Bits in a word
+//! stand for 64 of those, and go along the dependencies all together.
+
+use rustc_hash::FxHashMap;
+
+use crate::cycle::Link;
+use crate::graph::Kind;
+use crate::graph_view::{Shape, View, components};
+use crate::version_index::Txn;
+
+/// What counts as a dependency here.
+pub(crate) const DEPENDENCIES: u8 = Kind::Ww.bit() | Kind::Wr.bit() | Kind::CursorWw.bit();
+
+/// The transactions of a strongly connected component, and the dependencies among them.
+struct Part {
+    txns: Vec<Txn>,
+    /// By place in `txns`, which has them in an order that all dependencies keep to.
+    places: FxHashMap<Txn, u32>,
+}
+
+/// A cycle with exactly one overwritten read; `Err` if there was no time to look for it. It lies within one of the
+/// components that [`Shape::Split`] has. The dependencies alone must have no cycle.
+pub(crate) fn single(
+    view: &View<'_>,
+    split: &[Vec<u32>],
+    stop: &dyn Fn() -> bool,
+) -> Result<Option<Vec<Link>>, ()> {
+    let dependencies = View {
+        kinds: DEPENDENCIES,
+        shape: Shape::Whole,
+        real_time: false,
+        ..*view
+    };
+    let mut ranks = Vec::new();
+    for component in split {
+        if ranks.is_empty() {
+            let order = components(&dependencies, true).backwards;
+            ranks = vec![0; dependencies.len() as usize];
+            for (rank, &vertex) in order.iter().rev().enumerate() {
+                ranks[vertex as usize] = rank as u32;
+            }
+        }
+        let mut txns = view.txns(component);
+        txns.sort_unstable_by_key(|&txn| ranks[txn as usize]);
+        let places = txns.iter().copied().zip(0..).collect();
+        let part = Part { txns, places };
+        if let Some(cycle) = part.search(view, stop)? {
+            return Ok(Some(cycle));
+        }
+    }
+    Ok(None)
+}
+
+impl Part {
+    fn search(&self, view: &View<'_>, stop: &dyn Fn() -> bool) -> Result<Option<Vec<Link>>, ()> {
+        let missed: Vec<(u32, Vec<u32>)> = self
+            .txns
+            .iter()
+            .zip(0..)
+            .map(|(&txn, place)| (place, self.missed(view, txn)))
+            .filter(|(_, missed)| !missed.is_empty())
+            .collect();
+        let mut reached = vec![0_u64; self.txns.len()];
+        for readers in missed.chunks(64) {
+            if stop() {
+                return Err(());
+            }
+            reached.fill(0);
+            for (bit, (_, missed)) in readers.iter().enumerate() {
+                for &place in missed {
+                    reached[place as usize] |= 1 << bit;
+                }
+            }
+            for place in 0..self.txns.len() {
+                if reached[place] != 0 {
+                    for next in self.depending(view, place as u32) {
+                        reached[next as usize] |= reached[place];
+                    }
+                }
+            }
+            let hits = readers.iter().enumerate();
+            let hits = hits.filter(|&(bit, &(reader, _))| reached[reader as usize] >> bit & 1 == 1);
+            let cycles = hits.filter_map(|(_, (reader, missed))| self.cycle(view, *reader, missed));
+            if let Some(shortest) = cycles.min_by_key(Vec::len) {
+                return Ok(Some(shortest));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Who overwrote what a transaction read.
+    fn missed(&self, view: &View<'_>, reader: Txn) -> Vec<u32> {
+        let mut missed = Vec::new();
+        let anti = view.graph.edges(reader).filter(|(_, kind)| kind.is_anti());
+        let mut open: Vec<u32> = anti.map(|(to, _)| to).collect();
+        while let Some(vertex) = open.pop() {
+            if vertex >= view.graph.txns {
+                open.extend(view.graph.edges(vertex).map(|(to, _)| to));
+            } else if let Some(&place) = self.places.get(&vertex) {
+                missed.push(place);
+            }
+        }
+        missed.sort_unstable();
+        missed.dedup();
+        missed
+    }
+
+    fn depending(&self, view: &View<'_>, place: u32) -> impl Iterator<Item = u32> {
+        let edges = view.graph.edges(self.txns[place as usize]);
+        edges
+            .filter(|(_, kind)| DEPENDENCIES & kind.bit() != 0)
+            .filter_map(|(to, _)| self.places.get(&to).copied())
+    }
+
+    /// The shortest way from what a reader missed back to it.
+    fn cycle(&self, view: &View<'_>, reader: u32, missed: &[u32]) -> Option<Vec<Link>> {
+        let mut parent: FxHashMap<u32, Option<u32>> = missed.iter().map(|&place| (place, None)).collect();
+        let mut layer = missed.to_vec();
+        while !parent.contains_key(&reader) && !layer.is_empty() {
+            let mut next = Vec::new();
+            for from in layer {
+                for to in self.depending(view, from) {
+                    parent.entry(to).or_insert_with(|| {
+                        next.push(to);
+                        Some(from)
+                    });
+                }
+            }
+            layer = next;
+        }
+        let mut links = Vec::new();
+        let mut after = reader;
+        while let Some(before) = *parent.get(&after)? {
+            links.push(self.link(view, before, after));
+            after = before;
+        }
+        let [before, after] = [reader, after].map(|place| self.txns[place as usize]);
+        links.push(Link::new(before, after, Some(Kind::Rw)));
+        links.reverse();
+        Some(links)
+    }
+
+    fn link(&self, view: &View<'_>, before: u32, after: u32) -> Link {
+        let [before, after] = [before, after].map(|place| self.txns[place as usize]);
+        let edges = view
+            .graph
+            .edges(before)
+            .filter(|&(to, kind)| to == after && !kind.is_anti());
+        let dependencies = edges.filter(|(_, kind)| DEPENDENCIES & kind.bit() != 0);
+        Link::new(before, after, dependencies.map(|(_, kind)| kind).min())
+    }
+}

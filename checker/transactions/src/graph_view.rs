@@ -1,0 +1,232 @@
+//! What of the graph counts for a level, and whether that has cycles.
+
+use crate::graph::{Graph, Kind};
+use crate::real_time::After;
+use crate::version_index::Txn;
+
+/// A cursor that is past all successors.
+const DONE: u32 = u32::MAX;
+
+/// What a transaction is in a view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// One moment: any cycle is a contradiction.
+    Whole,
+    /// A beginning, at which it takes its snapshot, and a commit. Who depends on another began after that had
+    /// committed; who read what another overwrote began before that committed. So exactly the cycles are left in which no
+    /// two overwritten reads follow each other: those that snapshot isolation forbids.
+    Split,
+}
+
+/// The part of the graph that counts.
+#[derive(Clone, Copy)]
+pub(crate) struct View<'g> {
+    pub(crate) graph: &'g Graph,
+    /// The kinds of edges, each as its bit.
+    pub(crate) kinds: u8,
+    pub(crate) shape: Shape,
+    pub(crate) real_time: bool,
+}
+
+/// A vertex of a view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Vertex {
+    /// The whole transaction, or its beginning.
+    Txn(Txn),
+    Commit(Txn),
+    Helper(u32),
+    Barrier(u32),
+}
+
+impl View<'_> {
+    pub(crate) fn len(&self) -> u32 {
+        let commits = match self.shape {
+            Shape::Whole => 0,
+            Shape::Split => self.graph.txns,
+        };
+        let barriers = if self.real_time {
+            self.graph.timeline.len()
+        } else {
+            0
+        };
+        self.graph.len() + commits + barriers
+    }
+
+    /// Transactions, helpers, commits, barriers: in this order they have their numbers.
+    pub(crate) fn vertex(&self, number: u32) -> Vertex {
+        let (txns, own) = (self.graph.txns, self.graph.len());
+        let split = self.shape == Shape::Split;
+        match number {
+            number if number < txns => Vertex::Txn(number),
+            number if number < own => Vertex::Helper(number),
+            number if split && number < own + txns => Vertex::Commit(number - own),
+            number => Vertex::Barrier(number - own - if split { txns } else { 0 }),
+        }
+    }
+
+    /// The transactions that vertices belong to, in ascending order.
+    pub(crate) fn txns(&self, vertices: &[u32]) -> Vec<Txn> {
+        let txn = |&number: &u32| match self.vertex(number) {
+            Vertex::Txn(txn) | Vertex::Commit(txn) => Some(txn),
+            _ => None,
+        };
+        let mut txns: Vec<Txn> = vertices.iter().filter_map(txn).collect();
+        txns.sort_unstable();
+        txns.dedup();
+        txns
+    }
+
+    pub(crate) fn number(&self, vertex: Vertex) -> u32 {
+        let own = self.graph.len();
+        match vertex {
+            Vertex::Txn(number) | Vertex::Helper(number) => number,
+            Vertex::Commit(txn) => own + txn,
+            Vertex::Barrier(barrier) if self.shape == Shape::Split => own + self.graph.txns + barrier,
+            Vertex::Barrier(barrier) => own + barrier,
+        }
+    }
+
+    /// The next vertex that directly follows another; `cursor` begins at 0 and remembers how far that is.
+    pub(crate) fn successor(&self, from: u32, cursor: &mut u32) -> Option<u32> {
+        match self.vertex(from) {
+            Vertex::Barrier(barrier) => loop {
+                let next = self.graph.timeline.successor(barrier, *cursor)?;
+                *cursor += 1;
+                return Some(self.number(match next {
+                    After::Barrier(barrier) => Vertex::Barrier(barrier),
+                    After::Txn(txn) => Vertex::Txn(txn),
+                    After::Nothing => continue,
+                }));
+            },
+            _ if *cursor == DONE => None,
+            vertex @ (Vertex::Txn(own) | Vertex::Helper(own) | Vertex::Commit(own)) => {
+                while let Some((to, kind)) = self.graph.edge(own, *cursor) {
+                    *cursor += 1;
+                    if let Some(to) = self.leads(vertex, to, kind) {
+                        return Some(to);
+                    }
+                }
+                *cursor = DONE;
+                self.last(vertex)
+            }
+        }
+    }
+
+    /// Where an edge leads in this view, if it counts.
+    fn leads(&self, from: Vertex, to: u32, kind: Kind) -> Option<u32> {
+        if self.kinds & kind.bit() == 0 {
+            return None;
+        }
+        let is_helper = to >= self.graph.txns;
+        match (self.shape, from) {
+            (Shape::Whole, _) => Some(to),
+            (Shape::Split, Vertex::Commit(_)) => (!kind.is_anti()).then_some(to),
+            (Shape::Split, Vertex::Txn(_)) if !kind.is_anti() => None,
+            (Shape::Split, _) if is_helper => Some(to),
+            (Shape::Split, _) => Some(self.number(Vertex::Commit(to))),
+        }
+    }
+
+    /// After its edges, a transaction's beginning leads to its commit, and its end to the next barrier.
+    fn last(&self, vertex: Vertex) -> Option<u32> {
+        match (self.shape, vertex) {
+            (Shape::Split, Vertex::Txn(txn)) => Some(self.number(Vertex::Commit(txn))),
+            (Shape::Whole, Vertex::Txn(txn)) | (Shape::Split, Vertex::Commit(txn)) if self.real_time => {
+                let barrier = self.graph.timeline.after(txn)?;
+                Some(self.number(Vertex::Barrier(barrier)))
+            }
+            _ => None,
+        }
+    }
+
+    /// The edge between two vertices that follow each other, if it is one between transactions or to a helper.
+    pub(crate) fn kind(&self, from: u32, to: u32) -> Option<Kind> {
+        let vertex = self.vertex(from);
+        let (Vertex::Txn(own) | Vertex::Helper(own) | Vertex::Commit(own)) = vertex else {
+            return None;
+        };
+        let edges = self.graph.edges(own);
+        edges
+            .filter(|&(next, kind)| self.leads(vertex, next, kind) == Some(to))
+            .map(|(_, kind)| kind)
+            .min()
+    }
+}
+
+/// The strongly connected components of more than one vertex, and the others in an order that all edges keep to.
+pub(crate) struct Components {
+    pub(crate) cyclic: Vec<Vec<u32>>,
+    /// All vertices that are in no cycle, the last first; empty if it was not asked for.
+    pub(crate) backwards: Vec<u32>,
+}
+
+/// Tarjan's algorithm in the form of Pearce (A space-efficient algorithm for finding strongly connected components, 2016),
+/// without recursion: histories are long.
+pub(crate) fn components(view: &View<'_>, want_order: bool) -> Components {
+    let vertices = view.len();
+    // Of an open vertex the least one that it reaches, counted from 1. Of a closed one a number above all of those.
+    let mut reach = vec![0_u32; vertices as usize];
+    let (mut opened, mut closed) = (1_u32, u32::MAX);
+    let mut waiting: Vec<u32> = Vec::new();
+    let mut path: Vec<(u32, u32, bool)> = Vec::new();
+    let mut found = Components {
+        cyclic: Vec::new(),
+        backwards: Vec::with_capacity(if want_order { vertices as usize } else { 0 }),
+    };
+    // The last ones first: most edges lead forwards, so there is little to go down.
+    for start in (0..vertices).rev() {
+        if reach[start as usize] != 0 {
+            continue;
+        }
+        path.push((start, 0, true));
+        reach[start as usize] = opened;
+        opened += 1;
+        while let Some((vertex, cursor, is_root)) = path.last_mut() {
+            let from = *vertex;
+            if let Some(next) = view.successor(from, cursor) {
+                match reach[next as usize] {
+                    0 => {
+                        reach[next as usize] = opened;
+                        opened += 1;
+                        path.push((next, 0, true));
+                    }
+                    other if other < reach[from as usize] => {
+                        reach[from as usize] = other;
+                        *is_root = false;
+                    }
+                    _ => {}
+                }
+                continue;
+            }
+            let is_root = *is_root;
+            path.pop();
+            if is_root {
+                let own = reach[from as usize];
+                let mut component = Vec::new();
+                while let Some(other) = waiting.pop_if(|other| reach[*other as usize] >= own) {
+                    reach[other as usize] = closed;
+                    component.push(other);
+                }
+                opened -= 1 + component.len() as u32;
+                reach[from as usize] = closed;
+                closed -= 1;
+                if !component.is_empty() {
+                    component.push(from);
+                    component.sort_unstable();
+                    found.cyclic.push(component);
+                } else if want_order {
+                    found.backwards.push(from);
+                }
+            } else {
+                waiting.push(from);
+            }
+            if let Some((above, _, is_root)) = path.last_mut()
+                && reach[from as usize] < reach[*above as usize]
+            {
+                reach[*above as usize] = reach[from as usize];
+                *is_root = false;
+            }
+        }
+    }
+    found
+}

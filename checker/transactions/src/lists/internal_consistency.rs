@@ -1,0 +1,179 @@
+//! What a transaction knows of a list by itself, from what it read and appended before.
+
+use partita_history::{History, Value};
+use rustc_hash::FxHashMap;
+
+use crate::display;
+use crate::version_index::Txn;
+
+/// With so many keys a map finds one sooner than looking at all.
+const FEW: usize = 16;
+
+/// The keys that one transaction touched so far. Used again for the next one.
+#[derive(Default)]
+pub(super) struct Own<'a> {
+    touched: Vec<Touched<'a>>,
+    /// Where the keys are in `touched`, if there are many.
+    places: FxHashMap<u32, usize>,
+    appended: Vec<(u32, &'a Value)>,
+}
+
+#[derive(Clone, Copy)]
+struct Touched<'a> {
+    key: u32,
+    /// The list that others left, if it was read.
+    read: Option<Read<'a>>,
+    /// How many elements the transaction has appended.
+    appended: u32,
+}
+
+/// What a read found of others.
+#[derive(Clone, Copy)]
+struct Read<'a> {
+    elements: &'a [Value],
+    /// It is the beginning of the one list that all such reads are beginnings of.
+    fits: bool,
+}
+
+impl Read<'_> {
+    fn is_same(self, other: Read<'_>) -> bool {
+        match self.fits && other.fits {
+            true => self.elements.len() == other.elements.len(),
+            false => self.elements == other.elements,
+        }
+    }
+}
+
+/// What a read says.
+pub(super) struct Seen {
+    /// It is a read of what others left: a list of this length.
+    pub(super) external: Option<u32>,
+    /// It contradicts what the transaction did and saw before.
+    pub(super) contradiction: Option<Expected>,
+}
+
+/// What a transaction should have read.
+pub(super) enum Expected {
+    /// What it had read before.
+    Again,
+    /// What it had read before, and what it appended.
+    Longer,
+    /// Its own elements, at the end.
+    Own,
+}
+
+impl<'a> Own<'a> {
+    /// A new transaction begins.
+    pub(super) fn begin(&mut self) {
+        self.touched.clear();
+        self.appended.clear();
+        if !self.places.is_empty() {
+            self.places.clear();
+        }
+    }
+
+    fn touch(&mut self, key: u32) -> &mut Touched<'a> {
+        let found = match self.touched.len() {
+            0..FEW => self.touched.iter().position(|it| it.key == key),
+            _ => {
+                if self.places.is_empty() {
+                    let known = self.touched.iter().enumerate();
+                    self.places.extend(known.map(|(at, it)| (it.key, at)));
+                }
+                self.places.get(&key).copied()
+            }
+        };
+        let at = found.unwrap_or_else(|| {
+            if !self.places.is_empty() {
+                self.places.insert(key, self.touched.len());
+            }
+            self.touched.push(Touched {
+                key,
+                read: None,
+                appended: 0,
+            });
+            self.touched.len() - 1
+        });
+        &mut self.touched[at]
+    }
+
+    /// It appends an element.
+    pub(super) fn append(&mut self, key: u32, element: &'a Value) {
+        self.touch(key).appended += 1;
+        self.appended.push((key, element));
+    }
+
+    /// It reads a list. `fits` says that all reads so far are beginnings of one list, so that their lengths tell them
+    /// apart.
+    pub(super) fn read(&mut self, key: u32, read: &'a [Value], fits: bool) -> Seen {
+        let length = read.len() as u32;
+        let appended = self.touch(key).appended;
+        let mut mine = self.appended.iter().rev().filter(|(other, _)| *other == key);
+        let ends_with_mine =
+            appended <= length && read.iter().rev().zip(&mut mine).all(|(a, (_, b))| a == *b);
+        let known = self.touch(key).read;
+        if !ends_with_mine {
+            return Seen {
+                external: fits.then_some(length),
+                contradiction: Some(match known {
+                    Some(_) => Expected::Longer,
+                    None => Expected::Own,
+                }),
+            };
+        }
+        let left_by_others = Read {
+            elements: &read[..(length - appended) as usize],
+            fits,
+        };
+        let is_as_before = known.is_none_or(|known| known.is_same(left_by_others));
+        self.touch(key).read = Some(left_by_others);
+        Seen {
+            external: (fits && appended == 0).then_some(length),
+            contradiction: (!is_as_before).then_some(match appended {
+                0 => Expected::Again,
+                _ => Expected::Longer,
+            }),
+        }
+    }
+}
+
+impl Expected {
+    /// What happened, in words.
+    pub(super) fn story(&self, history: &History, txn: Txn, key: &Value, read: &[Value]) -> String {
+        let who = display::name_and_client(history, txn);
+        let found = display::list(read);
+        match self {
+            Expected::Again => format!(
+                "{who} read {key} a second time and found {found}, which is not what it had found before, although it had not \
+                 changed {key} itself."
+            ),
+            Expected::Longer => format!(
+                "{who} read {key}, appended to it and read it again: it found {found}, and not what it had read before with \
+                 its own elements at the end."
+            ),
+            Expected::Own => format!(
+                "{who} appended to {key} and then read {key} = {found}, without its own elements at the end."
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_same_list_read_twice_is_no_contradiction_even_if_others_read_another() {
+        let [list, other] = [[1, 2], [1, 3]].map(|list| list.map(Value::Int));
+        for fits in [true, false] {
+            let mut own = Own::default();
+            own.begin();
+            assert!(own.read(0, &list, fits).contradiction.is_none());
+            assert!(own.read(0, &list, fits).contradiction.is_none());
+            assert!(own.read(0, &list[..1], fits).contradiction.is_some());
+            own.begin();
+            assert!(own.read(0, &list, true).contradiction.is_none());
+            assert!(own.read(0, &other, false).contradiction.is_some());
+        }
+    }
+}

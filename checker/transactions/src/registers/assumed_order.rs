@@ -1,0 +1,178 @@
+//! What may be assumed of the order of a register's versions, beside what the transactions say.
+
+use rustc_hash::FxHashMap;
+
+use crate::graph::Kind;
+use crate::version_index::{NONE, Scene, Txn};
+use crate::{AnomalyKind, Sources, display};
+
+/// What a transaction shows of a key: the first state that it found or made, and the last one. As in
+/// [`crate::version_index::Act`], 0 is the state before all writes.
+#[derive(Clone, Copy)]
+struct Visit {
+    txn: Txn,
+    first: u32,
+    last: u32,
+}
+
+/// Adds the order of versions that the sources give. What contradicts itself is an anomaly, and gives no order.
+pub(super) fn add(scene: &mut Scene<'_>, sources: &Sources) {
+    let assumptions = [
+        (
+            sources.writes_follow_reads,
+            "a transaction's write of a key is newer than what it had read there",
+        ),
+        (
+            sources.process,
+            "each key by itself keeps to the order of each client",
+        ),
+        (sources.real_time, "each key by itself is linearizable"),
+    ];
+    for (_, assumption) in assumptions.iter().filter(|(is_made, _)| *is_made) {
+        scene.notes.push(format!("It is assumed that {assumption}."));
+    }
+    if !assumptions.iter().any(|(is_made, _)| *is_made) {
+        return;
+    }
+    for (key, visits) in visits(scene).into_iter().enumerate() {
+        let mut order = Vec::new();
+        if sources.writes_follow_reads {
+            order.extend(visits.iter().map(|visit| (visit.first, visit.last)));
+        }
+        if sources.process {
+            order.extend(by_process(scene, &visits));
+        }
+        if sources.real_time {
+            order.extend(by_time(scene, &visits));
+        }
+        order.retain(|(earlier, later)| earlier != later);
+        order.sort_unstable();
+        order.dedup();
+        let writer = |state: u32| scene.writers_of(key as u32)[state as usize - 1];
+        match cycle(&order) {
+            None => {
+                let order: Vec<(Txn, Txn)> = order
+                    .iter()
+                    .filter(|&&(earlier, later)| earlier > 0 && later > 0)
+                    .map(|&(earlier, later)| (writer(earlier), writer(later)))
+                    .filter(|&(earlier, later)| earlier != NONE && later != NONE)
+                    .collect();
+                let order = order
+                    .into_iter()
+                    .map(|(earlier, later)| (earlier, later, Kind::Ww));
+                scene.extra.extend(order);
+            }
+            Some(states) => {
+                let writers: Vec<Txn> = states
+                    .into_iter()
+                    .filter(|&state| state > 0)
+                    .map(writer)
+                    .collect();
+                let name = scene.keys[key];
+                scene.findings.add(AnomalyKind::CyclicVersions, name, &writers, || {
+                    let writers: Vec<String> = writers.iter().map(|&txn| display::name(txn)).collect();
+                    format!(
+                        "The values of {name} have no order: what is assumed of each key by itself puts those that {} wrote both \
+                         before and after each other, or before the first state.",
+                        writers.join(", ")
+                    )
+                });
+            }
+        }
+    }
+}
+
+/// By key, in the order in which the transactions began.
+fn visits(scene: &Scene<'_>) -> Vec<Vec<Visit>> {
+    let mut visits: Vec<Vec<Visit>> = vec![Vec::new(); scene.keys.len()];
+    for txn in 0..scene.len() as Txn {
+        for act in scene.acts_of(txn).iter().filter(|act| act.at != NONE) {
+            let state = act.at + u32::from(act.is_write());
+            let visits = &mut visits[act.key() as usize];
+            match visits.last_mut().filter(|visit| visit.txn == txn) {
+                Some(visit) if act.is_write() => visit.last = state,
+                Some(_) => {}
+                None => visits.push(Visit {
+                    txn,
+                    first: state,
+                    last: state,
+                }),
+            }
+        }
+    }
+    visits
+}
+
+fn by_process(scene: &Scene<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
+    let mut last: FxHashMap<u64, Visit> = FxHashMap::default();
+    let mut order = Vec::new();
+    for &visit in visits {
+        let operation = scene.history.operation(visit.txn as usize);
+        if let Some(before) = last.get(&operation.process) {
+            order.push((before.last, visit.first));
+        }
+        if operation.deadline().is_some() {
+            last.insert(operation.process, visit);
+        }
+    }
+    order
+}
+
+fn by_time(scene: &Scene<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
+    // Those that had ended, and nothing that ended had begun after them.
+    let mut latest: Vec<(u32, Visit)> = Vec::new();
+    let mut open: Vec<(u32, u32, Visit)> = Vec::new();
+    let mut order = Vec::new();
+    for &visit in visits {
+        let operation = scene.history.operation(visit.txn as usize);
+        let began = operation.invoked.position;
+        let (mut ended, still): (Vec<_>, Vec<_>) = open.into_iter().partition(|&(end, ..)| end < began);
+        open = still;
+        ended.sort_unstable_by_key(|&(end, ..)| end);
+        for (end, began, visit) in ended {
+            latest.retain(|&(other, _)| other >= began);
+            latest.push((end, visit));
+        }
+        order.extend(latest.iter().map(|(_, before)| (before.last, visit.first)));
+        if let Some(end) = operation.deadline() {
+            open.push((end, began, visit));
+        }
+    }
+    order
+}
+
+/// States each of which comes before the next one, and the last before the first; or one that comes before the state in
+/// which nothing is written.
+fn cycle(order: &[(u32, u32)]) -> Option<Vec<u32>> {
+    if let Some(&(state, _)) = order.iter().find(|&&(_, later)| later == 0) {
+        return Some(vec![state]);
+    }
+    let mut waits: FxHashMap<u32, usize> = FxHashMap::default();
+    for &(earlier, later) in order {
+        waits.entry(earlier).or_default();
+        *waits.entry(later).or_default() += 1;
+    }
+    let mut ready: Vec<u32> = waits
+        .iter()
+        .filter(|(_, count)| **count == 0)
+        .map(|it| *it.0)
+        .collect();
+    while let Some(state) = ready.pop() {
+        waits.remove(&state);
+        let begin = order.partition_point(|&(earlier, _)| earlier < state);
+        let later = order[begin..]
+            .iter()
+            .take_while(|&&(earlier, _)| earlier == state);
+        for (_, later) in later {
+            if let Some(count) = waits.get_mut(later) {
+                *count -= 1;
+                if *count == 0 {
+                    ready.push(*later);
+                }
+            }
+        }
+    }
+    let mut left: Vec<u32> = waits.into_keys().collect();
+    left.sort_unstable();
+    (!left.is_empty()).then_some(left)
+}

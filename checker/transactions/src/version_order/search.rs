@@ -1,0 +1,390 @@
+//! Puts writes in order, pair by pair, and learns from each cycle which decisions don't go together.
+
+use rustc_hash::FxHashMap;
+
+use super::Question;
+use super::topological_order::{Added, Line, Way};
+use crate::EdgeKind;
+use crate::cycle::{self, Link};
+use crate::graph::Kind;
+use crate::graph_view::{Shape, Vertex, View};
+use crate::version_index::{NONE, Scene, Txn};
+
+/// One of two writes comes first. A decision is twice the number of a choice, plus one for the second way.
+pub(super) struct Choice {
+    writers: [Txn; 2],
+    /// What follows from each way.
+    edges: [Vec<(Txn, Txn, Kind)>; 2],
+}
+
+/// All choices that some keys leave; none if there are too many.
+pub(super) fn choices(
+    scene: &Scene<'_>,
+    question: Question,
+    keys: &[u32],
+    pairs_max: usize,
+) -> Option<Vec<Choice>> {
+    let has_anti = question.kinds & Kind::Rw.bit() != 0;
+    // Who read each version, and whether they changed the key.
+    let mut readers: FxHashMap<(u32, u32), Vec<(Txn, bool)>> = FxHashMap::default();
+    for txn in 0..scene.len() as Txn {
+        let acts = scene.acts_of(txn);
+        for read in acts
+            .iter()
+            .filter(|act| !act.is_write() && keys.binary_search(&act.key()).is_ok())
+        {
+            let changes = acts.iter().any(|act| act.is_write() && act.key() == read.key());
+            let readers = readers.entry((read.key(), read.at)).or_default();
+            readers.push((txn, changes));
+        }
+    }
+    let mut choices = Vec::new();
+    for &key in keys {
+        let ordered = scene.ordered[key as usize];
+        let writers = &scene.writers_of(key)[ordered as usize..];
+        if choices.len() + writers.len() * writers.len() / 2 > pairs_max {
+            return None;
+        }
+        let follow = |first: usize, second: usize| {
+            let (first_writer, second) = (writers[first], writers[second]);
+            let mut edges = vec![(first_writer, second, Kind::Ww)];
+            let readers = readers
+                .get(&(key, ordered + first as u32 + 1))
+                .into_iter()
+                .flatten();
+            for &(reader, changes) in readers.filter(|(reader, _)| *reader != second) {
+                if has_anti {
+                    edges.push((reader, second, Kind::Rw));
+                }
+                if changes {
+                    edges.push((reader, second, Kind::CursorWw));
+                }
+            }
+            edges
+        };
+        for first in 0..writers.len() {
+            for second in first + 1..writers.len() {
+                let pair = [writers[first], writers[second]];
+                if pair[0] != pair[1] && !pair.contains(&NONE) {
+                    choices.push(Choice {
+                        writers: pair,
+                        edges: [follow(first, second), follow(second, first)],
+                    });
+                }
+            }
+        }
+    }
+    Some(choices)
+}
+
+/// What came of a search.
+pub(super) enum Answer {
+    /// The places of the transactions in an order that fits.
+    Order(Vec<u32>),
+    /// There is no order; a cycle that the likeliest one has.
+    None(Vec<Link>),
+    /// It took too long.
+    Unknown,
+}
+
+/// How clear a cycle is, the lesser the better: decisions that are unlikely, decisions, whether nothing was missed, length.
+type Clearness = (usize, usize, bool, usize);
+
+struct Search<'c, 'g> {
+    choices: &'c [Choice],
+    likely: &'c [u64],
+    line: Line<'g>,
+    only_skew: bool,
+    /// By choice.
+    made: Vec<Option<Made>>,
+    /// The decisions in the order in which they were made, and how many of their edges are in the line.
+    trail: Vec<(u32, usize)>,
+    /// Decisions that don't go together; and in which of these lists each decision is.
+    learned: Vec<Vec<u32>>,
+    within: Vec<Vec<u32>>,
+    /// How many free decisions were made.
+    free: u32,
+    shown: Option<(Clearness, Vec<Link>)>,
+}
+
+/// A decision that was made.
+struct Made {
+    decision: u32,
+    /// How many free decisions there were then.
+    free: u32,
+    /// Its place in the trail.
+    place: usize,
+    /// Others that were made, with which the opposite doesn't go together. Empty for a free decision.
+    reason: Vec<u32>,
+}
+
+/// Decides all choices.
+pub(super) fn solve(
+    view: View<'_>,
+    only_skew: bool,
+    choices: &[Choice],
+    likely: &[u64],
+    steps_max: u64,
+    stop: &dyn Fn() -> bool,
+) -> Answer {
+    let view = match only_skew {
+        // That a read was overwritten gives no order by itself.
+        true => View {
+            kinds: crate::g_single::DEPENDENCIES,
+            shape: Shape::Whole,
+            ..view
+        },
+        false => view,
+    };
+    let mut search = Search {
+        choices,
+        likely,
+        line: Line::new(view),
+        only_skew,
+        made: choices.iter().map(|_| None).collect(),
+        trail: Vec::new(),
+        learned: Vec::new(),
+        within: vec![Vec::new(); 2 * choices.len()],
+        free: 0,
+        shown: None,
+    };
+    let mut next = 0;
+    loop {
+        if search.line.steps > steps_max || stop() {
+            return Answer::Unknown;
+        }
+        let open = (next..choices.len()).find(|&choice| search.made[choice].is_none());
+        let result = match open {
+            Some(choice) => {
+                next = choice;
+                search.free += 1;
+                let likely = search.likely(choice);
+                search.make(likely, Vec::new())
+            }
+            None => match search.skew() {
+                None => {
+                    let place = |txn: u32| search.line.place(txn);
+                    return Answer::Order((0..view.graph.txns).map(place).collect());
+                }
+                Some(conflict) => Err(conflict),
+            },
+        };
+        let mut conflict = result.err();
+        while let Some(together) = conflict.take() {
+            next = 0;
+            match search.learn(together) {
+                Some(result) => conflict = result.err(),
+                None => return Answer::None(search.shown.map(|shown| shown.1).unwrap_or_default()),
+            }
+            if search.line.steps > steps_max {
+                return Answer::Unknown;
+            }
+        }
+    }
+}
+
+impl Search<'_, '_> {
+    fn likely(&self, choice: usize) -> u32 {
+        let [a, b] = self.choices[choice].writers.map(|txn| self.likely[txn as usize]);
+        2 * choice as u32 + u32::from(b < a)
+    }
+
+    /// Where an edge between transactions begins and ends in the view.
+    fn ends(&self, (from, to, kind): (Txn, Txn, Kind)) -> (u32, u32) {
+        let view = &self.line.view;
+        match (view.shape, kind.is_anti()) {
+            (Shape::Whole, _) => (from, to),
+            (Shape::Split, true) => (from, view.number(Vertex::Commit(to))),
+            (Shape::Split, false) => (view.number(Vertex::Commit(from)), to),
+        }
+    }
+
+    /// The edges that a decision puts into the line.
+    fn edges(&self, decision: u32) -> impl Iterator<Item = (Txn, Txn, Kind)> + use<'_> {
+        let edges = &self.choices[(decision / 2) as usize].edges[(decision % 2) as usize];
+        let only_skew = self.only_skew;
+        edges
+            .iter()
+            .copied()
+            .filter(move |edge| !(only_skew && edge.2.is_anti()))
+    }
+
+    fn is_made(&self, decision: u32) -> bool {
+        let made = &self.made[(decision / 2) as usize];
+        made.as_ref().is_some_and(|made| made.decision == decision)
+    }
+
+    /// Makes a decision and all that follow from it.
+    ///
+    /// # Errors
+    /// Decisions that were made and don't go together.
+    fn make(&mut self, decision: u32, reason: Vec<u32>) -> Result<(), Vec<u32>> {
+        let mut open = vec![(decision, reason)];
+        while let Some((decision, mut reason)) = open.pop() {
+            if self.is_made(decision) {
+                continue;
+            }
+            if self.is_made(decision ^ 1) {
+                reason.push(decision ^ 1);
+                return Err(reason);
+            }
+            self.made[(decision / 2) as usize] = Some(Made {
+                decision,
+                free: self.free,
+                place: self.trail.len(),
+                reason,
+            });
+            self.trail.push((decision, 0));
+            self.connect(decision)?;
+            for &list in &self.within[decision as usize] {
+                let together = &self.learned[list as usize];
+                let mut rest = together.iter().copied().filter(|&other| !self.is_made(other));
+                match (rest.next(), rest.next()) {
+                    (None, _) => return Err(together.clone()),
+                    (Some(last), None) => {
+                        let others = together.iter().copied().filter(|&other| other != last);
+                        open.push((last ^ 1, others.collect()));
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn connect(&mut self, decision: u32) -> Result<(), Vec<u32>> {
+        let edges: Vec<(Txn, Txn, Kind)> = self.edges(decision).collect();
+        for edge in edges {
+            let (from, to) = self.ends(edge);
+            let added = Added {
+                to,
+                choice: decision,
+                kind: edge.2,
+            };
+            if let Err(way) = self.line.add(from, added) {
+                return Err(self.blame(way, from, added));
+            }
+            if let Some((_, count)) = self.trail.last_mut() {
+                *count += 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// The decisions that a cycle rests on: a way, and an edge from its end to its beginning.
+    fn blame(&mut self, way: Way, from: u32, closing: Added) -> Vec<u32> {
+        let mut added: Vec<Option<Added>> = way
+            .windows(2)
+            .map(|pair| self.line.added(pair[0], pair[1]))
+            .collect();
+        added.push(Some(closing));
+        debug_assert_eq!(way.last(), Some(&from));
+        let decided = added.iter().flatten().filter(|edge| edge.choice != NONE);
+        let mut together: Vec<u32> = decided.map(|edge| edge.choice).collect();
+        together.sort_unstable();
+        together.dedup();
+        let kind = |at: usize| added[at].map(|edge| edge.kind);
+        let links = cycle::links(&self.line.view, &way, &kind);
+        let links = cycle::told(links, self.line.view.shape);
+        let unlikely = together
+            .iter()
+            .filter(|&&decision| decision != self.likely((decision / 2) as usize));
+        let misses = links.iter().any(|link| link.kind == EdgeKind::ReadWrite);
+        let clearness = (unlikely.count(), together.len(), !misses, links.len());
+        if self.shown.as_ref().is_none_or(|(shown, _)| clearness < *shown) {
+            self.shown = Some((clearness, links));
+        }
+        together
+    }
+
+    /// Learns from decisions that don't go together, and takes back what they led to. None if they follow from nothing.
+    fn learn(&mut self, mut together: Vec<u32>) -> Option<Result<(), Vec<u32>>> {
+        let made = |search: &Self, decision: u32| {
+            let made = search.made[(decision / 2) as usize].as_ref();
+            made.map_or((0, 0), |made| (made.free, made.place))
+        };
+        let last = loop {
+            together.sort_unstable_by_key(|&decision| std::cmp::Reverse(made(self, decision)));
+            together.dedup();
+            let (&last, rest) = together.split_first()?;
+            let free = made(self, last).0;
+            if free == 0 {
+                return None;
+            }
+            if rest.first().is_none_or(|&other| made(self, other).0 < free) {
+                break last;
+            }
+            // The last one was not free: what it followed from takes its place.
+            together.swap_remove(0);
+            let reason = self.made[(last / 2) as usize]
+                .as_ref()
+                .map(|made| made.reason.clone());
+            together.extend(reason.unwrap_or_default());
+        };
+        let others: Vec<u32> = together[1..].to_vec();
+        let free = others.first().map_or(0, |&other| made(self, other).0);
+        while let Some(&(decision, count)) = self.trail.last()
+            && made(self, decision).0 > free
+        {
+            let edges: Vec<(Txn, Txn, Kind)> = self.edges(decision).take(count).collect();
+            for edge in edges.into_iter().rev() {
+                let (from, _) = self.ends(edge);
+                self.line.remove(from);
+            }
+            self.made[(decision / 2) as usize] = None;
+            self.trail.pop();
+        }
+        self.free = free;
+        if !others.is_empty() {
+            let list = self.learned.len() as u32;
+            together
+                .iter()
+                .for_each(|&decision| self.within[decision as usize].push(list));
+            self.learned.push(together);
+        }
+        Some(self.make(last ^ 1, others))
+    }
+
+    /// If only cycles with one overwritten read are forbidden: the decisions that one rests on.
+    fn skew(&mut self) -> Option<Vec<u32>> {
+        if !self.only_skew {
+            return None;
+        }
+        let graph = self.line.view.graph;
+        for reader in 0..graph.txns {
+            let mut open: Vec<u32> = graph
+                .edges(reader)
+                .filter(|(_, kind)| kind.is_anti())
+                .map(|it| it.0)
+                .collect();
+            while let Some(writer) = open.pop() {
+                if writer >= graph.txns {
+                    open.extend(graph.edges(writer).map(|(to, _)| to));
+                } else if let Some(together) = self.depends(reader, writer, NONE) {
+                    return Some(together);
+                }
+            }
+        }
+        for place in 0..self.trail.len() {
+            let decision = self.trail[place].0;
+            let edges = &self.choices[(decision / 2) as usize].edges[(decision % 2) as usize];
+            for &(reader, writer, _) in edges.iter().filter(|edge| edge.2.is_anti()) {
+                if let Some(together) = self.depends(reader, writer, decision) {
+                    return Some(together);
+                }
+            }
+        }
+        None
+    }
+
+    /// Does a reader depend on who overwrote what it read?
+    fn depends(&mut self, reader: Txn, writer: Txn, choice: u32) -> Option<Vec<u32>> {
+        let way = self.line.way(writer, reader)?;
+        let missed = Added {
+            to: writer,
+            choice,
+            kind: Kind::Rw,
+        };
+        Some(self.blame(way, reader, missed))
+    }
+}

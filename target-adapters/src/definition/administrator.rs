@@ -1,0 +1,127 @@
+//! What an operator can change, as a definition says.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::http_client::{Told, told};
+use super::spec::{self, Question};
+use super::{Defined, spec::Changes};
+use crate::http::{self, NoAnswer};
+use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node};
+
+/// How long to wait before another node is asked.
+const PAUSE: Duration = Duration::from_millis(50);
+
+pub(super) struct DefinedAdministrator {
+    target: Defined,
+    http: reqwest::Client,
+    cluster: Vec<Node>,
+    timeout: Duration,
+    /// Who is asked first: the one that did the last change.
+    first: AtomicUsize,
+}
+
+impl DefinedAdministrator {
+    pub(super) fn new(
+        target: Defined,
+        cluster: &[Node],
+        timeout: Duration,
+    ) -> Result<DefinedAdministrator, ClientError> {
+        Ok(DefinedAdministrator {
+            target,
+            http: http::client(timeout, None)?,
+            cluster: cluster.to_vec(),
+            timeout,
+            first: AtomicUsize::new(0),
+        })
+    }
+
+    async fn make(&self, change: Change) -> Changed {
+        let Changes {
+            add,
+            remove,
+            transfer,
+            snapshot,
+            ..
+        } = &self.target.definition.changes;
+        let how = match change {
+            Change::Add(_) => add,
+            Change::Remove(_) => remove,
+            Change::Transfer(_) => transfer,
+            Change::Snapshot(_) => snapshot,
+        };
+        let Some(how) = how else {
+            return Changed::Rejected("the definition has no call for it".into());
+        };
+        let deadline = Instant::now() + self.timeout;
+        let mut at = match change {
+            Change::Snapshot(node) => node,
+            _ => self.first.load(Relaxed),
+        };
+        loop {
+            let next = (at + 1) % self.cluster.len();
+            let about = match change {
+                Change::Add(node) | Change::Remove(node) | Change::Snapshot(node) => node,
+                Change::Transfer(to) => to.unwrap_or(next),
+            };
+            match self.ask(at, about, how).await {
+                Changed::Rejected(why)
+                    if Instant::now() >= deadline || matches!(change, Change::Snapshot(_)) =>
+                {
+                    return Changed::Rejected(why);
+                }
+                Changed::Rejected(_) => {
+                    sleep(PAUSE).await;
+                    at = next;
+                }
+                changed => {
+                    self.first.store(at, Relaxed);
+                    return changed;
+                }
+            }
+        }
+    }
+
+    /// Asks one node for a change that is about another, or about itself.
+    async fn ask(&self, at: usize, about: usize, how: &spec::Change) -> Changed {
+        let says = |told: &[Told], status, body: &[u8]| told.iter().any(|told| told.is_in(status, body));
+        let node = &self.cluster[about];
+        let (status, body) = match &how.question {
+            Question::Command(command) => {
+                let order = self.target.order(command, &self.cluster, node);
+                match order.run(self.timeout).await {
+                    Ok(_) => return Changed::Done,
+                    Err(why) => (0, why.into_bytes()),
+                }
+            }
+            Question::Http(ask) => {
+                let to = self.cluster[at].control;
+                let request = self.target.request(&self.http, ask, to, &self.cluster, node);
+                match http::answer(request).await {
+                    Ok(answer) => answer,
+                    Err(NoAnswer::NotSent(why)) => return Changed::Rejected(why),
+                    Err(NoAnswer::Unknown(why)) => return Changed::Unknown(why),
+                }
+            }
+        };
+        let why = match status {
+            0 => String::from_utf8_lossy(&body).into_owned(),
+            status => told(status, &body),
+        };
+        if (200..300).contains(&status) || says(&how.done, status, &body) {
+            Changed::Done
+        } else if says(&how.fail, status, &body) {
+            Changed::Rejected(why)
+        } else {
+            Changed::Unknown(why)
+        }
+    }
+}
+
+impl Administrator for DefinedAdministrator {
+    fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
+        Box::pin(self.make(change))
+    }
+}

@@ -1,0 +1,321 @@
+//! Clients that speak HTTP, as templates say.
+
+use std::borrow::Cow;
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use partita_history::Value;
+use reqwest::header::{CONTENT_LENGTH, HeaderMap};
+use reqwest::{Method, RequestBuilder};
+use tokio::time::{Instant, sleep};
+
+use super::request_log::Exchanges;
+use super::response::{Condition, Pointer};
+use super::template::{Form, Template};
+use crate::http::{self, NoAnswer};
+use crate::{BoxFuture, Client, Completion, Node, Reads, Request};
+
+/// The placeholders of a call.
+pub(super) const WORDS: &[&str] = &["key", "value", "from", "to", "client", "local"];
+
+/// What is called for a compare-and-set of what was never written.
+pub(super) const CREATE: &str = "create";
+
+/// An HTTP request. Its path begins with `/`, so that it can't leave the node.
+#[derive(Clone, Debug)]
+pub(super) struct Ask {
+    pub(super) method: Method,
+    pub(super) path: Template,
+    pub(super) body: Option<Template>,
+}
+
+/// How one function is called, and what its answers mean.
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    pub(super) ask: Ask,
+    /// Where the result stands; it is the whole answer otherwise.
+    pub(super) value: Option<Pointer>,
+    /// The answers that say that there is nothing.
+    pub(super) null: Vec<Told>,
+    /// What must hold for the operation to have happened.
+    pub(super) ok: Option<Condition>,
+    /// Whether it has not happened if the member of `ok` is missing, as in protobuf's JSON.
+    pub(super) missing_is_false: bool,
+    /// The answers that say that it has happened, though they look otherwise.
+    pub(super) done: Vec<Told>,
+    /// The answers that leave it open, whatever else they say.
+    pub(super) info: Vec<Told>,
+    /// The answers that say that it certainly has not.
+    pub(super) fail: Vec<Told>,
+    /// Those by which a node refuses anything: another may do it.
+    pub(super) elsewhere: Vec<Told>,
+    /// What a refused compare-and-set saw.
+    pub(super) observed: Option<Pointer>,
+    /// Has a value ever stood where it looks for one?
+    pub(super) has_found: Arc<AtomicBool>,
+    /// Has a change of any object of this type been acknowledged?
+    pub(super) is_written: Arc<AtomicBool>,
+}
+
+/// A status, or a text in the answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Told {
+    Status(u16),
+    Text(String),
+}
+
+impl Told {
+    /// Does an answer say so?
+    pub(super) fn is_in(&self, status: u16, body: &[u8]) -> bool {
+        match self {
+            Told::Status(named) => status == *named,
+            Told::Text(text) => !text.is_empty() && contains(body, text.as_bytes()),
+        }
+    }
+}
+
+/// The calls of one type of object.
+pub(super) type Calls = std::collections::BTreeMap<&'static str, Call>;
+
+/// How long to wait before all nodes are asked once more.
+const PAUSE: Duration = Duration::from_millis(50);
+/// With less time than this left, another try would only end in doubt.
+const LEAST_TIME: Duration = Duration::from_millis(150);
+
+pub(super) struct HttpClient {
+    pub(super) http: reqwest::Client,
+    pub(super) headers: &'static HeaderMap,
+    pub(super) cluster: Vec<Node>,
+    /// The node that it was given.
+    pub(super) home: usize,
+    /// The nodes that served it last: for changes, and for reads.
+    pub(super) at: [usize; 2],
+    pub(super) timeout: Duration,
+    pub(super) object: &'static str,
+    pub(super) calls: &'static Calls,
+    pub(super) name: String,
+    pub(super) reads: Reads,
+    pub(super) exchanges: Arc<Exchanges>,
+}
+
+impl Ask {
+    /// The path and the body, with the placeholders as `value` has them.
+    fn filled<'a>(&self, value: impl Fn(&str, Form, Place) -> Cow<'a, str>) -> (String, Option<String>) {
+        let path = self.path.fill(|name, form| value(name, form, Place::Path));
+        let body = self.body.as_ref();
+        (
+            path,
+            body.map(|body| body.fill(|name, form| value(name, form, Place::Body))),
+        )
+    }
+}
+
+/// A request to a node with this path and this body.
+pub(super) fn request(
+    (http, headers): (&reqwest::Client, &HeaderMap),
+    method: &Method,
+    at: SocketAddr,
+    path: &str,
+    body: Option<String>,
+) -> RequestBuilder {
+    let request = http
+        .request(method.clone(), format!("http://{at}{path}"))
+        .headers(headers.clone());
+    let expects_a_body = matches!(*method, Method::POST | Method::PUT | Method::PATCH);
+    match body.filter(|body| !body.is_empty()) {
+        Some(body) => request.body(body),
+        // Many servers refuse such a request otherwise (RFC 9110, section 8.6).
+        None if expects_a_body && !headers.contains_key(CONTENT_LENGTH) => request.header(CONTENT_LENGTH, 0),
+        None => request,
+    }
+}
+
+/// Where a value is filled in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Place {
+    /// As text, with what has a meaning in a path written as `%20`.
+    Path,
+    /// As JSON.
+    Body,
+}
+
+pub(super) fn base64(text: &str) -> String {
+    BASE64.encode(text)
+}
+
+/// A value as it stands there.
+pub(super) fn written(value: &Value, form: Form, place: Place) -> Cow<'static, str> {
+    let plain = || match value {
+        Value::Str(text) => text.clone(),
+        other => serde_json::to_string(other).unwrap_or_default(),
+    };
+    let text = match (form, place) {
+        (Form::Base64, _) => base64(&plain()),
+        (Form::Plain, Place::Body) => return serde_json::to_string(value).unwrap_or_default().into(),
+        (Form::Plain, Place::Path) => plain(),
+    };
+    if place == Place::Body {
+        return text.into();
+    }
+    let mut path = String::with_capacity(text.len());
+    for byte in text.bytes() {
+        match byte {
+            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => path.push(byte.into()),
+            _ => drop(write!(path, "%{byte:02X}")),
+        }
+    }
+    path.into()
+}
+
+/// Does the function change nothing?
+pub(super) fn only_reads(f: &str) -> bool {
+    matches!(f, "read" | "contains" | "peek")
+}
+
+/// An answer in a line.
+pub(super) fn told(status: u16, body: &[u8]) -> String {
+    format!("HTTP {status} {}", super::response::shown(body))
+        .trim_end()
+        .to_owned()
+}
+
+pub(super) fn contains(body: &[u8], text: &[u8]) -> bool {
+    body.windows(text.len()).any(|window| window == text)
+}
+
+/// What came of asking one node.
+#[derive(Debug)]
+pub(super) enum Try {
+    Done(Completion),
+    /// It was not even reached.
+    Gone(Completion),
+    /// It certainly did nothing, and another node may do it. This is what is to be said if none does.
+    Elsewhere(Completion),
+}
+
+impl HttpClient {
+    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
+        // Nothing can't be written as a value everywhere; many systems have another call for it.
+        let f = match request.value.as_pair() {
+            Some((Value::Null, _)) if request.f == "cas" => CREATE,
+            _ => request.f,
+        };
+        let Some(call) = self.calls.get(f) else {
+            return Completion::refused(request, format!("the definition has no `{f}`"));
+        };
+        let deadline = Instant::now() + self.timeout;
+        let stays = only_reads(f) && self.reads == Reads::Local;
+        let nodes = self.cluster.len();
+        let mut at = self.at[usize::from(only_reads(f))];
+        let mut asked = 0;
+        // It goes back to its home after an operation for which a node could not be reached: others of its site do, too.
+        let mut returns = false;
+        loop {
+            let tried = self.try_at(at, call, request, deadline).await;
+            let (completion, serves, is_over) = match tried {
+                Try::Done(completion) => (completion, true, true),
+                Try::Gone(completion) => {
+                    returns = true;
+                    (completion, false, stays)
+                }
+                Try::Elsewhere(completion) => (completion, false, stays),
+            };
+            if is_over || Instant::now() + LEAST_TIME >= deadline {
+                let node = (at != self.home).then(|| self.cluster[at].name.clone());
+                self.at[usize::from(only_reads(f))] = if serves && !returns { at } else { self.home };
+                return Completion { node, ..completion };
+            }
+            asked += 1;
+            if asked % nodes == 0 {
+                sleep(PAUSE).await;
+            }
+            at = (at + 1) % nodes;
+        }
+    }
+
+    async fn try_at(&self, at: usize, call: &Call, request: Request<'_>, deadline: Instant) -> Try {
+        let (from, to) = request.value.as_pair().unzip();
+        let value = |name: &str, form, place| {
+            let value = match name {
+                "key" => request.key,
+                "from" => from,
+                "to" => to,
+                "client" => return written(&self.name.as_str().into(), form, place),
+                "local" => return (self.reads == Reads::Local).to_string().into(),
+                _ => Some(request.value),
+            };
+            written(value.unwrap_or(&Value::Null), form, place)
+        };
+        let (path, body) = call.ask.filled(value);
+        let (http, to) = ((&self.http, self.headers), self.cluster[at].client);
+        let left = deadline.saturating_duration_since(Instant::now());
+        let ask = self::request(http, &call.ask.method, to, &path, body);
+        let answer = http::send(ask.timeout(left)).await;
+        self.exchanges.note(|| {
+            let (path, body) = call.ask.filled(value);
+            let sent = format!("{} {path} {}", call.ask.method, body.unwrap_or_default());
+            let sent: Vec<_> = sent.split_whitespace().collect();
+            let answer = match &answer {
+                Ok(answer) => told(answer.status, &answer.body),
+                Err(NoAnswer::NotSent(why) | NoAnswer::Unknown(why)) => why.clone(),
+            };
+            (sent.join(" "), format!("{answer} ({})", self.cluster[at].name))
+        });
+        match answer {
+            Ok(answer) => call.judge(self.object, request, &answer),
+            Err(NoAnswer::NotSent(why)) => Try::Gone(Completion::refused(request, why)),
+            Err(NoAnswer::Unknown(why)) => Try::Done(Completion::unknown(request, why)),
+        }
+    }
+}
+
+impl Client for HttpClient {
+    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
+        Box::pin(self.perform_op(request))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncReadExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_post_without_a_body_says_that_it_has_none() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let http = http::client(Duration::from_secs(30), None).unwrap();
+        for (method, body, lengths) in [
+            (Method::POST, None, 1),
+            (Method::PUT, Some(String::new()), 1),
+            (Method::GET, None, 0),
+        ] {
+            let at = listener.local_addr().unwrap();
+            let sent = http::answer(request((&http, &HeaderMap::new()), &method, at, "/", body));
+            let head = async {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut head = String::new();
+                while !head.ends_with("\r\n\r\n") {
+                    head.push(stream.read_u8().await.unwrap().into());
+                }
+                head.to_lowercase()
+            };
+            let (_, head) = tokio::join!(sent, head);
+            assert_eq!(head.matches("content-length: 0\r\n").count(), lengths, "{head}");
+        }
+    }
+
+    #[test]
+    fn values_stand_in_paths_as_text_and_in_bodies_as_json() {
+        let key = Value::from("a b/ä");
+        assert_eq!(written(&key, Form::Plain, Place::Path), "a%20b%2F%C3%A4");
+        assert_eq!(written(&key, Form::Plain, Place::Body), "\"a b/ä\"");
+        assert_eq!(written(&7.into(), Form::Base64, Place::Body), "Nw==");
+        assert_eq!(written(&7.into(), Form::Base64, Place::Path), "Nw%3D%3D");
+    }
+}

@@ -1,0 +1,206 @@
+//! What the answer to an HTTP call says of its operation.
+//!
+//! An answer is understood, says that there is nothing, or is neither. Then it is one of three things. A value that no client
+//! could have written is [unreadable](Completion::unreadable): a violation. An error, or an acknowledgement that
+//! acknowledges nothing, is [unclear](Completion::unclear): `info`. And a read of which the definition does not say enough has
+//! [no result](Completion::NO_RESULT): the run does not pass, and the system is not blamed.
+
+use std::borrow::Cow;
+use std::sync::atomic::Ordering::Relaxed;
+
+use serde_json::Value as Json;
+
+use super::error_heuristics;
+use super::http_client::{Call, Told, Try, only_reads, told};
+use super::response::{self, Pointer};
+use crate::http::Answer;
+use crate::{Completion, Request};
+
+/// "The request has been accepted for processing, but the processing has not been completed" (RFC 9110).
+const ACCEPTED: u16 = 202;
+const NO_CONTENT: u16 = 204;
+const NOT_FOUND: u16 = 404;
+
+/// Can the function find nothing? For any other, a 404 does not tell what was done.
+fn may_find_nothing(f: &str) -> bool {
+    only_reads(f) || f == "dequeue"
+}
+
+impl Call {
+    /// What an answer says of the operation.
+    pub(super) fn judge(&self, object: &str, request: Request<'_>, answer: &Answer) -> Try {
+        let (status, body) = (answer.status, &answer.body[..]);
+        let says = |list: &[Told]| list.iter().any(|told| told.is_in(status, body));
+        // Whatever went wrong, a read has changed nothing.
+        let open = |completion| match only_reads(request.f) {
+            true => Try::Elsewhere(completion),
+            false => Try::Done(completion),
+        };
+        if says(&self.info) {
+            return open(Completion::unknown(request, told(status, body)));
+        }
+        if says(&self.fail) {
+            return Try::Done(Completion::refused(request, told(status, body)));
+        }
+        if says(&self.elsewhere) {
+            return Try::Elsewhere(Completion::refused(request, told(status, body)));
+        }
+        let json = response::json(body);
+        let is_done = says(&self.done);
+        let is_success = is_done || ((200..300).contains(&status) && status != ACCEPTED);
+        if may_find_nothing(request.f) {
+            let is_absence = error_heuristics::is_absence(&json);
+            let is_null = |told: &Told| match told {
+                Told::Status(null) => *null == status,
+                Told::Text(_) if self.finds_a_value(&json) => false,
+                Told::Text(null) if null.is_empty() => is_success && is_absence && json.is_object(),
+                Told::Text(null) => error_heuristics::words(&json).any(|words| words == null),
+            };
+            if self.null.iter().any(is_null) {
+                return Try::Done(response::done(object, request, Some(&Json::Null), body));
+            }
+            if !is_success && self.null.is_empty() && (status == NOT_FOUND || is_absence) {
+                return Try::Done(no_result(request, answer));
+            }
+        }
+        if !is_success {
+            return open(Completion::unknown(request, told(status, body)));
+        }
+        Try::Done(self.understand(object, request, answer, &json, is_done))
+    }
+
+    /// What an answer says whose status tells of success.
+    fn understand(
+        &self,
+        object: &str,
+        request: Request<'_>,
+        answer: &Answer,
+        json: &Json,
+        is_done: bool,
+    ) -> Completion {
+        let unclear = || Completion::unclear(request, told(answer.status, &answer.body));
+        let is_error = error_heuristics::is_error(json);
+        if let Some(ok) = &self.ok {
+            let is_left_out = self.missing_is_false && json.is_object() && ok.is_missing(json) && !is_error;
+            match ok.decide(json) {
+                Some(true) => {}
+                None if !is_left_out => return unclear(),
+                _ => {
+                    let observed = self.observed.as_ref().and_then(|at| self.result(Some(at), json));
+                    if self.observed.is_some() && observed.is_none() {
+                        let why = format!("refused, in {}: it lacks `observed`", Completion::UNCLEAR);
+                        return Completion::refused(request, why);
+                    }
+                    return response::refused(request, observed.as_deref(), &self.has_found);
+                }
+            }
+        }
+        let is_vouched_for = is_done || self.ok.is_some();
+        // These may answer `false`: the item was there already, or was not.
+        let is_count = matches!(request.f, "add" | "remove");
+        if !response::has_result(request.f) {
+            if !is_vouched_for && (is_error || (!is_count && error_heuristics::denies(json))) {
+                return unclear();
+            }
+            self.is_written.store(true, Relaxed);
+            let Some(pointer) = self.value.as_ref().filter(|_| is_count) else {
+                return response::done(object, request, None, &answer.body);
+            };
+            return match self.result(Some(pointer), json) {
+                Some(count) if response::is_count(&count) => {
+                    response::done(object, request, Some(&count), &answer.body)
+                }
+                _ => unclear(),
+            };
+        }
+
+        let result = self.result(self.value.as_ref(), json);
+        let completion = response::done(object, request, result.as_deref(), &answer.body);
+        let is_understood = completion.error.is_none() && completion.value.as_unreadable().is_none();
+        let found = result.as_deref().unwrap_or(json);
+        let is_nothing = is_understood && found.is_null();
+        if may_find_nothing(request.f)
+            && (error_heuristics::is_absence(json) || error_heuristics::is_absence(found))
+        {
+            return if is_nothing || (is_understood && !is_error) {
+                completion
+            } else {
+                no_result(request, answer)
+            };
+        }
+        if is_understood && !is_error && self.may_look_past_it(json) {
+            let answer = told(answer.status, &answer.body);
+            return Completion::unknown(request, format!("{}: {answer}", Completion::NO_RESULT_YET));
+        }
+        if is_understood {
+            return if is_error && !is_vouched_for {
+                unclear()
+            } else {
+                completion
+            };
+        }
+        if is_error || error_heuristics::is_error(found) || may_be_cut_off(answer) {
+            return unclear();
+        }
+        let is_empty = found.as_str() == Some("") && (self.null.is_empty() || answer.status == NO_CONTENT);
+        match &result {
+            // It is no JSON any more, so that nothing can be found in it.
+            None if json.is_string() && !is_empty && response::reads(request.f) => {
+                Completion::unreadable(&answer.body)
+            }
+            _ if response::reads(request.f) && (result.is_none() || is_empty) => no_result(request, answer),
+            _ => completion,
+        }
+    }
+
+    fn finds_a_value(&self, answer: &Json) -> bool {
+        let found = self.value.as_ref().and_then(|pointer| pointer.find(answer));
+        found.is_some_and(|found| !found.is_null())
+    }
+
+    /// Where a missing member means that there is nothing, a wrong pointer makes every write look lost. So once something is
+    /// written, that is believed only of a pointer that has found a value.
+    fn may_look_past_it(&self, answer: &Json) -> bool {
+        let is_missing = self
+            .value
+            .as_ref()
+            .is_some_and(|pointer| pointer.find(answer).is_none());
+        if !is_missing {
+            self.has_found.store(true, Relaxed);
+        }
+        self.is_written.load(Relaxed) && !self.has_found.load(Relaxed)
+    }
+
+    /// What stands there. What is not there counts as an empty text, unless it is missing from an item that is there.
+    fn result<'a>(&self, pointer: Option<&Pointer>, answer: &'a Json) -> Option<Cow<'a, Json>> {
+        let found = match pointer {
+            Some(pointer) => pointer.find(answer),
+            None => Some(Cow::Borrowed(answer)),
+        };
+        let is_left_out = || {
+            let is_whole = answer.as_str().is_none_or(str::is_empty);
+            is_whole && !pointer.is_some_and(|pointer| pointer.ends_in_an_item(answer))
+        };
+        let text = match found.as_deref() {
+            Some(found) => found.as_str(),
+            None => is_left_out().then_some(""),
+        };
+        let is_null = |told: &Told| matches!(told, Told::Text(null) if Some(null.as_str()) == text);
+        if self.null.iter().any(is_null) {
+            return Some(Cow::Owned(Json::Null));
+        }
+        found
+    }
+}
+
+fn no_result(request: Request<'_>, answer: &Answer) -> Completion {
+    response::no_result(request, &told(answer.status, &answer.body))
+}
+
+/// Where the end of the connection is the end of the answer, a server that is killed sends the beginning of one.
+fn may_be_cut_off(answer: &Answer) -> bool {
+    !answer.is_framed && serde_json::from_slice::<Json>(&answer.body).is_err_and(|error| error.is_eof())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,409 @@
+use std::path::Path;
+
+use partita_history::{Outcome, Value};
+use proptest::prelude::*;
+
+use super::super::parse;
+use super::super::spec::Clients;
+use super::*;
+
+/// What an operation came to, as far as a verdict depends on it.
+#[derive(Debug, PartialEq)]
+enum Came {
+    Ok(Value),
+    Fail(Option<Value>),
+    Info,
+    Unclear,
+    NoResult,
+    Unreadable(String),
+}
+
+/// The call of a definition that has these keys besides its request.
+fn call(object: &str, f: &str, keys: &str) -> Call {
+    let text = format!(
+        "[node]\ncommand = \"kv\"\n[client]\nfail = \"not the leader\"\ninfo = \"stepped down\"\n\
+         [{object}.{f}]\npost = \"/{{key}}/{{value}}/{{to}}\"\n{keys}"
+    );
+    let Clients::Http(calls) = parse::read(Path::new("/kv.toml"), &text).unwrap().clients else {
+        panic!("no calls");
+    };
+    calls[object][f].clone()
+}
+
+fn tried(call: &Call, (object, f): (&str, &str), answer: &Answer) -> Try {
+    let argument = match f {
+        "cas" => "[1,2]",
+        "txn" => r#"[["r","x",null],["append","x",3]]"#,
+        "read" | "dequeue" => "null",
+        _ => "1",
+    };
+    let (key, value) = (Value::from("x"), Value::from_json(argument).unwrap());
+    let request = Request {
+        f,
+        key: Some(&key),
+        value: &value,
+    };
+    call.judge(object, request, answer)
+}
+
+fn came(call: &Call, of: (&str, &str), answer: &Answer) -> Came {
+    let (Try::Done(done) | Try::Gone(done) | Try::Elsewhere(done)) = tried(call, of, answer);
+    let error = done.error.unwrap_or_default();
+    match (done.outcome, done.value.as_unreadable()) {
+        _ if error.starts_with(Completion::NO_RESULT) => Came::NoResult,
+        (Outcome::Ok, Some(bytes)) => Came::Unreadable(bytes.into()),
+        (Outcome::Ok, None) => Came::Ok(done.value),
+        (Outcome::Fail, _) => Came::Fail(done.observed),
+        _ if error.contains(Completion::UNCLEAR) => Came::Unclear,
+        _ => Came::Info,
+    }
+}
+
+fn framed(status: u16, body: impl AsRef<[u8]>) -> Answer {
+    Answer {
+        status,
+        body: body.as_ref().to_vec(),
+        is_framed: true,
+    }
+}
+
+/// Asks one call for each row, in their order.
+#[track_caller]
+fn holds(of: (&str, &str), keys: &str, rows: &[(u16, &str, Came)]) {
+    let call = call(of.0, of.1, keys);
+    for (status, body, expected) in rows {
+        assert_eq!(
+            &came(&call, of, &framed(*status, body)),
+            expected,
+            "{of:?} {keys}: {status} {body}"
+        );
+    }
+}
+
+fn ok(json: &str) -> Came {
+    Came::Ok(Value::from_json(json).unwrap())
+}
+
+fn bytes(text: &str) -> Came {
+    Came::Unreadable(text.into())
+}
+
+const READ: (&str, &str) = ("register", "read");
+const WRITE: (&str, &str) = ("register", "write");
+const CAS: (&str, &str) = ("register", "cas");
+
+#[test]
+fn a_write_in_doubt_is_info() {
+    holds(
+        WRITE,
+        "fail = 409\nnull = 404\ninfo = [201, \"later\"]",
+        &[
+            (200, "", ok("1")),
+            (
+                200,
+                r#"{"error":null,"errors":[],"Err":"OK","status":"stored"}"#,
+                ok("1"),
+            ),
+            (409, "", Came::Fail(None)),
+            (200, r#"{"error":"not the leader"}"#, Came::Fail(None)),
+            (503, "not the leader: stepped down", Came::Info),
+            (409, "later", Came::Info),
+            (201, "", Came::Info),
+            (202, "", Came::Info),
+            (404, "", Came::Info),
+            (302, "", Came::Info),
+            (500, "oops", Came::Info),
+            (200, r#"{"error":"disk"}"#, Came::Unclear),
+            (200, r#"{"status":"TIMED_OUT"}"#, Came::Unclear),
+            (200, r#"{"ok":false}"#, Came::Unclear),
+            (200, "false", Came::Unclear),
+        ],
+    );
+    holds(WRITE, "done = 202", &[(202, "", ok("1"))]);
+    holds(
+        WRITE,
+        "ok = \"/stored\"",
+        &[
+            (200, r#"{"stored":true,"error":"a copy lags"}"#, ok("1")),
+            (200, r#"{"stored":false}"#, Came::Fail(None)),
+            (200, r#"{"stored":null}"#, Came::Unclear),
+            (200, "{}", Came::Unclear),
+            (200, "<html>", Came::Unclear),
+        ],
+    );
+    holds(
+        WRITE,
+        "ok = \"/result = done\"",
+        &[
+            (200, r#"{"result":"done"}"#, ok("1")),
+            (200, r#"{"result":"refused"}"#, Came::Fail(None)),
+            (200, r#"{"result":"timeout"}"#, Came::Unclear),
+        ],
+    );
+}
+
+#[test]
+fn another_node_is_asked_only_where_nothing_can_have_happened() {
+    let goes_on = |of: (&str, &str), status, body: &str| {
+        let call = call(of.0, of.1, "null = 404\nfail = 409");
+        matches!(tried(&call, of, &framed(status, body)), Try::Elsewhere(_))
+    };
+    assert!(goes_on(WRITE, 421, "not the leader") && goes_on(READ, 421, "not the leader"));
+    assert!(goes_on(READ, 500, "") && !goes_on(WRITE, 500, ""));
+    assert!(goes_on(READ, 200, "stepped down") && !goes_on(WRITE, 421, "not the leader: stepped down"));
+    assert!(!goes_on(CAS, 409, "") && !goes_on(WRITE, 200, "") && !goes_on(READ, 404, ""));
+}
+
+#[test]
+fn a_read_is_understood_absent_unreadable_or_an_error() {
+    holds(
+        READ,
+        "null = 404",
+        &[
+            (200, "7\n", ok("7")),
+            (200, r#""7\n""#, ok("7")),
+            (404, "no such key", ok("null")),
+            (200, "7\x7fx", bytes(r"7\x7fx")),
+            (200, "", bytes("")),
+            (200, "7.5", bytes("7.5")),
+            (200, r#"{"value":7}"#, bytes(r#"{"value":7}"#)),
+            (200, r#"{"error":"no quorum"}"#, Came::Unclear),
+            (200, "ERROR: request timed out", Came::Unclear),
+            (200, "<html>", Came::Unclear),
+            (200, "Key not found", Came::NoResult),
+            (204, "", Came::NoResult),
+            (202, "7", Came::Info),
+        ],
+    );
+    holds(
+        READ,
+        "value = \"/value\"",
+        &[
+            (200, r#"{"value":null}"#, ok("null")),
+            (200, r#"{"value":null,"error":"not found"}"#, ok("null")),
+            (200, r#"{"value":0,"error":"lost the lease"}"#, Came::Unclear),
+            (200, r#"{"value":"7?"}"#, bytes(r#"{"value":"7?"}"#)),
+            (
+                200,
+                r#"{"error":null,"value":7?}"#,
+                bytes(r#"{"error":null,"value":7?}"#),
+            ),
+            (200, r#"{"val":7}"#, Came::NoResult),
+            (200, "", Came::NoResult),
+            (404, "", Came::NoResult),
+            (500, r#"{"error":"no such key: x"}"#, Came::NoResult),
+            (500, r#"{"error":"leader not found"}"#, Came::Info),
+        ],
+    );
+    holds(
+        READ,
+        "value = \"/value\"\nnull = \"gone\"",
+        &[
+            (200, r#"{"value":"gone"}"#, ok("null")),
+            (200, r#"{"value":7,"state":"gone"}"#, ok("7")),
+            (410, r#"{"error":"gone"}"#, ok("null")),
+            (503, "the leader is gone", Came::Info),
+        ],
+    );
+    holds(
+        READ,
+        "value = \"/kvs/0/value:base64\"\nnull = \"\"",
+        &[
+            (200, r#"{"kvs":[{"value":"Nw=="}]}"#, ok("7")),
+            (200, r#"{"header":{}}"#, ok("null")),
+            (200, r#"{"error":"Key not found"}"#, ok("null")),
+            (200, r#"{"error":"too slow"}"#, Came::Unclear),
+            (
+                200,
+                r#"{"kvs":[{"value":"N?=="}]}"#,
+                bytes(r#"{"kvs":[{"value":"N?=="}]}"#),
+            ),
+            (200, r#"{"kvs":[{"val":"Nw=="}]}"#, Came::NoResult),
+            (200, r#"{"kvs":[{"val"#, bytes(r#"{"kvs":[{"val"#)),
+        ],
+    );
+}
+
+#[test]
+fn the_beginning_of_an_answer_is_no_damaged_value() {
+    for (keys, body) in [("null = 404", ""), ("value = \"/value\"", r#"{"value":"#)] {
+        let answer = Answer {
+            is_framed: false,
+            ..framed(200, body)
+        };
+        assert_eq!(
+            came(&call("register", "read", keys), READ, &answer),
+            Came::Unclear
+        );
+    }
+}
+
+#[test]
+fn a_refused_compare_and_set_is_a_read() {
+    let keys = "ok = \"/swapped\"\nobserved = \"/seen\"\nnull = \"\"";
+    holds(
+        CAS,
+        keys,
+        &[
+            (200, r#"{"swapped":true}"#, ok("[1,2]")),
+            (200, "{}", Came::Unclear),
+            // So far the pointer may be wrong.
+            (200, r#"{"swapped":false,"seen":"5?"}"#, Came::NoResult),
+            (200, r#"{"swapped":false,"seen":5}"#, Came::Fail(Some(5.into()))),
+            (200, r#"{"swapped":false,"seen":"5?"}"#, bytes("5?")),
+        ],
+    );
+    holds(
+        CAS,
+        &format!("{keys}\nmissing_is_false = true"),
+        &[
+            (200, "{}", Came::Fail(Some(Value::Null))),
+            (200, r#"{"error":"leadership lost"}"#, Came::Unclear),
+            (200, "", Came::Unclear),
+        ],
+    );
+}
+
+#[test]
+fn every_type_of_object_takes_only_what_can_have_been_written() {
+    let null = "null = 404";
+    holds(
+        ("set", "read"),
+        null,
+        &[(200, r#"["1",2]"#, ok("[1,2]")), (200, "7", bytes("7"))],
+    );
+    let long = format!("[{}\"8?\"]", "1234,".repeat(100));
+    holds(
+        ("list", "read"),
+        null,
+        &[(404, "", ok("[]")), (200, &long, bytes("8?"))],
+    );
+    holds(
+        ("set", "contains"),
+        null,
+        &[(404, "", ok("false")), (200, "true", ok("true"))],
+    );
+    holds(("set", "add"), "", &[(200, "false", ok("1"))]);
+    holds(
+        ("set", "add"),
+        "value = \"/new\"",
+        &[(200, r#"{"new":true}"#, ok("[1,1]")), (200, "{}", Came::Unclear)],
+    );
+    holds(("set", "remove"), null, &[(404, "", Came::Info)]);
+    holds(("counter", "read"), null, &[(404, "", ok("0"))]);
+    holds(
+        ("queue", "dequeue"),
+        null,
+        &[(404, "", ok("null")), (200, "x", bytes("x"))],
+    );
+    holds(
+        ("lock", "acquire"),
+        "",
+        &[(200, "7", ok("7")), (200, "held", Came::Unclear)],
+    );
+    holds(
+        ("ids", "generate"),
+        "",
+        &[(200, "5f0a", ok("\"5f0a\"")), (200, "", Came::Unclear)],
+    );
+    holds(
+        ("accounts", "read"),
+        "",
+        &[
+            (200, r#"{"a":"7"}"#, ok(r#"{"a":7}"#)),
+            (200, r#"[["a",7]]"#, ok(r#"[["a",7]]"#)),
+            (200, r#"{"a":"7?"}"#, bytes(r#"{"a":"7?"}"#)),
+        ],
+    );
+    let damaged = r#"[["r","x",[1,"?"]],["append","x",3]]"#;
+    holds(
+        ("multi-list", "txn"),
+        "",
+        &[
+            (
+                200,
+                r#"[["r","x",[1]],["append","x",null]]"#,
+                ok(r#"[["r","x",[1]],["append","x",3]]"#),
+            ),
+            (200, damaged, bytes(damaged)),
+            (200, r#"[["r","x",[1]]]"#, Came::NoResult),
+        ],
+    );
+}
+
+/// Answers that hold the number 7041, and the keys of their calls.
+const WHOLE: &[((&str, &str), &str, &str)] = &[
+    (READ, "null = 404", "7041"),
+    (
+        READ,
+        "value = \"/data/value\"",
+        r#"{"data":{"value":7041},"error":null}"#,
+    ),
+    (
+        READ,
+        "value = \"/kvs/0/value:base64\"\nnull = \"\"",
+        r#"{"kvs":[{"value":"NzA0MQ=="}]}"#,
+    ),
+    (
+        ("list", "read"),
+        "value = \"/items\"",
+        r#"{"items":[3,7041,"5"]}"#,
+    ),
+    (
+        ("queue", "dequeue"),
+        "value = \"/item\"\nnull = 404",
+        r#"{"item":"7041"}"#,
+    ),
+    (("accounts", "read"), "null = 404", r#"{"a":7041,"b":3}"#),
+    (
+        ("multi-list", "txn"),
+        "value = \"/txn\"",
+        r#"{"txn":[["r","x",[7041]],["append","x",3]]}"#,
+    ),
+];
+
+/// Overwrites, drops or inserts bytes: so values are damaged, and members renamed or lost.
+fn harmed(body: &str, at: prop::sample::Index, drop: usize, insert: &[u8]) -> Vec<u8> {
+    let mut body = body.as_bytes().to_vec();
+    let at = at.index(body.len());
+    body.splice(at..body.len().min(at + drop), insert.iter().copied());
+    body
+}
+
+fn insertion() -> impl Strategy<Value = Vec<u8>> {
+    prop::collection::vec(prop_oneof![any::<u8>(), b'a'..=b'z'], 0..3)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// If a read drops out of the history, the stale value that it held goes with it.
+    #[test]
+    fn a_harmed_read_is_judged_or_keeps_the_run_from_passing(
+        (of, keys, body) in prop::sample::select(WHOLE),
+        at: prop::sample::Index,
+        drop in 0..12_usize,
+        insert in insertion(),
+    ) {
+        let call = call(of.0, of.1, keys);
+        prop_assert!(matches!(came(&call, of, &framed(200, body)), Came::Ok(_)));
+        let body = harmed(body, at, drop, &insert);
+        match came(&call, of, &framed(200, &body)) {
+            Came::Unreadable(_) | Came::NoResult => {}
+            // It goes to the checker, and nothing in it was made up.
+            Came::Ok(value) => prop_assert!(!value.is_null() || keys.contains("null = \"\""), "{value}"),
+            // The summary counts it.
+            Came::Unclear => prop_assert!(error_heuristics::is_error(&response::json(&body))),
+            other => prop_assert!(false, "{other:?}"),
+        }
+    }
+
+    /// A write that happened and is taken for failed makes a correct system look broken.
+    #[test]
+    fn a_harmed_acknowledgement_is_no_refusal(at: prop::sample::Index, drop in 0..20_usize, insert in insertion()) {
+        let body = harmed(r#"{"stored":true,"index":7}"#, at, drop, &insert);
+        let came = came(&call("register", "write", "ok = \"/stored\""), WRITE, &framed(200, &body));
+        let says_no = response::json(&body).get("stored").is_some_and(|stored| response::text(stored) == "0");
+        prop_assert!(matches!(came, Came::Ok(_) | Came::Unclear) || says_no, "{came:?}");
+    }
+}

@@ -1,0 +1,187 @@
+//! How nodes are, as far as a definition says how to ask.
+
+use std::net::IpAddr;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use serde_json::Value as Json;
+
+use super::http_client::Ask;
+use super::response::{self, Pointer};
+use super::spec::{Question, Ready, Status as Told};
+use super::{Defined, http_client, placeholders};
+use crate::http::{self, NoAnswer};
+use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Status, tcp};
+
+pub(super) struct DefinedObserver {
+    target: Defined,
+    http: reqwest::Client,
+    cluster: Vec<Node>,
+    source: Option<IpAddr>,
+    timeout: Duration,
+    /// The terms in which nodes said that they lead, when they were last asked.
+    leading: Mutex<Vec<Option<u64>>>,
+}
+
+impl DefinedObserver {
+    pub(super) fn new(
+        target: Defined,
+        cluster: &[Node],
+        source: Option<IpAddr>,
+        timeout: Duration,
+    ) -> Result<DefinedObserver, ClientError> {
+        Ok(DefinedObserver {
+            target,
+            http: http::client(timeout, source)?,
+            cluster: cluster.to_vec(),
+            source,
+            timeout,
+            leading: Mutex::new(vec![None; cluster.len()]),
+        })
+    }
+
+    async fn ask_http(&self, node: usize, ask: &Ask) -> Result<(u16, Vec<u8>), String> {
+        let node = &self.cluster[node];
+        let request = self
+            .target
+            .request(&self.http, ask, node.control, &self.cluster, node);
+        http::answer(request).await.map_err(|error| match error {
+            NoAnswer::NotSent(why) | NoAnswer::Unknown(why) => why,
+        })
+    }
+
+    async fn ask(&self, node: usize, question: &Question) -> Result<Json, String> {
+        let bytes = match question {
+            Question::Http(ask) => match self.ask_http(node, ask).await? {
+                (200..300, body) => body,
+                (status, body) => return Err(http_client::told(status, &body)),
+            },
+            Question::Command(command) => {
+                let order = self.target.order(command, &self.cluster, &self.cluster[node]);
+                order.run(self.timeout).await?
+            }
+        };
+        Ok(response::status(&bytes))
+    }
+
+    async fn is_ready(&self, node: usize, ready: &Ready) -> Result<(), String> {
+        match ready {
+            Ready::Port => self.listens(node).await,
+            Ready::Log(text) => {
+                let log = self.target.data(&self.cluster[node]).with_file_name("node.log");
+                let log = tokio::fs::read(log).await.unwrap_or_default();
+                if !http_client::contains(&log, text.as_bytes()) {
+                    return Err(format!("`{text}` does not stand in its log"));
+                }
+                self.listens(node).await
+            }
+            Ready::Answer(question) => self.ask(node, question).await.map(drop),
+        }
+    }
+
+    async fn listens(&self, node: usize) -> Result<(), String> {
+        let connect = tcp::connect(self.cluster[node].control, self.source);
+        match tokio::time::timeout(self.timeout, connect).await {
+            Ok(connected) => connected.map(drop).map_err(|error| error.to_string()),
+            Err(_) => Err("timed out connecting".into()),
+        }
+    }
+
+    async fn status_of(&self, node: usize) -> Result<Status, String> {
+        let definition = self.target.definition;
+        if let Some(ready) = &definition.ready {
+            self.is_ready(node, ready).await?;
+        }
+        let Some(told) = &definition.status else {
+            return Ok(Status::default());
+        };
+        let answer = self.ask(node, &told.question).await?;
+        Ok(self.understand(node, told, &answer))
+    }
+
+    /// A node's word in our terms.
+    fn understand(&self, node: usize, told: &Told, answer: &Json) -> Status {
+        let number = |pointer: &Option<Pointer>| {
+            let found = pointer.as_ref().and_then(|pointer| pointer.find(answer));
+            found.and_then(|found| response::number(&found)).unwrap_or(0)
+        };
+        let term = number(&told.term);
+        let named = told.leader.as_ref().and_then(|leader| leader.find(answer));
+        let named = named.and_then(|leader| self.named(&response::text(&leader)));
+        let leads = match &told.leads {
+            Some(leads) => leads.holds(answer),
+            None => named == Some(node),
+        };
+        let mut leading = self.leading.lock().unwrap_or_else(PoisonError::into_inner);
+        leading[node] = leads.then_some(term);
+        // Where nodes don't say whom they follow, it is the one that says it leads, in the highest term.
+        let known = || {
+            (0..leading.len())
+                .filter(|&node| leading[node].is_some())
+                .max_by_key(|&node| leading[node])
+        };
+        let leader = match (leads, &told.leader) {
+            (true, _) => Some(node),
+            (false, Some(_)) => named,
+            (false, None) => known(),
+        };
+        let position = number(&told.position);
+        Status {
+            role: if leads { "leader" } else { "follower" }.into(),
+            term,
+            leader: leader.map(|leader| self.cluster[leader].name.clone()),
+            commit: position,
+            applied: position,
+            members: told.members.as_ref().map(|members| self.members(members, answer)),
+            snapshot_index: told.snapshot.as_ref().map(|_| number(&told.snapshot)),
+            ..Status::default()
+        }
+    }
+
+    /// The nodes that are listed there.
+    fn members(&self, pointer: &Pointer, answer: &Json) -> Vec<String> {
+        let listed = pointer.find(answer);
+        let listed = listed.as_deref().and_then(Json::as_array).into_iter().flatten();
+        let nodes = listed.filter_map(|member| self.named(&response::text(member)));
+        nodes.map(|node| self.cluster[node].name.clone()).collect()
+    }
+
+    /// The node that this means: by its name, its number, or one of its addresses.
+    fn named(&self, text: &str) -> Option<usize> {
+        let numbered = || (0..self.cluster.len()).find(|node| text.trim() == (node + 1).to_string());
+        placeholders::named(&self.cluster, text).or_else(numbered)
+    }
+}
+
+impl Observer for DefinedObserver {
+    fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
+        Box::pin(async move {
+            let status = self.status_of(node).await;
+            if status.is_err() {
+                self.leading.lock().unwrap_or_else(PoisonError::into_inner)[node] = None;
+            }
+            status
+        })
+    }
+
+    fn checksum(&self, node: usize) -> BoxFuture<'_, Result<Option<Checksum>, String>> {
+        Box::pin(async move {
+            let Some(sum) = &self.target.definition.sum else {
+                return Ok(None);
+            };
+            let answer = self.ask(node, &sum.question).await?;
+            let position = sum
+                .position
+                .find(&answer)
+                .and_then(|found| response::number(&found));
+            let told = match &sum.sum {
+                Some(pointer) => pointer.find(&answer).map(|found| response::text(&found)),
+                None => Some(answer.to_string()),
+            };
+            match (position, told) {
+                (Some(position), Some(sum)) => Ok(Some(Checksum { position, sum })),
+                _ => Err(format!("an answer without a position and a sum: {answer}")),
+            }
+        })
+    }
+}

@@ -1,0 +1,609 @@
+//! From the text of a definition to what it means, or to what is wrong with it, and where.
+
+mod attached;
+mod clients;
+mod run_defaults;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use reqwest::Method;
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use toml::Spanned;
+
+use super::http_client::Ask;
+use super::placeholders::{OF_NODE, OF_PEER, Places};
+use super::response::{Condition, Pointer};
+use super::spec::{Change, Changes, Clients, Definition, Host, Question, Ready, Status, Sum};
+use super::template::Template;
+use super::toml_schema::{self, Command, Text};
+use crate::Capability;
+
+/// Between two peers.
+const SEPARATOR: &str = ",";
+
+/// Reads the definition in this text, which was found at this path.
+///
+/// # Errors
+/// What is wrong with it: `mykv.toml:3: unknown field ...`.
+pub(super) fn read(path: &Path, text: &str) -> Result<Definition, String> {
+    let source = Source { path, text };
+    let tables: toml_schema::Definition = toml::from_str(text)
+        .map_err(|error| source.wrong(error.span().unwrap_or_default(), error.message().trim_end()))?;
+    source.definition(tables)
+}
+
+struct Source<'a> {
+    path: &'a Path,
+    text: &'a str,
+}
+
+impl Source<'_> {
+    fn wrong(&self, at: Range<usize>, what: &str) -> String {
+        let before = self.text.get(..at.start).unwrap_or(self.text);
+        let line = before.matches('\n').count() + 1;
+        format!("{}:{line}: {what}", self.path.display())
+    }
+
+    /// Has something that stands in the file read.
+    fn parse<T, R>(
+        &self,
+        what: &Spanned<T>,
+        parse: impl FnOnce(&T) -> Result<R, String>,
+    ) -> Result<R, String> {
+        parse(what.get_ref()).map_err(|wrong| self.wrong(what.span(), &wrong))
+    }
+
+    fn definition(&self, tables: toml_schema::Definition) -> Result<Definition, String> {
+        let stem = self.path.file_stem().unwrap_or_default().to_string_lossy();
+        let (name, at) = match &tables.name {
+            Some(name) => (name.get_ref().clone(), name.span()),
+            None => (stem.to_lowercase().replace(['_', ' ', '.'], "-"), 0..0),
+        };
+        crate::check_name(&name).map_err(|wrong| {
+            self.wrong(
+                at,
+                &format!("{wrong}. Write it as name = \"...\" above all tables"),
+            )
+        })?;
+        // Where the file is, or where the file was that this one is a copy of.
+        let home = self.path.parent().unwrap_or(Path::new("."));
+        let own = tables.folder.as_ref().map(|folder| folder.get_ref().as_path());
+        let folder = own.map_or_else(|| home.to_owned(), |own| home.join(own));
+
+        let ports: Vec<String> = tables
+            .node
+            .ports
+            .iter()
+            .map(|port| port.get_ref().clone())
+            .collect();
+        let port_words: Vec<String> = ports.iter().map(|port| format!("{port}_port")).collect();
+        for port in &tables.node.ports {
+            let name = port.get_ref();
+            let is_word = !name.is_empty() && name.bytes().all(|b| b.is_ascii_lowercase() || b == b'_');
+            if !is_word || name == "peer" {
+                return Err(self.wrong(
+                    port.span(),
+                    "a port has a name of lower-case letters, as in ports = [\"gossip\"]",
+                ));
+            }
+        }
+        let further = port_words.iter().map(String::as_str);
+        let of_peer: Vec<&str> = OF_PEER.iter().copied().chain(further).collect();
+        let of_node = [of_peer.as_slice(), OF_NODE].concat();
+
+        let peer = match &tables.node.peers {
+            Some(peer) => self.template(peer, &of_peer)?,
+            None => Template::parse("{peer_address}", &of_peer)?,
+        };
+        // Such nodes talk over the port for clients. Only where each has an address of its own is it known who does.
+        let is_shared = peer.has("address") || peer.has("port");
+        let places = Places {
+            peer,
+            separator: tables
+                .node
+                .separator
+                .clone()
+                .unwrap_or_else(|| SEPARATOR.to_owned()),
+            ports,
+            folder: folder.display().to_string(),
+        };
+
+        if tables.node.command.is_none() && tables.attach.is_empty() {
+            let told = "say how a node is started, as in [node] command = \"./server --port {port}\", or where the nodes of a \
+                        cluster are that already runs, as in [attach] n1 = \"127.0.0.1:8000\"";
+            return Err(self.wrong(0..0, told));
+        }
+        let (faults, fault_commands) = self.faults(&tables.fault, &of_node)?;
+        let plain = Host {
+            command: self
+                .perhaps(tables.node.command.as_ref(), &of_node)?
+                .unwrap_or_default(),
+            environment: self.environment(&tables.node.environment, &of_node)?,
+            files: self.files(&tables.node.files, &of_node)?,
+            setup: self.perhaps(tables.node.setup.as_ref(), &of_node)?,
+        };
+        let first = self.differing(&plain, &tables.first, &of_node)?;
+        let joining = tables.joining.as_ref();
+        let joining = joining.map(|joining| self.differing(&plain, joining, &of_node));
+
+        let (clients, functions) = self.clients(&tables, &of_node)?;
+        let reads_locally = match &clients {
+            Clients::Program(_) => tables.client.local_reads,
+            Clients::Http(calls) => calls.values().any(|calls| {
+                let ask = calls.get("read").map(|read| &read.ask);
+                ask.is_some_and(|ask| {
+                    ask.path.has("local") || ask.body.as_ref().is_some_and(|body| body.has("local"))
+                })
+            }),
+        };
+        let ready = match &tables.ready {
+            Some(ready) => Some(self.ready(ready, &of_node)?),
+            None if tables.status.is_some() => None,
+            None => Some(Ready::Port),
+        };
+        Ok(Definition {
+            copy: self.copy(
+                tables.name.is_none().then_some(&name),
+                tables.folder.as_ref(),
+                &folder,
+            ),
+            name: name.leak(),
+            summary: tables
+                .summary
+                .unwrap_or_else(|| "a system of your own".to_owned())
+                .leak(),
+            needs_own_addresses: is_shared || !places.ports.is_empty(),
+            places,
+            attached: self.attached(&tables.attach)?,
+            faults,
+            fault_commands,
+            plain,
+            first,
+            joining: joining.transpose()?,
+            found: self.perhaps(tables.cluster.setup.as_ref(), &of_node)?,
+            limits: [
+                self.limit(tables.cluster.start_limit.as_ref())?,
+                self.limit(tables.cluster.recovery_limit.as_ref())?,
+            ],
+            nodes: self.nodes(&tables.run)?,
+            run_defaults: self.run_defaults(&tables.run)?,
+            stop_signal: tables
+                .node
+                .stop
+                .as_ref()
+                .map(|stop| self.parse(stop, |stop| signal(stop)))
+                .transpose()?,
+            version: self.perhaps(tables.node.version.as_ref(), &["folder"])?,
+            headers: self.headers(&tables.client.headers)?,
+            clients,
+            functions,
+            reads_locally,
+            ready,
+            status: match &tables.status {
+                Some(status) => Some(self.status(status, &of_node)?),
+                None => None,
+            },
+            sum: match &tables.checksum {
+                Some(sum) => Some(self.sum(sum, &of_node)?),
+                None => None,
+            },
+            changes: self.changes(&tables.change, tables.joining.is_some(), &of_node)?,
+        })
+    }
+
+    /// The same definition as it can be read anywhere else.
+    fn copy(&self, name: Option<&String>, folder: Option<&Spanned<PathBuf>>, at: &Path) -> String {
+        let at = toml::Value::from(at.display().to_string());
+        let name = name
+            .map(|name| format!("name = \"{name}\"\n"))
+            .unwrap_or_default();
+        match folder {
+            None => format!("{name}folder = {at}\n{}", self.text),
+            Some(folder) => {
+                let Range { start, end } = folder.span();
+                format!("{name}{}{at}{}", &self.text[..start], &self.text[end..])
+            }
+        }
+    }
+
+    /// How some nodes are started, where that differs from how most are.
+    fn differing(
+        &self,
+        plain: &Host,
+        table: &toml_schema::Differing,
+        words: &[&str],
+    ) -> Result<Host, String> {
+        let command = self.perhaps(table.command.as_ref(), words)?;
+        let setup = self.perhaps(table.setup.as_ref(), words)?;
+        Ok(Host {
+            command: command.unwrap_or_else(|| plain.command.clone()),
+            environment: merged(&plain.environment, self.environment(&table.environment, words)?),
+            files: merged(&plain.files, self.files(&table.files, words)?),
+            setup: setup.or_else(|| plain.setup.clone()),
+        })
+    }
+
+    fn limit(&self, text: Option<&Text>) -> Result<Option<Duration>, String> {
+        text.map(|text| self.parse(text, |text| partita_history::duration(text)))
+            .transpose()
+    }
+
+    fn template(&self, text: &Text, words: &[&str]) -> Result<Template, String> {
+        self.parse(text, |text| Template::parse(text, words))
+    }
+
+    fn command(&self, command: &Command, words: &[&str]) -> Result<Vec<Template>, String> {
+        let parse = |command: &toml_schema::Words| {
+            command
+                .0
+                .iter()
+                .map(|word| Template::parse(word, words))
+                .collect()
+        };
+        self.parse(command, parse)
+    }
+
+    fn perhaps(&self, command: Option<&Command>, words: &[&str]) -> Result<Option<Vec<Template>>, String> {
+        command.map(|command| self.command(command, words)).transpose()
+    }
+
+    fn environment(
+        &self,
+        texts: &BTreeMap<String, Text>,
+        words: &[&str],
+    ) -> Result<BTreeMap<String, Template>, String> {
+        let read = |(name, text): (&String, &Text)| Ok((name.clone(), self.template(text, words)?));
+        texts.iter().map(read).collect()
+    }
+
+    fn files(
+        &self,
+        texts: &BTreeMap<Spanned<String>, Text>,
+        words: &[&str],
+    ) -> Result<BTreeMap<String, Template>, String> {
+        let read = |(name, text): (&Spanned<String>, &Text)| {
+            let path = Path::new(name.get_ref());
+            let is_inside = path
+                .components()
+                .all(|part| matches!(part, std::path::Component::Normal(_)));
+            if !is_inside || name.get_ref().is_empty() {
+                return Err(self.wrong(
+                    name.span(),
+                    "a file stands in the node's own folder, {data}: give its name alone",
+                ));
+            }
+            Ok((name.get_ref().clone(), self.template(text, words)?))
+        };
+        texts.iter().map(read).collect()
+    }
+
+    /// What goes with every request. Bodies are JSON unless it says otherwise.
+    fn headers(&self, texts: &BTreeMap<Spanned<String>, Spanned<String>>) -> Result<HeaderMap, String> {
+        let mut headers = HeaderMap::new();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        for (name, value) in texts {
+            let read =
+                |name: &String| HeaderName::from_bytes(name.as_bytes()).map_err(|error| error.to_string());
+            let name = self.parse(name, read)?;
+            let read = |value: &String| HeaderValue::from_str(value).map_err(|error| error.to_string());
+            headers.insert(name, self.parse(value, read)?);
+        }
+        Ok(headers)
+    }
+
+    fn pointer(&self, text: Option<&Spanned<String>>) -> Result<Option<Pointer>, String> {
+        text.map(|text| self.parse(text, |text| Pointer::parse(text)))
+            .transpose()
+    }
+
+    fn condition(&self, text: Option<&Spanned<String>>) -> Result<Option<Condition>, String> {
+        text.map(|text| self.parse(text, |text| Condition::parse(text)))
+            .transpose()
+    }
+
+    fn path(&self, path: &Text, words: &[&str]) -> Result<Template, String> {
+        if !path.get_ref().starts_with('/') {
+            return Err(self.wrong(
+                path.span(),
+                "a path begins with `/`, as in \"/kv/{key}\"; Partita puts the node's address before it",
+            ));
+        }
+        self.template(path, words)
+    }
+
+    fn ready(&self, table: &Spanned<toml_schema::Ready>, words: &[&str]) -> Result<Ready, String> {
+        let toml_schema::Ready { get, log, command } = table.get_ref();
+        match (get, log, command) {
+            (None, Some(text), None) => return Ok(Ready::Log(text.clone())),
+            (Some(_), None, None) | (None, None, Some(_)) => {}
+            _ => {
+                return Err(self.wrong(
+                    table.span(),
+                    "say one of: get = \"/health\", log = \"a text in the node's log\", command = \"...\"",
+                ));
+            }
+        }
+        let asked = [get.as_ref(), None, None];
+        self.question(table.span(), asked, command.as_ref(), words)
+            .map(Ready::Answer)
+    }
+
+    fn question(
+        &self,
+        at: Range<usize>,
+        [get, post, body]: [Option<&Text>; 3],
+        command: Option<&Command>,
+        words: &[&str],
+    ) -> Result<Question, String> {
+        let (method, path) = match (get, post, command) {
+            (Some(path), None, None) => (Method::GET, path),
+            (None, Some(path), None) => (Method::POST, path),
+            (None, None, Some(command)) => return Ok(Question::Command(self.command(command, words)?)),
+            _ => {
+                return Err(self.wrong(
+                    at,
+                    "say how to ask: one of get = \"/status\", post = \"/status\", command = \"...\"",
+                ));
+            }
+        };
+        Ok(Question::Http(Ask {
+            method,
+            path: self.path(path, words)?,
+            body: body.map(|body| self.template(body, words)).transpose()?,
+        }))
+    }
+
+    fn status(&self, table: &Spanned<toml_schema::Status>, words: &[&str]) -> Result<Status, String> {
+        let status = table.get_ref();
+        let asked = [status.get.as_ref(), status.post.as_ref(), status.body.as_ref()];
+        if status.leads.is_none() && status.leader.is_none() && status.position.is_none() {
+            return Err(self.wrong(
+                table.span(),
+                "say where the answer tells who leads: leads = \"/role = leader\", or leader = \"/leader\"",
+            ));
+        }
+        if status.one_leader_a_term && status.term.is_none() {
+            return Err(self.wrong(
+                table.span(),
+                "one_leader_a_term needs to know the term, as in term = \"/term\"",
+            ));
+        }
+        Ok(Status {
+            question: self.question(table.span(), asked, status.command.as_ref(), words)?,
+            leads: self.condition(status.leads.as_ref())?,
+            leader: self.pointer(status.leader.as_ref())?,
+            term: self.pointer(status.term.as_ref())?,
+            position: self.pointer(status.position.as_ref())?,
+            one_leader_a_term: status.one_leader_a_term,
+            members: self.pointer(status.members.as_ref())?,
+            snapshot: self.pointer(status.snapshot.as_ref())?,
+        })
+    }
+
+    fn changes(
+        &self,
+        table: &toml_schema::Changes,
+        can_join: bool,
+        words: &[&str],
+    ) -> Result<Changes, String> {
+        let has = [
+            (
+                Capability::Members,
+                can_join && table.add.is_some() && table.remove.is_some(),
+            ),
+            (Capability::Leadership, table.transfer.is_some()),
+            (Capability::Snapshots, table.snapshot.is_some()),
+        ];
+        let matters = has.into_iter().filter_map(|(matter, has)| has.then_some(matter));
+        Ok(Changes {
+            matters: matters.collect::<Vec<_>>().leak(),
+            add: self.change(table.add.as_ref(), words)?,
+            remove: self.change(table.remove.as_ref(), words)?,
+            transfer: self.change(table.transfer.as_ref(), words)?,
+            snapshot: self.change(table.snapshot.as_ref(), words)?,
+            ends_when_removed: table.ends_when_removed,
+        })
+    }
+
+    fn change(
+        &self,
+        table: Option<&Spanned<toml_schema::Change>>,
+        words: &[&str],
+    ) -> Result<Option<Change>, String> {
+        let Some(table) = table else { return Ok(None) };
+        let change = table.get_ref();
+        let asked = [change.get.as_ref(), change.post.as_ref(), change.body.as_ref()];
+        Ok(Some(Change {
+            question: self.question(table.span(), asked, change.command.as_ref(), words)?,
+            fail: change.fail.0.clone(),
+            done: change.done.0.clone(),
+        }))
+    }
+
+    fn sum(&self, table: &Spanned<toml_schema::Checksum>, words: &[&str]) -> Result<Sum, String> {
+        let sum = table.get_ref();
+        let asked = [sum.get.as_ref(), sum.post.as_ref(), sum.body.as_ref()];
+        Ok(Sum {
+            question: self.question(table.span(), asked, sum.command.as_ref(), words)?,
+            position: self.parse(&sum.position, |text| Pointer::parse(text))?,
+            sum: self.pointer(sum.sum.as_ref())?,
+        })
+    }
+}
+
+/// The number of a signal that a program can catch.
+fn signal(name: &str) -> Result<i32, String> {
+    let signal = name.parse().ok();
+    let signal = signal.filter(|signal| !matches!(signal, Signal::SIGKILL | Signal::SIGSTOP));
+    signal.map(|signal| signal as i32).ok_or_else(|| {
+        format!("`{name}` does not ask a program to end: expected a signal, such as \"SIGINT\"")
+    })
+}
+
+/// The second where it says something.
+fn merged<T: Clone>(plain: &BTreeMap<String, T>, own: BTreeMap<String, T>) -> BTreeMap<String, T> {
+    let mut merged = plain.clone();
+    merged.extend(own);
+    merged
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SMALLEST: &str = r#"
+[node]
+command = "./kv --port {port} --peers {peers}"
+
+[register]
+read = { get = "/{key}" }
+write = { put = "/{key}", body = "{value}" }
+"#;
+
+    fn definition(text: &str) -> Result<Definition, String> {
+        read(Path::new("/home/me/My_kv.toml"), text)
+    }
+
+    #[test]
+    fn a_few_lines_are_enough() {
+        let definition = definition(SMALLEST).unwrap();
+        assert_eq!(definition.name, "my-kv");
+        assert_eq!(definition.functions, [("register", &["read", "write"][..])]);
+        assert!(!definition.needs_own_addresses && !definition.reads_locally && definition.status.is_none());
+    }
+
+    #[test]
+    fn the_definitions_that_come_with_partita_can_be_read() {
+        fn visit(folder: &Path, names: &mut Vec<&'static str>) {
+            for entry in std::fs::read_dir(folder).unwrap() {
+                let path = entry.unwrap().path();
+                if path.is_dir() && !path.ends_with("runs") {
+                    visit(&path, names);
+                } else if path.extension().is_some_and(|extension| extension == "toml") {
+                    let text = std::fs::read_to_string(&path).unwrap();
+                    names.push(read(&path, &text).unwrap_or_else(|wrong| panic!("{wrong}")).name);
+                }
+            }
+        }
+        let mut names = Vec::new();
+        visit(
+            &Path::new(env!("CARGO_MANIFEST_DIR")).join("definitions"),
+            &mut names,
+        );
+        names.sort_unstable();
+        assert_eq!(
+            names,
+            [
+                "etcd-gateway",
+                "etcd-in-docker",
+                "etcd-in-kubernetes",
+                "ovsdb",
+                "rabbitmq",
+                "raft-by-http"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_copy_means_the_same_elsewhere() {
+        for text in [
+            SMALLEST.to_owned(),
+            format!("name = \"my-kv\"\nfolder = \"build\"\n{SMALLEST}"),
+        ] {
+            let original = definition(&text).unwrap();
+            let copy = read(Path::new("/runs/1/definition.toml"), &original.copy).unwrap();
+            assert_eq!(copy.name, "my-kv");
+            assert_eq!(copy.places.folder, original.places.folder);
+            assert_eq!(copy.copy, original.copy, "and so does a copy of the copy");
+        }
+    }
+
+    #[test]
+    fn nodes_that_talk_over_the_port_for_clients_need_addresses_of_their_own() {
+        let needs = |line: &str| {
+            let text = SMALLEST.replace("[register]", &format!("{line}\n\n[register]"));
+            definition(&text).unwrap().needs_own_addresses
+        };
+        assert!(needs("peers = \"{name}={address}\"") && needs("ports = [\"gossip\"]"));
+        assert!(!needs("peers = \"{name}={peer_address}\""));
+    }
+
+    #[test]
+    fn mistakes_are_told_with_their_line_and_what_was_expected() {
+        for (right, wrong, line, told) in [
+            ("command =", "comand =", 3, "unknown field `comand`"),
+            (
+                "{port}",
+                "{prot}",
+                3,
+                "unknown placeholder `{prot}`; there are: {name}, ",
+            ),
+            (
+                "\"./kv --port {port} --peers {peers}\"",
+                "7",
+                3,
+                "expected a command, as in",
+            ),
+            ("--peers {peers}", "'--peers", 3, "a quote (') is not closed"),
+            (
+                "[register]",
+                "stop = \"SIGKILL\"\n[register]",
+                5,
+                "`SIGKILL` does not ask a program to end",
+            ),
+            (
+                "[register]",
+                "[cluster]\nstart_limit = \"90\"\n[register]",
+                6,
+                "expected a number and a unit",
+            ),
+            ("[register]", "[registr]", 5, "unknown field `registr`"),
+            (
+                "read =",
+                "raed =",
+                6,
+                "a register has no `raed`; it has: read, write, cas",
+            ),
+            ("get = \"/{key}\"", "get = \"{key}\"", 6, "a path begins with `/`"),
+            ("get = \"/{key}\"", "get = \"/\"", 6, "does not say which {key}"),
+            (
+                "get = \"/{key}\"",
+                "get = \"/{key}\", value = \"value\"",
+                6,
+                "is no JSON pointer",
+            ),
+            (
+                "get = \"/{key}\"",
+                "get = \"/{key}\", null = 4040",
+                6,
+                "4040 is no HTTP status",
+            ),
+            ("get = \"/{key}\"", "", 6, "say one method and its path"),
+            (", body = \"{value}\"", "", 7, "does not send its value"),
+            (
+                "\"{value}\"",
+                "'{\"v\": \"{key}\", \"w\": {value}}'",
+                7,
+                "the body is no JSON",
+            ),
+        ] {
+            let text = SMALLEST.replacen(right, wrong, 1);
+            assert_ne!(text, SMALLEST, "{right}");
+            let expected = format!("/home/me/My_kv.toml:{line}: ");
+            let wrong = definition(&text).err().unwrap_or_default();
+            assert!(
+                wrong.starts_with(&expected) && wrong.contains(told),
+                "{wrong:?}, not {expected}{told}"
+            );
+        }
+        let of_ours = read(Path::new("raft.toml"), SMALLEST).err().unwrap();
+        assert!(
+            of_ours.contains("such as my-raft. Write it as name = "),
+            "{of_ours}"
+        );
+    }
+}

@@ -1,0 +1,112 @@
+//! A cluster that already runs: where its nodes are, and the commands that break and heal them.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use toml::Spanned;
+
+use super::Source;
+use crate::CommandFault;
+use crate::definition::template::Template;
+use crate::definition::toml_schema;
+
+/// The user's faults, and for each what injects, heals and probes it.
+type Faults = (&'static [CommandFault], Vec<[Vec<Template>; 3]>);
+
+impl Source<'_> {
+    pub(super) fn attached(
+        &self,
+        nodes: &BTreeMap<String, Spanned<String>>,
+    ) -> Result<Vec<(String, SocketAddr)>, String> {
+        let read = |(name, address): (&String, &Spanned<String>)| {
+            let told = "write an IP address and a port, as in n1 = \"127.0.0.1:8000\"";
+            let address = self.parse(address, |text| text.parse().map_err(|_| told.to_owned()))?;
+            Ok((name.clone(), address))
+        };
+        nodes.iter().map(read).collect()
+    }
+
+    pub(super) fn faults(
+        &self,
+        tables: &BTreeMap<Spanned<String>, toml_schema::Fault>,
+        words: &[&str],
+    ) -> Result<Faults, String> {
+        let (mut faults, mut commands) = (Vec::new(), Vec::new());
+        for (name, fault) in tables {
+            let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+            if name.get_ref().is_empty() || !name.get_ref().chars().all(plain) {
+                let told =
+                    "a fault has a name of lower-case letters, digits and `-`, as in [fault.stop-container]";
+                return Err(self.wrong(name.span(), told));
+            }
+            let summary = || format!("Runs `{}`.", fault.inject.get_ref().0.join(" "));
+            faults.push(CommandFault {
+                name: name.get_ref().clone().leak(),
+                summary: fault.summary.clone().unwrap_or_else(summary).leak(),
+            });
+            commands.push([
+                self.command(&fault.inject, words)?,
+                self.command(&fault.heal, words)?,
+                self.command(&fault.probe, words)?,
+            ]);
+        }
+        Ok((faults.leak(), commands))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use crate::definition::parse::read;
+
+    const ATTACHED: &str = r#"
+[attach]
+n1 = "127.0.0.1:8000"
+
+[fault.freeze-container]
+inject = "docker pause {name}"
+heal = "docker unpause {name}"
+probe = "./is-paused {name}"
+
+[register]
+read = { get = "/{key}" }
+write = { put = "/{key}", body = "{value}" }
+"#;
+
+    #[test]
+    fn a_cluster_that_already_runs_needs_no_command() {
+        let definition = read(Path::new("/home/me/kv.toml"), ATTACHED).unwrap();
+        assert_eq!(
+            definition.attached,
+            [("n1".to_owned(), "127.0.0.1:8000".parse().unwrap())]
+        );
+        assert_eq!(definition.faults[0].name, "freeze-container");
+    }
+
+    #[test]
+    fn mistakes_are_told_with_their_line() {
+        for (right, wrong, line, told) in [
+            ("127.0.0.1:8000", "localhost", 3, "write an IP address and a port"),
+            (
+                "[attach]\nn1 = \"127.0.0.1:8000\"",
+                "",
+                1,
+                "say how a node is started",
+            ),
+            ("[attach]", "format = 2\n[attach]", 2, "format 1, and not 2"),
+            ("fault.freeze", "fault.Freeze", 5, "a name of lower-case letters"),
+            ("pause {name}", "pause {nam}", 6, "unknown placeholder `{nam}`"),
+            ("probe = ", "prob = ", 8, "unknown field `prob`"),
+        ] {
+            let text = ATTACHED.replacen(right, wrong, 1);
+            assert_ne!(text, ATTACHED, "{right}");
+            let wrong = read(Path::new("kv.toml"), &text).err().unwrap_or_default();
+            let expected = format!("kv.toml:{line}: ");
+            assert!(
+                wrong.starts_with(&expected) && wrong.contains(told),
+                "{wrong:?}, not {expected}{told}"
+            );
+        }
+    }
+}

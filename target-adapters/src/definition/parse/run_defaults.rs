@@ -1,0 +1,40 @@
+//! `[run]`: a definition's own defaults for runs.
+
+use toml::Spanned;
+
+use super::Source;
+use crate::definition::toml_schema::{self, Text};
+use crate::{DEFAULT_NODES, RunDefaults};
+
+impl Source<'_> {
+    pub(super) fn nodes(&self, table: &toml_schema::Run) -> Result<usize, String> {
+        Ok(self
+            .positive(table.nodes.as_ref())?
+            .map_or(DEFAULT_NODES, usize::from))
+    }
+
+    pub(super) fn run_defaults(&self, table: &toml_schema::Run) -> Result<RunDefaults, String> {
+        let time = |text: &Option<Text>| {
+            let time = self.limit(text.as_ref())?.zip(text.as_ref());
+            self.positive(time.map(|(time, text)| Spanned::new(text.span(), time)).as_ref())
+        };
+        let mut defaults = RunDefaults::default();
+        defaults.concurrency = self.positive(table.concurrency.as_ref())?;
+        defaults.rate = self.positive(table.rate.as_ref())?;
+        defaults.operation_timeout = time(&table.operation_timeout)?;
+        defaults.time_limit = time(&table.time_limit)?;
+        defaults.nemesis_interval = time(&table.nemesis_interval)?;
+        Ok(defaults)
+    }
+
+    fn positive<T: Copy + Default + PartialOrd>(
+        &self,
+        value: Option<&Spanned<T>>,
+    ) -> Result<Option<T>, String> {
+        let check = |value: &T| match *value > T::default() {
+            true => Ok(*value),
+            false => Err("it must be more than 0".to_owned()),
+        };
+        value.map(|value| self.parse(value, check)).transpose()
+    }
+}

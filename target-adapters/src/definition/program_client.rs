@@ -1,0 +1,580 @@
+//! Clients that are programs: one operation a line in, one answer a line out, both as JSON.
+//!
+//! A program is trusted with what its answers mean, and with nothing else. One that does not answer in time, answers
+//! what it was not asked, or writes without end is killed; its operation may then have happened, and a new program takes
+//! its place.
+//!
+//! A program need not say that it is up. Every operation begins with `{`, so that byte is sent ahead: once the program has
+//! taken it from the pipe, it is waiting for the rest.
+
+use std::fs::File;
+use std::hash::{BuildHasher, Hasher, RandomState};
+use std::io::{self, Write as _};
+use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use partita_history::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::http_client::contains;
+use super::placeholders;
+use super::request_log::Exchanges;
+use super::response;
+use super::subprocess::{self, Order};
+use crate::{BoxFuture, Client, Completion, Node, Request};
+
+const LOOK_EVERY: Duration = Duration::from_millis(2);
+/// Longer answers than this are none.
+const LINE_BYTES_MAX: u64 = 1 << 20;
+/// How much of what a node's clients complain of is kept, in bytes.
+const COMPLAINTS_BYTES_MAX: u64 = 10 << 20;
+/// How long to wait after a program broke, so that one that always does leaves time for others.
+const BREATH: Duration = Duration::from_millis(100);
+
+/// How to start a client's program.
+pub(super) struct Start {
+    pub(super) order: Order,
+    /// Where its standard error goes.
+    pub(super) log: Option<PathBuf>,
+    /// How long it may take to begin to read: some drivers load slowly.
+    pub(super) limit: Duration,
+    pub(super) habits: Arc<Habits>,
+}
+
+/// What the programs of a definition have shown of themselves.
+#[derive(Debug, Default)]
+pub(super) struct Habits {
+    /// One has answered an operation whose first byte was sent ahead.
+    waits_for_the_rest: AtomicBool,
+    /// One has not. It may take whatever one `read` gives it for a whole line.
+    stumbled: AtomicBool,
+    /// One has told the value that a refused compare-and-set saw.
+    has_observed: AtomicBool,
+}
+
+impl Habits {
+    fn bears_a_byte_ahead(&self) -> bool {
+        self.waits_for_the_rest.load(Relaxed) || !self.stumbled.load(Relaxed)
+    }
+}
+
+pub(super) struct ProgramClient {
+    object: &'static str,
+    timeout: Duration,
+    cluster: Vec<Node>,
+    start: Start,
+    running: Option<Running>,
+    exchanges: Arc<Exchanges>,
+}
+
+struct Running {
+    child: Child,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
+    /// Until when it may take to begin to read; none once it has been sent an operation.
+    starts_until: Option<Instant>,
+    /// Was the first byte of the next operation sent ahead?
+    is_ahead: bool,
+    /// The number of the next operation. It starts anywhere, so that nothing can be answered before it is asked.
+    id: u64,
+}
+
+#[derive(Serialize)]
+struct Asked<'a> {
+    id: u64,
+    object: &'a str,
+    f: &'a str,
+    key: Option<&'a Value>,
+    value: &'a Value,
+}
+
+#[derive(Deserialize)]
+struct Answered {
+    id: u64,
+    #[serde(rename = "type")]
+    outcome: Outcome,
+    #[serde(default, deserialize_with = "present")]
+    value: Option<Json>,
+    #[serde(default, deserialize_with = "present")]
+    observed: Option<Json>,
+    error: Option<Json>,
+    /// The node that answered it.
+    node: Option<Json>,
+}
+
+/// A null that is there is not the same as nothing: it is what a register holds that was never written.
+fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Json>, D::Error> {
+    Json::deserialize(deserializer).map(Some)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Outcome {
+    Ok,
+    Fail,
+    Info,
+}
+
+/// Why there is no answer.
+enum Broken {
+    /// The program has not read the operation.
+    NotRead(String),
+    Unknown(String),
+}
+
+impl ProgramClient {
+    /// # Errors
+    /// When the program can't be started.
+    pub(super) fn new(
+        object: &'static str,
+        timeout: Duration,
+        cluster: &[Node],
+        start: Start,
+        exchanges: Arc<Exchanges>,
+    ) -> io::Result<ProgramClient> {
+        let running = Some(start.run()?);
+        Ok(ProgramClient {
+            object,
+            timeout,
+            cluster: cluster.to_vec(),
+            start,
+            running,
+            exchanges,
+        })
+    }
+
+    async fn get_ready(&mut self) {
+        if self.running.is_none() {
+            // If it can't be started, the next operation says why.
+            self.running = self.start.run().ok();
+        }
+        if let Some(running) = &mut self.running
+            && let Some(deadline) = running.starts_until
+            && self.start.habits.bears_a_byte_ahead()
+        {
+            running.is_ahead = running.is_ahead || running.write(b"{", BREATH).await.is_ok();
+            // What keeps it from reading is found again, and told, with the operation.
+            let _ = running.wait_until_read(deadline).await;
+        }
+    }
+
+    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
+        // It has not been told of any operation, so another program can take this one.
+        if self.running.take_if(Running::has_stumbled).is_some() {
+            self.start.habits.stumbled.store(true, Relaxed);
+        }
+        let running = match self.running.take() {
+            Some(running) => Ok(running),
+            None => self.start.run(),
+        };
+        let mut running = match running {
+            Ok(running) => running,
+            Err(error) => {
+                return Completion::refused(request, format!("the client can't be started: {error}"));
+            }
+        };
+        running.id += 1;
+        let asked = Asked {
+            id: running.id,
+            object: self.object,
+            f: request.f,
+            key: request.key,
+            value: request.value,
+        };
+        let mut line = serde_json::to_vec(&asked).unwrap_or_default();
+        line.push(b'\n');
+        let was_ahead = std::mem::take(&mut running.is_ahead);
+        let answer = running.ask(&line[usize::from(was_ahead)..], self.timeout).await;
+        self.exchanges.note(|| {
+            let answer = match &answer {
+                Ok(answer) => String::from_utf8_lossy(answer).trim().to_owned(),
+                Err(Broken::NotRead(why) | Broken::Unknown(why)) => why.clone(),
+            };
+            (String::from_utf8_lossy(&line).trim().to_owned(), answer)
+        });
+        let judged = answer.and_then(|answer| self.judge(running.id, request, &answer));
+        match &judged {
+            Ok(_) if was_ahead => self.start.habits.waits_for_the_rest.store(true, Relaxed),
+            Err(Broken::Unknown(_)) if was_ahead => self.start.habits.stumbled.store(true, Relaxed),
+            _ => {}
+        }
+        let completion = match judged {
+            // Whoever says `info` may yet be told what became of it, and take that for the next answer.
+            Ok(completion) if completion.outcome == partita_history::Outcome::Info => return completion,
+            Ok(completion) => completion,
+            Err(broken) => {
+                drop(running);
+                sleep(BREATH).await;
+                return match broken {
+                    Broken::NotRead(why) => Completion::refused(request, why),
+                    Broken::Unknown(why) => Completion::unknown(request, why),
+                };
+            }
+        };
+        self.running = Some(running);
+        completion
+    }
+
+    /// What an answer says of the operation with this number.
+    fn judge(&self, id: u64, request: Request<'_>, line: &[u8]) -> Result<Completion, Broken> {
+        let shown = || response::shown(line);
+        let answered: Answered = serde_json::from_slice(line).map_err(|error| {
+            // A program that puts what it has read into the line as it is breaks the line with a damaged value.
+            let has_read = response::reads(request.f)
+                && contains(line, id.to_string().as_bytes())
+                && contains(line, b"\"ok\"");
+            let kind = if has_read {
+                Completion::NO_RESULT
+            } else {
+                Completion::UNCLEAR
+            };
+            Broken::Unknown(format!("{kind}: the client answered `{}`: {error}", shown()))
+        })?;
+        if answered.id != id {
+            let told = format!("the client answered `{}`, and was asked {id}", shown());
+            return Err(Broken::Unknown(told));
+        }
+        let error = answered.error.as_ref().map(response::text);
+        let error = error.unwrap_or_else(|| "the client does not say why".into());
+        let node = answered.node.as_ref().and_then(Json::as_str);
+        let node = node.and_then(|node| placeholders::named(&self.cluster, node));
+        let node = node.map(|node| self.cluster[node].name.clone());
+        let completion = match (answered.outcome, answered.observed) {
+            (Outcome::Ok, _) => {
+                response::done(self.object, request, answered.value.as_ref(), line.trim_ascii())
+            }
+            (Outcome::Fail, Some(observed)) => {
+                response::refused(request, Some(&observed), &self.start.habits.has_observed)
+            }
+            (Outcome::Fail, None) => Completion::refused(request, error),
+            (Outcome::Info, _) => Completion::unknown(request, error),
+        };
+        Ok(Completion { node, ..completion })
+    }
+}
+
+impl Client for ProgramClient {
+    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
+        Box::pin(self.perform_op(request))
+    }
+
+    fn ready(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(self.get_ready())
+    }
+
+    /// It may look for the leader, as drivers do.
+    fn asks_its_own_node(&self) -> bool {
+        false
+    }
+}
+
+impl Running {
+    /// Sends a line, and gives the line that comes back.
+    async fn ask(&mut self, line: &[u8], patience: Duration) -> Result<Vec<u8>, Broken> {
+        let starts_until = self.starts_until.take();
+        if let Err(error) = self.write(line, patience).await {
+            return Err(match self.ended(&error).await {
+                Broken::Unknown(why) if starts_until.is_some() => Broken::NotRead(why),
+                broken => broken,
+            });
+        }
+        // The time of the first operation begins when the program is there to read it.
+        if let Some(deadline) = starts_until {
+            self.wait_until_read(deadline.max(Instant::now() + patience))
+                .await?;
+        }
+        let mut answer = Vec::new();
+        let mut limited = (&mut self.stdout).take(LINE_BYTES_MAX);
+        match timeout(patience, limited.read_until(b'\n', &mut answer)).await {
+            Err(_) => Err(Broken::Unknown("the client did not answer in time".into())),
+            Ok(Err(error)) => Err(self.ended(&error).await),
+            Ok(Ok(_)) if answer.last() == Some(&b'\n') => Ok(answer),
+            Ok(Ok(read)) if read as u64 == LINE_BYTES_MAX => Err(Broken::Unknown(format!(
+                "the client's answer is longer than {LINE_BYTES_MAX} bytes"
+            ))),
+            Ok(Ok(_)) => Err(self.ended(&io::ErrorKind::UnexpectedEof.into()).await),
+        }
+    }
+
+    async fn write(&mut self, line: &[u8], patience: Duration) -> io::Result<()> {
+        let written = timeout(patience, self.stdin.write_all(line)).await;
+        written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+    }
+
+    /// Has it taken the byte that was sent ahead, and then ended or said something?
+    fn has_stumbled(&mut self) -> bool {
+        self.is_ahead
+            && !waits(&self.stdin)
+            && (waits(self.stdout.get_ref()) || matches!(self.child.try_wait(), Ok(Some(_))))
+    }
+
+    /// Waits until it has read what it was sent.
+    async fn wait_until_read(&mut self, deadline: Instant) -> Result<(), Broken> {
+        // Whatever it says before it has read is to be looked at, too.
+        while waits(&self.stdin) && !waits(self.stdout.get_ref()) {
+            if let Ok(Some(status)) = self.child.try_wait() {
+                return Err(Broken::NotRead(format!("the client ended by itself ({status})")));
+            }
+            if Instant::now() > deadline {
+                let why = "the client did not begin to read in time; [cluster] start_limit gives it more";
+                return Err(Broken::NotRead(why.into()));
+            }
+            sleep(LOOK_EVERY).await;
+        }
+        Ok(())
+    }
+
+    /// What to say of a program that neither reads nor writes any more.
+    async fn ended(&mut self, error: &io::Error) -> Broken {
+        Broken::Unknown(match timeout(BREATH, self.child.wait()).await {
+            Ok(Ok(status)) => format!("the client ended by itself ({status})"),
+            _ => format!("the client broke off: {error}"),
+        })
+    }
+}
+
+/// Is there something in the pipe that nobody has read?
+fn waits(pipe: impl AsFd) -> bool {
+    rustix::io::ioctl_fionread(pipe).is_ok_and(|bytes| bytes > 0)
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        subprocess::kill(&mut self.child);
+    }
+}
+
+impl Start {
+    fn run(&self) -> io::Result<Running> {
+        let mut command = self.order.command();
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = subprocess::spawn(command)?;
+        let missing = || io::Error::other("a pipe is missing");
+        let stdin = child.stdin.take().ok_or_else(missing)?;
+        let stdout = child.stdout.take().ok_or_else(missing)?;
+        let stderr = child.stderr.take().ok_or_else(missing)?;
+        tokio::spawn(keep(stderr, self.log.clone()));
+        Ok(Running {
+            child,
+            stdin,
+            stdout: BufReader::new(stdout),
+            starts_until: Some(Instant::now() + self.limit),
+            is_ahead: false,
+            // Exact in every language, as it keeps to 52 bits.
+            id: RandomState::new().build_hasher().finish() >> 12,
+        })
+    }
+}
+
+/// Keeps what a program complains of, up to a limit, and reads on beyond it, so that no program waits for us.
+async fn keep(stderr: ChildStderr, log: Option<PathBuf>) {
+    let open = |path: &Path| File::options().create(true).append(true).open(path).ok();
+    let log = log.as_deref().and_then(open);
+    let mut stderr = BufReader::new(stderr);
+    let mut line = Vec::new();
+    while let Ok(1..) = (&mut stderr)
+        .take(LINE_BYTES_MAX)
+        .read_until(b'\n', &mut line)
+        .await
+    {
+        if let Some(mut log) = log.as_ref()
+            && log.metadata().is_ok_and(|log| log.len() < COMPLAINTS_BYTES_MAX)
+        {
+            // What can't be kept is lost: it is no reason to end a run.
+            let _ = log.write_all(&line);
+        }
+        line.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::Outcome::{Fail, Info, Ok};
+
+    use super::*;
+    use crate::tcp::tests::node_at;
+
+    const PATIENCE: Duration = Duration::from_millis(500);
+
+    /// A client whose program is this script. `$id` is the number of the operation that it has read.
+    fn client(script: &str) -> ProgramClient {
+        let read = "ask() { read line && id=${line#*:} && id=${id%%,*}; }\n";
+        let start = Start {
+            order: Order {
+                words: ["sh", "-c", &format!("{read}{script}")].map(str::to_owned).into(),
+                environment: [].into(),
+                folder: std::env::temp_dir(),
+            },
+            log: None,
+            limit: Duration::from_secs(30),
+            habits: Arc::default(),
+        };
+        let node = |name: &str, address: &str| Node {
+            name: name.into(),
+            ..node_at(address.parse().unwrap())
+        };
+        let cluster = [node("n1", "127.0.0.1:1"), node("n2", "127.0.0.2:1")];
+        ProgramClient::new("register", PATIENCE, &cluster, start, Arc::default()).unwrap()
+    }
+
+    async fn read(client: &mut ProgramClient) -> Completion {
+        let (key, nothing) = (Value::from("x"), Value::Null);
+        let request = Request {
+            f: "read",
+            key: Some(&key),
+            value: &nothing,
+        };
+        client.perform(request).await
+    }
+
+    #[tokio::test]
+    async fn a_program_answers_one_operation_after_the_other() {
+        let mut client =
+            client(r#"while ask; do n=$((n+1)); echo "{\"id\":$id,\"type\":\"ok\",\"value\":$n}"; done"#);
+        for n in 1..=50 {
+            let completion = read(&mut client).await;
+            assert_eq!(
+                (completion.outcome, completion.value),
+                (Ok, n.into()),
+                "{:?}",
+                completion.error
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn a_program_is_ready_when_it_has_started_and_gets_the_same_bytes() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("lines");
+        let mut client = client(&format!(
+            r#"sleep 1; : > {0}; ask; echo "$line" > {0}; echo "{{\"id\":$id,\"type\":\"ok\",\"value\":5}}""#,
+            file.display()
+        ));
+        for _ in 0..2 {
+            client.ready().await;
+            assert!(file.exists());
+        }
+        assert_eq!(read(&mut client).await, Completion::ok(5.into()));
+        let line = std::fs::read_to_string(file).unwrap();
+        assert!(line.starts_with(r#"{"id":"#), "{line}");
+    }
+
+    #[tokio::test]
+    async fn a_program_that_reads_only_once_for_a_line_gets_whole_lines() {
+        let mut client = client(
+            r#"while line=$(dd bs=4096 count=1); do case $line in *'}') ;; *) exit 1;; esac
+               id=${line#*:}; echo "{\"id\":${id%%,*},\"type\":\"ok\",\"value\":5}"; done"#,
+        );
+        client.timeout = Duration::from_secs(30);
+        for number in 0..4 {
+            client.ready().await;
+            let completion = read(&mut client).await;
+            assert!(number == 0 || completion.outcome == Ok, "{completion:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn only_the_answer_tells_which_node_was_asked() {
+        for (member, expected) in [
+            (r#""n2""#, Some("n2")),
+            (r#""127.0.0.1:1""#, Some("n1")),
+            (r#""http://127.0.0.2:1/""#, Some("n2")),
+            (r#""127.0.0.2""#, Some("n2")),
+            (r#""elsewhere""#, None),
+            ("1", None),
+            ("null", None),
+        ] {
+            let script = format!(r#"ask; echo '{{"id":'$id',"type":"ok","value":5,"node":{member}}}'"#);
+            let mut client = client(&script);
+            assert!(!client.asks_its_own_node());
+            let completion = read(&mut client).await;
+            assert_eq!((completion.outcome, completion.node.as_deref()), (Ok, expected));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_read_that_is_not_understood_never_just_drops_out() {
+        let answering = |rest: &str| client(&format!(r#"ask; echo '{{"id":'$id',"type":"ok"{rest}}}'"#));
+        let damaged = read(&mut answering(r#","value":"5?""#)).await;
+        assert!(damaged.value.as_unreadable().unwrap().contains(r#""value":"5?""#));
+        for rest in ["", r#","val":5"#, r#","value":5?"#] {
+            let error = read(&mut answering(rest)).await.error.unwrap();
+            assert!(error.starts_with(Completion::NO_RESULT), "{rest}: {error}");
+        }
+    }
+
+    #[tokio::test]
+    async fn refusals_and_doubts_are_taken_as_they_are_said() {
+        let answer = |kind: &str| {
+            format!(r#"while ask; do echo "{{\"id\":$id,\"type\":\"{kind}\",\"error\":\"why\"}}"; done"#)
+        };
+        for (kind, outcome) in [("fail", Fail), ("info", Info)] {
+            let completion = read(&mut client(&answer(kind))).await;
+            assert_eq!(
+                (completion.outcome, completion.error.as_deref()),
+                (outcome, Some("why"))
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn broken_programs_are_never_believed_and_never_waited_for() {
+        for (what, script) in [
+            ("hangs", "ask; sleep 60"),
+            ("writes half a line", r#"ask; printf "{\"id\":$id"; sleep 60"#),
+            ("ends in the middle of a line", r#"ask; printf "{\"id\":$id""#),
+            ("writes a line without end", "ask; tr '\\0' x < /dev/zero"),
+            (
+                "writes lines without end",
+                r#"yes '{"id":1,"type":"ok","value":5}'"#,
+            ),
+            (
+                "answers something else",
+                r#"ask; echo '{"id":7,"type":"ok","value":5}'; sleep 60"#,
+            ),
+            (
+                "has no number",
+                r#"ask; echo '{"type":"ok","value":5}'; sleep 60"#,
+            ),
+            ("says what is no JSON", "ask; echo ready; sleep 60"),
+            ("closes its output", "ask; exec >&-; sleep 60"),
+        ] {
+            let began = Instant::now();
+            let mut client = client(script);
+            for _ in 0..2 {
+                let completion = read(&mut client).await;
+                assert_eq!(completion.outcome, Info, "{what}: {completion:?}");
+            }
+            assert!(began.elapsed() < 8 * PATIENCE, "{what}: {:?}", began.elapsed());
+        }
+        let completion = read(&mut client("exit 3")).await;
+        assert_eq!(completion.outcome, Fail, "it read nothing: {completion:?}");
+    }
+
+    #[tokio::test]
+    async fn a_program_ends_with_all_that_it_has_started() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("pid");
+        let mut client = client(&format!("sleep 61 & echo $! > {}; ask; sleep 60", file.display()));
+        assert_eq!(read(&mut client).await.outcome, Info);
+        let pid = std::fs::read_to_string(file).unwrap();
+        let state = || std::fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
+        let deadline = Instant::now() + Duration::from_secs(5);
+        // Who was killed may wait for the first process to take note of it.
+        while !state().is_empty() && !state().contains(") Z") {
+            assert!(Instant::now() < deadline, "{}", state());
+            sleep(LOOK_EVERY).await;
+        }
+    }
+}

@@ -1,0 +1,324 @@
+//! What answers say: where in them something stands, and what it means for an operation.
+
+use std::borrow::Cow;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use partita_history::Value;
+use serde::Deserialize as _;
+use serde_json::Value as Json;
+
+use super::error_heuristics;
+use crate::micro_ops::{self, with_reads};
+use crate::{Completion, Request};
+
+/// Where in an answer something stands: a JSON pointer (RFC 6901), as in `/kvs/0/value`, or with `:base64` behind it.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Pointer {
+    path: String,
+    is_base64: bool,
+}
+
+impl Pointer {
+    /// # Errors
+    /// When it is none.
+    pub(super) fn parse(text: &str) -> Result<Pointer, String> {
+        let (path, is_base64) = match text.strip_suffix(":base64") {
+            Some(path) => (path, true),
+            None => (text, false),
+        };
+        if !path.is_empty() && !path.starts_with('/') {
+            return Err(format!(
+                "`{text}` is no JSON pointer: it begins with `/`, as in \"/value\" or \"/items/0/value\""
+            ));
+        }
+        Ok(Pointer {
+            path: path.to_owned(),
+            is_base64,
+        })
+    }
+
+    /// What stands there; nothing if there is nothing. What can't be decoded stands in an object, which is no value of ours.
+    pub(super) fn find<'a>(&self, answer: &'a Json) -> Option<Cow<'a, Json>> {
+        let found = answer.pointer(&self.path)?;
+        if !self.is_base64 {
+            return Some(Cow::Borrowed(found));
+        }
+        let bytes = found.as_str().and_then(|text| BASE64.decode(text).ok());
+        match bytes {
+            Some(bytes) => Some(Cow::Owned(json(&bytes))),
+            None if found.is_null() => None,
+            None => Some(Cow::Owned(serde_json::json!({ "no base64": [found] }))),
+        }
+    }
+
+    /// Does it name a member of an item of a list, and is that item there?
+    pub(super) fn ends_in_an_item(&self, answer: &Json) -> bool {
+        let Some((item, _)) = self.path.rsplit_once('/') else {
+            return false;
+        };
+        let list = item.rsplit_once('/').and_then(|(list, _)| answer.pointer(list));
+        list.is_some_and(Json::is_array) && answer.pointer(item).is_some()
+    }
+}
+
+/// Something that holds of an answer: `/done` (which must be true), `/role = leader`, `/leader = /id`.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Condition {
+    left: Pointer,
+    right: Option<Right>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Right {
+    Pointer(Pointer),
+    Text(String),
+}
+
+impl Condition {
+    /// # Errors
+    /// When it is none.
+    pub(super) fn parse(text: &str) -> Result<Condition, String> {
+        let (left, right) = match text.split_once('=') {
+            None => (text, None),
+            Some((left, right)) => (left, Some(right.trim())),
+        };
+        let right = match right {
+            Some(right) if right.starts_with('/') => Some(Right::Pointer(Pointer::parse(right)?)),
+            other => other.map(|text| Right::Text(text.to_owned())),
+        };
+        Ok(Condition {
+            left: Pointer::parse(left.trim())?,
+            right,
+        })
+    }
+
+    /// Whether it holds; none if the answer says neither yes nor no.
+    pub(super) fn decide(&self, answer: &Json) -> Option<bool> {
+        if self.holds(answer) {
+            return Some(true);
+        }
+        let left = self.left.find(answer)?;
+        let says_no = match &self.right {
+            None => matches!(text(&left).as_str(), "false" | "0"),
+            Some(Right::Text(_)) => !left.is_null() && !error_heuristics::is_doubt(&left),
+            Some(Right::Pointer(right)) => right.find(answer).is_some(),
+        };
+        says_no.then_some(false)
+    }
+
+    /// Does the answer lack the member that it is about?
+    pub(super) fn is_missing(&self, answer: &Json) -> bool {
+        self.left.find(answer).is_none()
+    }
+
+    pub(super) fn holds(&self, answer: &Json) -> bool {
+        let Some(left) = self.left.find(answer) else {
+            return false;
+        };
+        match &self.right {
+            None => matches!(text(&left).as_str(), "true" | "1"),
+            Some(Right::Text(right)) => text(&left) == *right,
+            Some(Right::Pointer(right)) => right
+                .find(answer)
+                .is_some_and(|right| text(&right) == text(&left)),
+        }
+    }
+}
+
+/// An answer as JSON; what is none is a string.
+pub(super) fn json(bytes: &[u8]) -> Json {
+    serde_json::from_slice(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).trim().into())
+}
+
+/// What a node tells of itself. Lines such as `Role: leader` are an object, as many programs tell their status so.
+pub(super) fn status(bytes: &[u8]) -> Json {
+    let told = json(bytes);
+    let members = told.as_str().into_iter().flat_map(str::lines).filter_map(|line| {
+        let (name, value) = line.split_once(':')?;
+        Some((name.trim().to_owned(), Json::from(value.trim())))
+    });
+    let members: serde_json::Map<_, _> = members.collect();
+    if members.is_empty() { told } else { members.into() }
+}
+
+/// A value without quotes.
+pub(super) fn text(value: &Json) -> String {
+    match value {
+        Json::String(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
+/// A number, which may be in quotes.
+pub(super) fn number(value: &Json) -> Option<u64> {
+    value.as_u64().or_else(|| text(value).trim().parse().ok())
+}
+
+/// Does the function give something that the history needs?
+pub(super) fn has_result(f: &str) -> bool {
+    reads(f) || matches!(f, "acquire" | "generate")
+}
+
+/// Does it give back what clients wrote?
+pub(super) fn reads(f: &str) -> bool {
+    matches!(f, "read" | "contains" | "peek" | "dequeue" | "propose" | "txn")
+}
+
+/// Can it be what `add` or `remove` tell: whether the item was new, the count after it, or nothing?
+pub(super) fn is_count(result: &Json) -> bool {
+    matches!(value(result), Value::Int(_) | Value::Bool(_) | Value::Null)
+}
+
+/// The beginning of an answer, in a line.
+pub(super) fn shown(answer: &[u8]) -> String {
+    let text = String::from_utf8_lossy(&answer[..answer.len().min(SHOWN_BYTES)]);
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// How much of an answer is shown.
+const SHOWN_BYTES: usize = 200;
+
+/// The operation has read something, and the definition does not say how to find it in this answer.
+pub(super) fn no_result(request: Request<'_>, answer: &str) -> Completion {
+    Completion::unknown(request, format!("{}: {answer}", Completion::NO_RESULT))
+}
+
+/// What the answer to an operation that was carried out says. `result` is what it gave, if anything, and `raw` all of it.
+pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, raw: &[u8]) -> Completion {
+    let argument = request.value.clone();
+    let result = result.map(value);
+    if !has_result(request.f) {
+        // What it says beyond the argument: whether that was new, or the count after it.
+        return Completion::ok(match (request.f, result) {
+            ("add" | "remove", Some(Value::Int(result))) => Value::pair(argument, result.into()),
+            ("add" | "remove", Some(Value::Bool(result))) => Value::pair(argument, i64::from(result).into()),
+            _ => argument,
+        });
+    }
+    let result = match (request.f, result) {
+        ("acquire", Some(token @ Value::Int(_))) => token,
+        ("generate", Some(id @ (Value::Int(_) | Value::Number(_)))) => id,
+        ("generate", Some(Value::Str(id))) if !id.is_empty() => Value::Str(id),
+        ("acquire" | "generate", _) => return Completion::unclear(request, shown(raw)),
+        (_, None) => return no_result(request, &shown(raw)),
+        ("txn", Some(result)) => match with_reads(request, &result) {
+            Some(parts) => parts,
+            None => return no_result(request, &shown(raw)),
+        },
+        ("contains", Some(Value::Null)) => Value::Bool(false),
+        (_, Some(Value::Null)) if matches!(object, "list" | "set") => Value::List(Vec::new()),
+        (_, Some(Value::Null)) if object == "counter" => Value::Int(0),
+        (_, Some(Value::Null)) if object == "accounts" => return no_result(request, &shown(raw)),
+        (_, Some(result)) => result,
+    };
+    match foreign(object, request.f, &result) {
+        None => Completion::ok(result),
+        Some(_) if raw.len() <= SHOWN_BYTES => Completion::unreadable(raw),
+        // The beginning of a long answer would not show it.
+        Some(part) => unreadable(part),
+    }
+}
+
+fn unreadable(part: &Value) -> Completion {
+    match part {
+        Value::Str(text) => Completion::unreadable(text),
+        other => Completion::unreadable(serde_json::to_vec(other).unwrap_or_default()),
+    }
+}
+
+/// The first part of a result that no client could have written.
+fn foreign<'a>(object: &str, f: &str, result: &'a Value) -> Option<&'a Value> {
+    let no_int = |value: &&Value| !matches!(value, Value::Int(_));
+    match (object, f, result) {
+        (_, "generate", _) | (_, "contains", Value::Bool(_) | Value::Int(_)) | (_, _, Value::Null) => None,
+        (_, "txn", _) => micro_ops::of(result).find_map(|part| match part {
+            [Value::Str(f), _, read] if f == "r" => {
+                foreign(object.trim_start_matches("multi-"), "read", read)
+            }
+            _ => None,
+        }),
+        ("list" | "set", "read", Value::List(items)) => items.iter().find(no_int),
+        ("accounts", _, Value::Map(map)) => map.entries().iter().map(|(_, balance)| balance).find(no_int),
+        ("accounts", _, Value::List(pairs)) => pairs
+            .iter()
+            .find(|pair| !matches!(pair.as_pair(), Some((_, Value::Int(_))))),
+        ("list" | "set" | "accounts", ..) => Some(result),
+        _ => Some(result).filter(no_int),
+    }
+}
+
+/// A compare-and-set was not done, because of what it saw. That counts as a read, if it can be one. Until a refusal
+/// `has_observed` a value, one that can't be read may be the definition's mistake.
+pub(super) fn refused(
+    request: Request<'_>,
+    observed: Option<&Json>,
+    has_observed: &AtomicBool,
+) -> Completion {
+    let not_done = || Completion::refused(request, "the answer says that it was not done");
+    let (Some((from, _)), Some(seen)) = (request.value.as_pair().filter(|_| request.f == "cas"), observed)
+    else {
+        return not_done();
+    };
+    let observed = value(seen);
+    if matches!(observed, Value::Int(_)) {
+        has_observed.store(true, Relaxed);
+    }
+    match observed {
+        Value::Null | Value::Int(_) if observed == *from => not_done(),
+        Value::Null | Value::Int(_) => Completion::not_applied(request, observed),
+        _ if error_heuristics::is_error(seen) => not_done(),
+        _ if has_observed.load(Relaxed) && !error_heuristics::is_absence(seen) && observed != "".into() => {
+            unreadable(&observed)
+        }
+        _ => {
+            let seen = shown(seen.to_string().as_bytes());
+            Completion::refused(
+                request,
+                format!("{}: `observed` is {seen}", Completion::NO_RESULT),
+            )
+        }
+    }
+}
+
+/// A value as Partita wrote it. Many systems keep text only, and give a number back in quotes.
+pub(super) fn value(json: &Json) -> Value {
+    match json {
+        Json::String(text) => text
+            .trim()
+            .parse()
+            .map_or_else(|_| Value::Str(text.clone()), Value::Int),
+        Json::Array(items) => Value::List(items.iter().map(value).collect()),
+        Json::Object(members) => Value::map(
+            members
+                .iter()
+                .map(|(name, member)| (name.as_str().into(), value(member))),
+        ),
+        other => Value::deserialize(other).unwrap_or_else(|_| Value::Str(other.to_string())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn pointers_and_conditions_are_read_from_json_and_from_lines() {
+        let find = |pointer: &str, answer: &Json| {
+            let found = Pointer::parse(pointer).unwrap().find(answer).map(Cow::into_owned);
+            found.as_ref().map(text)
+        };
+        let answer = json!({ "kvs": [{ "value": "Nw==" }], "leader": "9", "id": 9, "up": true });
+        assert_eq!(find("/kvs/0/value:base64", &answer).as_deref(), Some("7"));
+        assert_eq!(find("/kvs/1/value", &answer), None);
+        let holds = |condition: &str, answer: &Json| Condition::parse(condition).unwrap().holds(answer);
+        assert!(holds("/leader = /id", &answer) && holds("/up", &answer) && !holds("/none", &answer));
+        let lines = status(b"Name: D\nRole: leader\nTerm: 3\n");
+        assert!(holds("/Role = leader", &lines) && !holds("/Role = follower", &lines));
+        assert_eq!(find("/Term", &lines).as_deref(), Some("3"));
+        assert!(Pointer::parse("value").unwrap_err().contains("begins with `/`"));
+    }
+}

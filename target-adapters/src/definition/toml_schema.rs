@@ -1,0 +1,314 @@
+//! The tables of a definition, as they are written. What they mean is in `docs/definitions.md`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+
+use serde::Deserialize;
+use serde::de::{Deserializer, Error, SeqAccess, Visitor};
+use toml::Spanned;
+
+use super::http_client::Told;
+use super::template;
+
+/// A text with placeholders, and where it stands.
+pub(super) type Text = Spanned<String>;
+/// A command with placeholders, and where it stands.
+pub(super) type Command = Spanned<Words>;
+
+/// The version of the format, for files that say it. There is only the first.
+#[derive(Default, Deserialize)]
+#[serde(try_from = "u32")]
+pub(super) struct Format;
+
+impl TryFrom<u32> for Format {
+    type Error = String;
+
+    fn try_from(version: u32) -> Result<Format, String> {
+        if version == 1 {
+            Ok(Format)
+        } else {
+            Err(format!(
+                "this version of Partita reads definitions of format 1, and not {version}"
+            ))
+        }
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Definition {
+    #[serde(default, rename = "format")]
+    pub(super) _format: Format,
+    pub(super) name: Option<Spanned<String>>,
+    pub(super) summary: Option<String>,
+    pub(super) folder: Option<Spanned<PathBuf>>,
+    #[serde(default)]
+    pub(super) node: Node,
+    #[serde(default)]
+    pub(super) attach: BTreeMap<String, Spanned<String>>,
+    #[serde(default)]
+    pub(super) fault: BTreeMap<Spanned<String>, Fault>,
+    #[serde(default)]
+    pub(super) first: Differing,
+    pub(super) joining: Option<Differing>,
+    #[serde(default)]
+    pub(super) cluster: Cluster,
+    #[serde(default)]
+    pub(super) run: Run,
+    #[serde(default)]
+    pub(super) client: Client,
+    pub(super) ready: Option<Spanned<Ready>>,
+    pub(super) status: Option<Spanned<Status>>,
+    pub(super) checksum: Option<Spanned<Checksum>>,
+    #[serde(default)]
+    pub(super) change: Changes,
+    pub(super) register: Option<Calls>,
+    #[serde(rename = "write-once-register")]
+    pub(super) write_once_register: Option<Calls>,
+    pub(super) list: Option<Calls>,
+    pub(super) set: Option<Calls>,
+    pub(super) counter: Option<Calls>,
+    pub(super) queue: Option<Calls>,
+    pub(super) lock: Option<Calls>,
+    #[serde(rename = "multi-register")]
+    pub(super) multi_register: Option<Calls>,
+    #[serde(rename = "multi-list")]
+    pub(super) multi_list: Option<Calls>,
+    pub(super) accounts: Option<Calls>,
+    pub(super) ids: Option<Calls>,
+}
+
+/// How a node is started.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct Node {
+    pub(super) command: Option<Command>,
+    pub(super) environment: BTreeMap<String, Text>,
+    pub(super) files: BTreeMap<Spanned<String>, Text>,
+    pub(super) setup: Option<Command>,
+    pub(super) peers: Option<Text>,
+    pub(super) separator: Option<String>,
+    pub(super) ports: Vec<Spanned<String>>,
+    pub(super) version: Option<Command>,
+    pub(super) stop: Option<Spanned<String>>,
+}
+
+/// The commands of a fault.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Fault {
+    pub(super) summary: Option<String>,
+    pub(super) inject: Command,
+    pub(super) heal: Command,
+    pub(super) probe: Command,
+}
+
+/// What differs at some nodes.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct Differing {
+    pub(super) command: Option<Command>,
+    pub(super) environment: BTreeMap<String, Text>,
+    pub(super) files: BTreeMap<Spanned<String>, Text>,
+    pub(super) setup: Option<Command>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Cluster {
+    pub(super) setup: Option<Command>,
+    pub(super) start_limit: Option<Spanned<String>>,
+    pub(super) recovery_limit: Option<Spanned<String>>,
+}
+
+/// Defaults for options of `partita run`. As in `partita.toml`, a name may have `-` or `_`.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Run {
+    pub(super) nodes: Option<Spanned<u8>>,
+    pub(super) concurrency: Option<Spanned<u32>>,
+    pub(super) rate: Option<Spanned<f64>>,
+    #[serde(alias = "operation-timeout")]
+    pub(super) operation_timeout: Option<Text>,
+    #[serde(alias = "time-limit")]
+    pub(super) time_limit: Option<Text>,
+    #[serde(alias = "nemesis-interval")]
+    pub(super) nemesis_interval: Option<Text>,
+}
+
+/// What all clients have in common, and their program, if they are one.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct Client {
+    pub(super) command: Option<Command>,
+    pub(super) functions: Option<BTreeMap<Spanned<String>, Vec<Spanned<String>>>>,
+    pub(super) local_reads: bool,
+    pub(super) headers: BTreeMap<Spanned<String>, Spanned<String>>,
+    pub(super) info: Answers,
+    pub(super) fail: Answers,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Ready {
+    pub(super) get: Option<Text>,
+    pub(super) log: Option<String>,
+    pub(super) command: Option<Command>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Status {
+    pub(super) get: Option<Text>,
+    pub(super) post: Option<Text>,
+    pub(super) body: Option<Text>,
+    pub(super) command: Option<Command>,
+    pub(super) leads: Option<Spanned<String>>,
+    pub(super) leader: Option<Spanned<String>>,
+    pub(super) term: Option<Spanned<String>>,
+    pub(super) position: Option<Spanned<String>>,
+    #[serde(default)]
+    pub(super) one_leader_a_term: bool,
+    pub(super) members: Option<Spanned<String>>,
+    pub(super) snapshot: Option<Spanned<String>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Checksum {
+    pub(super) get: Option<Text>,
+    pub(super) post: Option<Text>,
+    pub(super) body: Option<Text>,
+    pub(super) command: Option<Command>,
+    pub(super) position: Spanned<String>,
+    pub(super) sum: Option<Spanned<String>>,
+}
+
+/// What an operator can do.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct Changes {
+    pub(super) add: Option<Spanned<Change>>,
+    pub(super) remove: Option<Spanned<Change>>,
+    pub(super) transfer: Option<Spanned<Change>>,
+    pub(super) snapshot: Option<Spanned<Change>>,
+    pub(super) ends_when_removed: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Change {
+    pub(super) get: Option<Text>,
+    pub(super) post: Option<Text>,
+    pub(super) body: Option<Text>,
+    pub(super) command: Option<Command>,
+    #[serde(default)]
+    pub(super) fail: Answers,
+    #[serde(default)]
+    pub(super) done: Answers,
+}
+
+/// The functions of a type of object.
+pub(super) type Calls = BTreeMap<Spanned<String>, Spanned<Call>>;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Call {
+    pub(super) get: Option<Text>,
+    pub(super) put: Option<Text>,
+    pub(super) post: Option<Text>,
+    pub(super) patch: Option<Text>,
+    pub(super) delete: Option<Text>,
+    pub(super) body: Option<Text>,
+    pub(super) value: Option<Spanned<String>>,
+    #[serde(default)]
+    pub(super) null: Answers,
+    pub(super) ok: Option<Spanned<String>>,
+    #[serde(default)]
+    pub(super) missing_is_false: bool,
+    #[serde(default)]
+    pub(super) done: Answers,
+    #[serde(default)]
+    pub(super) info: Answers,
+    #[serde(default)]
+    pub(super) fail: Answers,
+    pub(super) observed: Option<Spanned<String>>,
+}
+
+/// The words of a command: a text that is split at blanks, or a list.
+pub(super) struct Words(pub(super) Vec<String>);
+
+impl<'de> Deserialize<'de> for Words {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(WordsVisitor)
+    }
+}
+
+struct WordsVisitor;
+
+impl<'de> Visitor<'de> for WordsVisitor {
+    type Value = Words;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a command, as in \"python3 server.py --port {port}\"")
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Words, E> {
+        template::words(text).map_err(E::custom).and_then(some)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut words: A) -> Result<Words, A::Error> {
+        let mut all = Vec::new();
+        while let Some(word) = words.next_element()? {
+            all.push(word);
+        }
+        some(all)
+    }
+}
+
+fn some<E: Error>(words: Vec<String>) -> Result<Words, E> {
+    if words.is_empty() {
+        return Err(E::custom("the command is empty"));
+    }
+    Ok(Words(words))
+}
+
+/// Statuses, and texts in answers: one, or a list.
+#[derive(Default)]
+pub(super) struct Answers(pub(super) Vec<Told>);
+
+impl<'de> Deserialize<'de> for Answers {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(AnswersVisitor)
+    }
+}
+
+struct AnswersVisitor;
+
+impl<'de> Visitor<'de> for AnswersVisitor {
+    type Value = Answers;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an HTTP status or a text, or several, as in [409, \"not the leader\"]")
+    }
+
+    fn visit_i64<E: Error>(self, status: i64) -> Result<Answers, E> {
+        match u16::try_from(status) {
+            Ok(status @ 100..=599) => Ok(Answers(vec![Told::Status(status)])),
+            _ => Err(E::custom(format!("{status} is no HTTP status"))),
+        }
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Answers, E> {
+        Ok(Answers(vec![Told::Text(text.to_owned())]))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut answers: A) -> Result<Answers, A::Error> {
+        let mut all = Vec::new();
+        while let Some(Answers(answers)) = answers.next_element()? {
+            all.extend(answers);
+        }
+        Ok(Answers(all))
+    }
+}

@@ -1,0 +1,114 @@
+//! What the errors of MariaDB say of a transaction.
+//!
+//! Before a client sends `COMMIT`, every error is a certain refusal, and so is a connection that breaks: a server rolls back
+//! whatever was not committed. So the table is about the statements that commit: `COMMIT` itself, and single statements that
+//! change something outside a transaction, which are committed as they end. What is not listed may have been committed.
+//!
+//! Read in MariaDB 10.11, wsrep-lib (which MariaDB contains) and Galera 26.4.
+
+/// An error, by its number.
+#[derive(Debug)]
+pub(super) struct Error {
+    pub(super) number: u16,
+    /// Is it certain that nothing was committed?
+    pub(super) is_certain: bool,
+    /// Why it is or isn't.
+    pub(super) why: &'static str,
+    /// Where that was read.
+    #[cfg_attr(not(test), expect(dead_code, reason = "it is for those who read the table"))]
+    pub(super) source: &'static str,
+}
+
+const fn certain(number: u16, why: &'static str, source: &'static str) -> Error {
+    Error {
+        number,
+        is_certain: true,
+        why,
+        source,
+    }
+}
+
+const fn open(number: u16, why: &'static str, source: &'static str) -> Error {
+    Error {
+        is_certain: false,
+        ..certain(number, why, source)
+    }
+}
+
+/// The node does not belong to a majority, or is not up to date yet.
+pub(super) const NOT_READY: u16 = 1047;
+/// Galera could not complete a transaction.
+const ERROR_DURING_COMMIT: u16 = 1180;
+/// Also what Galera says of a transaction that conflicts with one from another node.
+pub(super) const DEADLOCK: u16 = 1213;
+/// What a release says that does not know a setting.
+pub(super) const UNKNOWN_VARIABLE: u16 = 1193;
+
+const INNODB: &str = "storage/innobase/handler/ha_innodb.cc, convert_error_code_to_mysql";
+const CERTIFICATION: &str = "wsrep-lib/src/transaction.cpp, certify_commit";
+
+pub(super) const ERRORS: &[Error] = &[
+    certain(
+        1020,
+        "a row had changed since the snapshot, and InnoDB rolled the transaction back",
+        INNODB,
+    ),
+    certain(
+        NOT_READY,
+        "the statement was not executed",
+        "sql/sql_parse.cc, wsrep_node_is_ready",
+    ),
+    open(
+        ERROR_DURING_COMMIT,
+        "Galera may have sent the transaction to the others before it lost them",
+        CERTIFICATION,
+    ),
+    certain(
+        1205,
+        "a lock was not given in time, and InnoDB rolled the statement back; or the node did not catch up in time",
+        INNODB,
+    ),
+    certain(
+        DEADLOCK,
+        "InnoDB rolled the transaction back, or all nodes found that it conflicts with another",
+        CERTIFICATION,
+    ),
+    open(
+        1317,
+        "the transaction was interrupted, perhaps after it was sent to the others",
+        "sql/wsrep_thd.h, wsrep_override_error",
+    ),
+];
+
+/// Why it is certain that nothing was committed when the statement that commits ended with this error, if it is.
+pub(super) fn refusal(number: u16) -> Option<&'static str> {
+    let known = ERRORS.iter().find(|error| error.number == number)?;
+    known.is_certain.then_some(known.why)
+}
+
+#[cfg(test)]
+mod server_tests;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_is_in_order_and_says_where_it_was_read() {
+        assert!(ERRORS.is_sorted_by(|one, next| one.number < next.number));
+        assert!(
+            ERRORS
+                .iter()
+                .all(|error| !error.why.is_empty() && error.source.contains('/'))
+        );
+    }
+
+    #[test]
+    fn what_is_not_listed_may_have_been_committed() {
+        assert!(refusal(DEADLOCK).is_some());
+        let (shutdown, disk_full) = (1053, 1021);
+        for number in [ERROR_DURING_COMMIT, shutdown, disk_full, 0] {
+            assert_eq!(refusal(number), None, "{number}");
+        }
+    }
+}

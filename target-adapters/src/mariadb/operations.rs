@@ -1,0 +1,285 @@
+//! What operations are in SQL. Each object is a row, whose key and value are JSON texts.
+
+use partita_history::Value;
+
+use super::client::Transaction;
+use super::connection::Trouble;
+use super::protocol::{Answer, Row, quoted};
+use crate::bank_client::{self, ACCOUNTS, INITIAL};
+use crate::{Completion, Request, micro_ops};
+
+/// The functions of each type of object.
+pub(super) const FUNCTIONS: &[(&str, &[&str])] = &[
+    ("register", &["read", "write", "cas"]),
+    ("list", &["append", "read"]),
+    ("multi-register", &["txn"]),
+    ("multi-list", &["txn"]),
+    (bank_client::OBJECT, bank_client::FUNCTIONS),
+    ("ids", &["generate"]),
+];
+
+/// The tables. Creating them twice changes nothing.
+pub(super) const TABLES: &[&str] = &[
+    "CREATE TABLE IF NOT EXISTS registers (name VARBINARY(255) PRIMARY KEY, held MEDIUMBLOB NOT NULL) ENGINE=InnoDB",
+    "CREATE TABLE IF NOT EXISTS lists (name VARBINARY(255) PRIMARY KEY, held MEDIUMBLOB NOT NULL) ENGINE=InnoDB",
+    "CREATE TABLE IF NOT EXISTS accounts (name VARBINARY(255) PRIMARY KEY, balance BIGINT NOT NULL) ENGINE=InnoDB",
+    "CREATE TABLE IF NOT EXISTS ids (id BIGINT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB",
+];
+
+/// Opens the accounts that are not there yet.
+pub(super) fn open_accounts() -> String {
+    let accounts = ACCOUNTS.map(|name| format!("({}, {INITIAL})", account(&name.into())));
+    format!("INSERT IGNORE INTO accounts VALUES {}", accounts.join(", "))
+}
+
+/// Performs an operation in a transaction of its own.
+pub(super) async fn perform(
+    transaction: &mut Transaction,
+    object: &str,
+    request: Request<'_>,
+) -> Result<Completion, Trouble> {
+    match (object, request.f) {
+        ("register", "read") => {
+            let row = row(request.key, &Value::Null);
+            let held = look_up(transaction, "registers", &row, "").await?;
+            Ok(completed(decode(held)))
+        }
+        ("register", "write") => {
+            let row = row(request.key, &Value::Null);
+            transaction.change_alone(&write(&row, request.value)).await?;
+            Ok(Completion::ok(request.value.clone()))
+        }
+        ("list", "append") => {
+            let row = row(request.key, &Value::Null);
+            transaction.change_alone(&append(&row, request.value)).await?;
+            Ok(Completion::ok(request.value.clone()))
+        }
+        ("list", "read") => {
+            let row = row(request.key, &Value::Null);
+            let held = look_up(transaction, "lists", &row, "").await?;
+            // One that nothing was appended to is empty.
+            Ok(completed(decode_items(held.or(Some(String::new())))))
+        }
+        ("register", "cas") => compare_and_set(transaction, request).await,
+        ("multi-register" | "multi-list", "txn") => transact(transaction, object, request).await,
+        (bank_client::OBJECT, "read") => balances(transaction).await,
+        (bank_client::OBJECT, "transfer") => transfer(transaction, request).await,
+        ("ids", "generate") => match transaction.change_alone("INSERT INTO ids () VALUES ()").await? {
+            Answer::Done { id } => Ok(Completion::ok(Value::Int(id.cast_signed()))),
+            Answer::Rows(_) => Ok(Completion::unclear(request, "rows in place of an id")),
+        },
+        (_, f) => Ok(Completion::refused(request, format!("MariaDB has no `{f}` here"))),
+    }
+}
+
+fn json(value: &Value) -> String {
+    serde_json::to_string(value).unwrap_or_default()
+}
+
+/// The key of a row, as a literal. What belongs to a group has the group's name before its own.
+fn row(group: Option<&Value>, key: &Value) -> String {
+    let texts = [group.unwrap_or(&Value::Null), key].map(|part| match part {
+        Value::Null => String::new(),
+        part => json(part),
+    });
+    quoted(&texts.concat())
+}
+
+fn write(row: &str, value: &Value) -> String {
+    let value = quoted(&json(value));
+    format!("INSERT INTO registers VALUES ({row}, {value}) ON DUPLICATE KEY UPDATE held = {value}")
+}
+
+fn append(row: &str, item: &Value) -> String {
+    let item = quoted(&json(item));
+    format!(
+        "INSERT INTO lists VALUES ({row}, {item}) ON DUPLICATE KEY UPDATE held = CONCAT(held, ',', {item})"
+    )
+}
+
+/// What a row holds, if it is there.
+async fn look_up(
+    transaction: &mut Transaction,
+    table: &str,
+    row: &str,
+    lock: &str,
+) -> Result<Option<String>, Trouble> {
+    let statement = format!("SELECT held FROM {table} WHERE name = {row}{lock}");
+    let rows = transaction.rows(&statement).await?;
+    Ok((!rows.is_empty()).then(|| text(&rows)))
+}
+
+/// Rows as a text. Only that of a single column that is not NULL can be read as a value.
+fn text(rows: &[Row]) -> String {
+    let columns = rows
+        .iter()
+        .flatten()
+        .map(|column| column.as_deref().unwrap_or("NULL"));
+    columns.collect::<Vec<_>>().join(" | ")
+}
+
+/// What a register holds: null if it was never written.
+///
+/// # Errors
+/// With the text, if no client could have written it.
+fn decode(held: Option<String>) -> Result<Value, String> {
+    held.map_or(Ok(Value::Null), |text| Value::from_json(&text).map_err(|_| text))
+}
+
+/// What a list holds, likewise.
+fn decode_items(held: Option<String>) -> Result<Value, String> {
+    held.map_or(Ok(Value::Null), |items| {
+        Value::from_json(&format!("[{items}]")).map_err(|_| items)
+    })
+}
+
+fn completed(value: Result<Value, String>) -> Completion {
+    value.map_or_else(Completion::unreadable, Completion::ok)
+}
+
+async fn compare_and_set(transaction: &mut Transaction, request: Request<'_>) -> Result<Completion, Trouble> {
+    let Some((from, to)) = request.value.as_pair() else {
+        return Ok(Completion::refused(request, "a compare-and-set is [from, to]"));
+    };
+    let row = row(request.key, &Value::Null);
+    transaction.begin().await?;
+    let held = look_up(transaction, "registers", &row, " FOR UPDATE").await?;
+    match decode(held) {
+        Ok(held) if held == *from => {
+            transaction.change(&write(&row, to)).await?;
+            transaction.commit(true).await?;
+            Ok(Completion::ok(request.value.clone()))
+        }
+        held => {
+            transaction.roll_back().await?;
+            Ok(match held {
+                Ok(held) => Completion::not_applied(request, held),
+                Err(text) => Completion::unreadable(text),
+            })
+        }
+    }
+}
+
+/// A transaction with a statement for each part: `["r", key, null]`, `["w", key, value]` or `["append", key, item]`.
+async fn transact(
+    transaction: &mut Transaction,
+    object: &str,
+    request: Request<'_>,
+) -> Result<Completion, Trouble> {
+    let mut done = Vec::new();
+    transaction.begin().await?;
+    for part in micro_ops::of(request.value) {
+        let (f, key, value) = match part {
+            [Value::Str(f), key, value] => (f.as_str(), key, value),
+            _ => ("", &Value::Null, &Value::Null),
+        };
+        let row = row(request.key, key);
+        let value = match (object, f) {
+            ("multi-list", "r") => decode_items(look_up(transaction, "lists", &row, "").await?),
+            ("multi-register", "r") => decode(look_up(transaction, "registers", &row, "").await?),
+            ("multi-list", "append") => {
+                transaction.change(&append(&row, value)).await?;
+                Ok(value.clone())
+            }
+            ("multi-register", "w") => {
+                transaction.change(&write(&row, value)).await?;
+                Ok(value.clone())
+            }
+            _ => {
+                transaction.roll_back().await?;
+                return Ok(Completion::refused(request, format!("a {object} has no `{f}`")));
+            }
+        };
+        let value = match value {
+            Ok(value) => value,
+            Err(text) => {
+                transaction.roll_back().await?;
+                return Ok(Completion::unreadable(text));
+            }
+        };
+        done.push(Value::List(vec![f.into(), key.clone(), value]));
+    }
+    transaction.commit(!micro_ops::only_read(request.value)).await?;
+    Ok(Completion::ok(Value::List(done)))
+}
+
+/// The name of an account, as a literal.
+fn account(name: &Value) -> String {
+    quoted(&name.to_string())
+}
+
+async fn balances(transaction: &mut Transaction) -> Result<Completion, Trouble> {
+    let rows = transaction.rows("SELECT name, balance FROM accounts").await?;
+    let pair = |row: &Row| match &row[..] {
+        [Some(name), Some(balance)] => Some((name.as_str().into(), Value::Int(balance.parse().ok()?))),
+        _ => None,
+    };
+    let pairs: Option<Vec<_>> = rows.iter().map(pair).collect();
+    // Of two rows of one account a map would keep one.
+    let balances = pairs.map(Value::map);
+    let balances = balances.filter(|all| matches!(all, Value::Map(map) if map.entries().len() == rows.len()));
+    Ok(completed(balances.ok_or_else(|| text(&rows))))
+}
+
+/// Reads both balances, and writes what they then have to be: so it rests on the isolation alone that no money is lost.
+async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result<Completion, Trouble> {
+    let Some((from, to, amount)) = bank_client::transfer(request.value) else {
+        return Ok(Completion::refused(request, "a transfer is [from, to, amount]"));
+    };
+    transaction.begin().await?;
+    let (has, gets) = (balance(transaction, from).await?, balance(transaction, to).await?);
+    let (Some(has), Some(gets)) = (has, gets) else {
+        transaction.roll_back().await?;
+        return Ok(Completion::refused(request, "there is no such account"));
+    };
+    let (Ok(has), Ok(gets)) = (has.parse::<i64>(), gets.parse::<i64>()) else {
+        transaction.roll_back().await?;
+        return Ok(Completion::unreadable(format!("{from}: {has}, {to}: {gets}")));
+    };
+    if has < amount {
+        transaction.roll_back().await?;
+        return Ok(Completion::refused(request, format!("{from} has only {has}")));
+    }
+    for (name, balance) in [(from, has - amount), (to, gets.saturating_add(amount))] {
+        let name = account(name);
+        let update = format!("UPDATE accounts SET balance = {balance} WHERE name = {name}");
+        transaction.change(&update).await?;
+    }
+    transaction.commit(true).await?;
+    Ok(Completion::ok(request.value.clone()))
+}
+
+async fn balance(transaction: &mut Transaction, name: &Value) -> Result<Option<String>, Trouble> {
+    let statement = format!("SELECT balance FROM accounts WHERE name = {}", account(name));
+    let rows = transaction.rows(&statement).await?;
+    Ok((!rows.is_empty()).then(|| text(&rows)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_belongs_to_a_group_is_a_row_of_its_own() {
+        let rows = [
+            row(None, &"x".into()),
+            row(Some(&"x".into()), &Value::Null),
+            row(Some(&"g".into()), &"x".into()),
+            row(None, &1.into()),
+        ];
+        assert_eq!(rows, [r#"'"x"'"#, r#"'"x"'"#, r#"'"g""x"'"#, "'1'"]);
+    }
+
+    #[test]
+    fn what_is_held_is_read_as_it_was_written() {
+        assert_eq!(decode(None), Ok(Value::Null));
+        assert_eq!(decode(Some("7".into())), Ok(Value::Int(7)));
+        assert_eq!(decode(Some("{".into())), Err("{".into()));
+        let twice = text(&[vec![Some("1".into())], vec![Some("2".into())]]);
+        assert_eq!(decode_items(Some(twice)), Err("1 | 2".into()));
+        assert_eq!(decode_items(None), Ok(Value::Null));
+        assert_eq!(decode_items(Some("1,2".into())), Ok([1, 2].into()));
+        assert_eq!(decode_items(Some(String::new())), Ok(Value::List(Vec::new())));
+        assert!(append("'x'", &"it's".into()).contains(r#"CONCAT(held, ',', '"it\'s"')"#));
+    }
+}

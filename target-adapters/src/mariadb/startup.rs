@@ -1,0 +1,276 @@
+//! How a node is started: by a [helper process](crate::Target::helper) that the server then replaces.
+//!
+//! Before its first start a server needs its system tables. The first node of a cluster has its own, and founds the cluster. The
+//! others join one after another, and each receives everything from one that is there. A node that was killed is told where it
+//! had got, so that it receives only what it missed. Debian's service does the same (`galera_recovery`).
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::net::SocketAddr;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use super::observer::is_synced;
+use crate::Options;
+use crate::drop_root::become_ordinary;
+
+/// How often the node before is asked whether it has joined.
+const ASK_EVERY: Duration = Duration::from_millis(100);
+/// In the folder of a node's data: the server's own folder, and that for its temporary files.
+pub(super) const DATABASE_FOLDER: &str = "mariadb";
+pub(super) const TEMPORARY_FOLDER: &str = "tmp";
+/// Beside the folder of a node's data, because a node that loses its disk must not found another cluster.
+const STARTED: &str = "started";
+/// What is written there: how it was started last.
+const FOUNDING: &str = "to found the cluster";
+const JOINING: &str = "to join the cluster";
+
+/// An account that may connect from anywhere, made where privileges are not in force yet.
+const ACCOUNT: &str =
+    "FLUSH PRIVILEGES;\nCREATE USER root@'%';\nGRANT ALL PRIVILEGES ON *.* TO root@'%' WITH GRANT OPTION;\n";
+
+/// rsync gives its privileges up where it is root, and can then not write the files of the server.
+const NOT_AS_ROOT: &str = "Galera's nodes can't copy data as root";
+
+/// What a node is in its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Place {
+    /// A server without a cluster.
+    Alone,
+    /// It founds the cluster.
+    First,
+    /// It joins after the node with this address for clients.
+    After(SocketAddr),
+}
+
+/// A node that is to start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Starting {
+    /// The folder of its data.
+    pub(super) data: PathBuf,
+    pub(super) place: Place,
+    /// The program that makes the system tables, and its first arguments.
+    pub(super) installer: Vec<String>,
+}
+
+impl Starting {
+    /// The command of the helper process, which will start the server with the command given.
+    pub(super) fn command(&self, options: &Options, target: &str, server: Vec<String>) -> Vec<String> {
+        let mut command = options.helper(target);
+        command.push(self.data.display().to_string());
+        command.push(match self.place {
+            Place::Alone => "alone".into(),
+            Place::First => "first".into(),
+            Place::After(before) => before.to_string(),
+        });
+        command.extend(self.installer.iter().cloned());
+        command.push("--".into());
+        command.extend(server);
+        command
+    }
+
+    /// Parses the arguments of the helper process. The rest is the server's own command.
+    pub(super) fn parse(arguments: &[String]) -> io::Result<(Starting, Vec<String>)> {
+        let wrong = || {
+            let expected = "expected DIRECTORY alone|first|ADDRESS <INSTALLER>... -- <SERVER>...";
+            io::Error::new(io::ErrorKind::InvalidInput, expected)
+        };
+        let [data, place, rest @ ..] = arguments else {
+            return Err(wrong());
+        };
+        let end = rest.iter().position(|word| word == "--").ok_or_else(wrong)?;
+        let (installer, server) = (rest[..end].to_vec(), rest[end + 1..].to_vec());
+        if installer.is_empty() || server.is_empty() {
+            return Err(wrong());
+        }
+        let place = match place.as_str() {
+            "alone" => Place::Alone,
+            "first" => Place::First,
+            before => Place::After(before.parse().map_err(|_| wrong())?),
+        };
+        let starting = Starting {
+            data: data.into(),
+            place,
+            installer,
+        };
+        Ok((starting, server))
+    }
+
+    /// Does what must be done first, and then becomes the server. It returns only if that fails.
+    ///
+    /// # Errors
+    /// When the system tables can't be made, or the server can't be started.
+    pub(super) async fn run(&self, mut server: Vec<String>) -> io::Result<u8> {
+        if self.place != Place::Alone {
+            become_ordinary(NOT_AS_ROOT)?;
+        }
+        let database = self.data.join(DATABASE_FOLDER);
+        let marker = self.data.with_file_name(STARTED);
+        let last = fs::read_to_string(&marker).ok();
+        let has_state = database.join("grastate.dat").exists();
+        let founds =
+            self.place == Place::First && !has_state && may_found(last.as_deref(), database.exists());
+        match self.place {
+            Place::Alone => self.install(&database)?,
+            _ if founds => {
+                self.install(&database)?;
+                server.push("--wsrep-new-cluster".into());
+            }
+            _ if has_state => server.extend(self.position(&database, &server)),
+            Place::After(before) if last.is_none() => {
+                say(&format!("waiting for the node at {before}"));
+                while !is_synced(before, None).await {
+                    tokio::time::sleep(ASK_EVERY).await;
+                }
+            }
+            // Everything comes from the others.
+            Place::First | Place::After(_) => {}
+        }
+        fs::create_dir_all(&database)?;
+        fs::create_dir_all(self.data.join(TEMPORARY_FOLDER))?;
+        fs::write(marker, if founds { FOUNDING } else { JOINING })?;
+        Err(not_started(&server, &process(&server).exec()))
+    }
+
+    /// Makes the system tables if there are none. The folder is there only when they are complete.
+    pub(super) fn install(&self, database: &Path) -> io::Result<()> {
+        if database.exists() {
+            return Ok(());
+        }
+        let (unfinished, account) = (self.data.join("unfinished"), self.data.join("account.sql"));
+        if unfinished.exists() {
+            fs::remove_dir_all(&unfinished)?;
+        }
+        fs::create_dir_all(&unfinished)?;
+        fs::write(&account, ACCOUNT)?;
+        let mut command = self.installer.clone();
+        command.extend([
+            format!("--datadir={}", unfinished.display()),
+            format!("--extra-file={}", account.display()),
+        ]);
+        if nix::unistd::geteuid().is_root() {
+            command.push("--user=root".into());
+        }
+        // A server that starts removes all temporary tables in its folder for them, those of other servers included.
+        let temporary = self.data.join(TEMPORARY_FOLDER);
+        fs::create_dir_all(&temporary)?;
+        let ended = process(&command)
+            .env("TMPDIR", temporary)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .status();
+        let ended = ended.map_err(|error| not_started(&command, &error))?;
+        if !ended.success() {
+            return Err(io::Error::other(format!("`{}` failed: {ended}", command[0])));
+        }
+        fs::rename(unfinished, database)
+    }
+
+    /// Where the server had got when it ended, for it to go on from; nothing if it can't tell, and then it receives everything.
+    fn position(&self, database: &Path, server: &[String]) -> Option<String> {
+        let state = fs::read_to_string(database.join("grastate.dat")).unwrap_or_default();
+        if state.contains("uuid:    00000000-0000-0000-0000-000000000000") {
+            // It was killed while it received everything.
+            return None;
+        }
+        let mut command = server.to_vec();
+        command.push("--wsrep-recover".into());
+        let output = process(&command).stdin(Stdio::null()).output().ok()?;
+        let position = recovered(&String::from_utf8_lossy(&output.stderr))?;
+        say(&format!("goes on from {position}"));
+        Some(format!("--wsrep-start-position={position}"))
+    }
+}
+
+fn process(command: &[String]) -> Command {
+    let (program, arguments) = command.split_first().unzip();
+    let mut process = Command::new(program.map_or("", String::as_str));
+    process.args(arguments.unwrap_or_default());
+    process
+}
+
+/// Whether the first node, which knows of no cluster, may found one, by how it was started last. It may have been killed before it
+/// had done so; but if it has lost its disk, there is a cluster already.
+fn may_found(last: Option<&str>, has_database: bool) -> bool {
+    match last {
+        None => true,
+        Some(last) => last == FOUNDING && has_database,
+    }
+}
+
+/// The position in what a server says that was started to find it.
+fn recovered(said: &str) -> Option<String> {
+    let (_, position) = said.rsplit_once("WSREP: Recovered position: ")?;
+    let position = position.split_whitespace().next()?;
+    // -1 is none.
+    (!position.ends_with(":-1")).then(|| position.to_owned())
+}
+
+fn not_started(command: &[String], error: &io::Error) -> io::Error {
+    let program = command.first().map_or("", String::as_str);
+    io::Error::other(format!("`{program}` can't be started: {error}"))
+}
+
+/// Tells it in the log of the node.
+fn say(text: &str) {
+    // Nobody can be told if that fails.
+    let _ = writeln!(io::stderr().lock(), "partita helper: {text}");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_helper_understands_its_command() {
+        let words = |words: &[&str]| words.iter().map(|&word| word.to_owned()).collect::<Vec<_>>();
+        let options = Options {
+            own_program: "/partita".into(),
+            ..Options::default()
+        };
+        for place in [
+            Place::Alone,
+            Place::First,
+            Place::After(([10, 0, 0, 1], 8000).into()),
+        ] {
+            let starting = Starting {
+                data: "/run/n1/data".into(),
+                place,
+                installer: words(&["mariadb-install-db", "--force"]),
+            };
+            let server = words(&["mariadbd", "--port=1"]);
+            let command = starting.command(&options, "galera", server.clone());
+            assert_eq!(command[..3], words(&["/partita", "helper", "galera"]));
+            assert_eq!(Starting::parse(&command[3..]).unwrap(), (starting, server));
+        }
+        for wrong in [
+            &["/data"][..],
+            &["/data", "first", "a", "b"],
+            &["/data", "nowhere", "a", "--", "b"],
+        ] {
+            let error = Starting::parse(&words(wrong)).unwrap_err();
+            assert_eq!(error.kind(), io::ErrorKind::InvalidInput, "{wrong:?}");
+        }
+    }
+
+    #[test]
+    fn no_node_founds_a_second_cluster() {
+        assert!(may_found(None, false));
+        assert!(may_found(Some(FOUNDING), true), "killed before it had");
+        assert!(!may_found(Some(FOUNDING), false), "it lost its disk");
+        assert!(!may_found(Some(JOINING), true), "killed while it got everything");
+    }
+
+    #[test]
+    fn a_position_is_found_among_what_the_server_says() {
+        let uuid = "0559db14-fc48-11f1-b42b-bb3950ffddb3";
+        let said = |number: &str| {
+            format!("[Note] InnoDB: 1\n[Note] WSREP: Recovered position: {uuid}:{number}\n[Note] more\n")
+        };
+        assert_eq!(recovered(&said("4")), Some(format!("{uuid}:4")));
+        assert_eq!(recovered(&said("-1")), None);
+        assert_eq!(recovered("[ERROR] Aborting"), None);
+    }
+}

@@ -1,0 +1,328 @@
+//! What each function is in the servers' interface, and what their answers say.
+
+use std::borrow::Cow;
+
+use partita_history::Value;
+use serde::{Deserialize, Serialize};
+
+use crate::{Completion, Request, bank_client, micro_ops};
+
+/// The functions that clients of each type of object can call.
+pub(crate) type Functions = &'static [(&'static str, &'static [&'static str])];
+
+/// What the replicated store offers.
+pub(crate) const STORE: Functions = &[
+    ("register", &["read", "write", "cas"]),
+    ("write-once-register", &["propose", "read"]),
+    ("list", &["append", "read"]),
+    ("set", &["add", "remove", "contains", "read"]),
+    ("counter", &["add", "read"]),
+    ("queue", &["enqueue", "dequeue", "peek"]),
+    ("lock", &["acquire", "release"]),
+    ("multi-register", &["txn"]),
+    ("multi-list", &["txn"]),
+    (bank_client::OBJECT, bank_client::FUNCTIONS),
+    ("ids", &["generate"]),
+];
+
+/// What a protocol offers that has no replicated log: registers that are written once.
+pub(super) const WRITE_ONCE: Functions = &[("write-once-register", &["propose", "read"])];
+
+/// An operation, as the servers read it.
+#[derive(Serialize)]
+pub(super) struct Op<'a> {
+    f: &'a str,
+    #[serde(rename = "type")]
+    kind: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<&'a Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<Cow<'a, Value>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    from: Option<&'a Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to: Option<&'a Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    owner: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token: Option<&'a Value>,
+}
+
+/// What the servers answer, whatever it is.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Answer {
+    #[serde(deserialize_with = "present")]
+    value: Option<Value>,
+    swapped: Option<bool>,
+    #[serde(deserialize_with = "present")]
+    observed: Option<Value>,
+    acquired: Option<bool>,
+    released: Option<bool>,
+    holder: Option<String>,
+    token: Option<i64>,
+    pub(super) error: Option<String>,
+    pub(super) message: Option<String>,
+    pub(super) leader: Option<String>,
+}
+
+/// A null that is there is not the same as nothing: it is what a register holds that was never written.
+fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
+    Value::deserialize(deserializer).map(Some)
+}
+
+/// Does it change nothing, so that it needs no number in its session?
+pub(super) fn only_reads(request: Request<'_>) -> bool {
+    match request.f {
+        "read" | "contains" | "peek" => true,
+        "txn" => micro_ops::only_read(request.value),
+        _ => false,
+    }
+}
+
+/// The operation for the servers. `owner` is who holds the lock that it may acquire.
+pub(super) fn op<'a>(object: &'a str, request: Request<'a>, owner: &'a str) -> Op<'a> {
+    let op = Op {
+        f: request.f,
+        kind: match object {
+            // A list is what a register holds.
+            "list" | "multi-register" | "multi-list" | "write-once-register" => "register",
+            // Each count is given once.
+            "ids" => "counter",
+            object => object,
+        },
+        key: Some(request.key.unwrap_or(&Value::Null)),
+        value: None,
+        from: None,
+        to: None,
+        owner: None,
+        token: None,
+    };
+    let (from, to) = request.value.as_pair().unzip();
+    match request.f {
+        "read" | "dequeue" | "peek" => op,
+        "cas" => Op { from, to, ..op },
+        "acquire" => Op {
+            owner: Some(owner),
+            ..op
+        },
+        "release" => Op {
+            token: Some(request.value),
+            ..op
+        },
+        "generate" => Op {
+            f: "add",
+            value: Some(Cow::Owned(Value::Int(1))),
+            ..op
+        },
+        "txn" => Op {
+            key: None,
+            value: Some(Cow::Owned(micro_ops::in_group(request))),
+            ..op
+        },
+        _ => Op {
+            value: Some(Cow::Borrowed(request.value)),
+            ..op
+        },
+    }
+}
+
+/// What an answer says that has the status 200; nothing if it is no answer to that operation.
+pub(super) fn done(object: &str, request: Request<'_>, answer: Answer) -> Option<Completion> {
+    let ok = |value| Some(Completion::ok(value));
+    match (object, request.f) {
+        ("register" | "list", "write" | "append") | ("queue", "enqueue") => ok(request.value.clone()),
+        ("register", "cas") if answer.swapped? => ok(request.value.clone()),
+        ("register", "cas") => Some(Completion::not_applied(request, answer.observed?)),
+        // Whether it changed anything, or what the count was after it.
+        ("set", "add" | "remove") | ("counter", "add") => {
+            ok(Value::pair(request.value.clone(), answer.value?))
+        }
+        ("lock", "acquire") if answer.acquired? => ok(Value::Int(answer.token?)),
+        // Who holds it instead: not what a checker needs, but whoever is to free the lock of a dead client does.
+        ("lock", "acquire") => Some(Completion {
+            error: answer.holder.map(|holder| format!("held by {holder}")),
+            ..Completion::not_applied(request, Value::Int(answer.token?))
+        }),
+        ("lock", "release") if answer.released? => ok(request.value.clone()),
+        ("lock", "release") => Some(Completion::not_applied(
+            request,
+            answer.token.map_or(Value::Null, Value::Int),
+        )),
+        ("multi-register" | "multi-list", "txn") if answer.swapped == Some(false) => {
+            Some(Completion::not_applied(request, answer.observed?))
+        }
+        ("multi-register" | "multi-list", "txn") => ok(micro_ops::with_reads(request, &answer.value?)?),
+        _ => ok(answer.value?),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::Outcome;
+
+    use super::*;
+
+    fn value(json: &str) -> Value {
+        serde_json::from_str(json).expect(json)
+    }
+
+    /// The operation as the servers get it, and the outcome and value of an answer.
+    fn exchange(
+        object: &str,
+        f: &str,
+        key: &str,
+        argument: &str,
+        answer: &str,
+    ) -> (String, Option<(Outcome, String)>) {
+        let (key, argument) = (value(key), value(argument));
+        let request = Request {
+            f,
+            key: Some(&key),
+            value: &argument,
+        };
+        let sent = serde_json::to_string(&op(object, request, "me")).expect("JSON");
+        let answer = serde_json::from_str(answer).expect(answer);
+        let done = done(object, request, answer);
+        let done = done.map(|completion| {
+            let value = completion.observed.unwrap_or(completion.value);
+            (completion.outcome, serde_json::to_string(&value).expect("JSON"))
+        });
+        (sent, done)
+    }
+
+    #[test]
+    fn every_function_is_asked_and_understood_as_the_models_want_it() {
+        use Outcome::{Fail, Ok};
+        let rows = [
+            ("register", "read", "null", r#"{"value":null}"#, Ok, "null"),
+            ("register", "write", "1", "{}", Ok, "1"),
+            ("register", "cas", "[1,2]", r#"{"swapped":true}"#, Ok, "[1,2]"),
+            (
+                "register",
+                "cas",
+                "[1,2]",
+                r#"{"swapped":false,"observed":null}"#,
+                Fail,
+                "null",
+            ),
+            // What a proposer is told is what is decided, which may be another's value.
+            ("write-once-register", "propose", "1", r#"{"value":2}"#, Ok, "2"),
+            (
+                "write-once-register",
+                "read",
+                "null",
+                r#"{"value":null}"#,
+                Ok,
+                "null",
+            ),
+            ("list", "append", "1", "{}", Ok, "1"),
+            ("list", "read", "null", r#"{"value":[1]}"#, Ok, "[1]"),
+            ("set", "add", "5", r#"{"value":1}"#, Ok, "[5,1]"),
+            ("set", "remove", "5", r#"{"value":0}"#, Ok, "[5,0]"),
+            ("set", "contains", "5", r#"{"value":0}"#, Ok, "0"),
+            ("set", "read", "null", r#"{"value":[5]}"#, Ok, "[5]"),
+            ("counter", "add", "2", r#"{"value":7}"#, Ok, "[2,7]"),
+            ("counter", "read", "null", r#"{"value":7}"#, Ok, "7"),
+            ("queue", "enqueue", "1", "{}", Ok, "1"),
+            ("queue", "dequeue", "null", r#"{"value":1}"#, Ok, "1"),
+            ("queue", "dequeue", "null", r#"{"value":null}"#, Ok, "null"),
+            (
+                "lock",
+                "acquire",
+                "null",
+                r#"{"acquired":true,"token":3}"#,
+                Ok,
+                "3",
+            ),
+            (
+                "lock",
+                "acquire",
+                "null",
+                r#"{"acquired":false,"holder":"a","token":2}"#,
+                Fail,
+                "2",
+            ),
+            ("lock", "release", "3", r#"{"released":true}"#, Ok, "3"),
+            (
+                "lock",
+                "release",
+                "3",
+                r#"{"released":false,"holder":null}"#,
+                Fail,
+                "null",
+            ),
+            (
+                "multi-register",
+                "txn",
+                r#"[["r","x",null],["w","y",1]]"#,
+                r#"{"value":[["r","k/x",7],["w","k/y",1]]}"#,
+                Ok,
+                r#"[["r","x",7],["w","y",1]]"#,
+            ),
+            (
+                "multi-register",
+                "txn",
+                r#"[["if","x",7],["w","y",1]]"#,
+                r#"{"swapped":false,"observed":8}"#,
+                Fail,
+                "8",
+            ),
+            (
+                "multi-list",
+                "txn",
+                r#"[["append","x",1],["r","x",null]]"#,
+                r#"{"value":[["append","k/x",1],["r","k/x",[1]]]}"#,
+                Ok,
+                r#"[["append","x",1],["r","x",[1]]]"#,
+            ),
+            ("ids", "generate", "null", r#"{"value":7}"#, Ok, "7"),
+        ];
+        for (object, f, argument, answer, outcome, expected) in rows {
+            let (_, done) = exchange(object, f, r#""k""#, argument, answer);
+            assert_eq!(done, Some((outcome, expected.to_owned())), "{object} {f}");
+            let (_, done) = exchange(object, f, r#""k""#, argument, "{}");
+            let needs_none = matches!(f, "write" | "append" | "enqueue");
+            assert_eq!(done.is_some(), needs_none, "{object} {f} without a result");
+        }
+        // Those of accounts are made of transactions.
+        let asked = STORE.iter().filter(|(object, _)| *object != bank_client::OBJECT);
+        for (object, functions) in asked {
+            for f in *functions {
+                assert!(
+                    f == &"peek" || rows.iter().any(|row| (row.0, row.1) == (*object, *f)),
+                    "{object} {f}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn operations_are_written_as_the_servers_read_them() {
+        let sent = |object, f, argument| exchange(object, f, r#""k""#, argument, "{}").0;
+        assert_eq!(
+            sent("register", "cas", "[null,2]"),
+            r#"{"f":"cas","type":"register","key":"k","from":null,"to":2}"#
+        );
+        assert_eq!(
+            sent("set", "add", "5"),
+            r#"{"f":"add","type":"set","key":"k","value":5}"#
+        );
+        assert_eq!(
+            sent("queue", "dequeue", "null"),
+            r#"{"f":"dequeue","type":"queue","key":"k"}"#
+        );
+        assert_eq!(
+            sent("lock", "acquire", "null"),
+            r#"{"f":"acquire","type":"lock","key":"k","owner":"me"}"#
+        );
+        assert_eq!(
+            sent("ids", "generate", "null"),
+            r#"{"f":"add","type":"counter","key":"k","value":1}"#
+        );
+        assert_eq!(
+            sent("multi-register", "txn", r#"[["r","x",null],["w","y",1]]"#),
+            r#"{"f":"txn","type":"register","value":[["r","k/x",null],["w","k/y",1]]}"#
+        );
+    }
+}

@@ -1,0 +1,133 @@
+//! What ZooKeeper's errors say of a request to create or set a znode.
+//!
+//! The leader checks a request before it proposes it. If a check fails, it proposes an error in its place, which changes
+//! nothing at any server (`PrepRequestProcessor.pRequestHelper`); the code of that error is the answer. So all codes of
+//! such checks are certain refusals, and so are those by which a server turns a request away before the leader has it.
+//!
+//! Read in ZooKeeper 3.8.0, below `zookeeper-server/src/main/java/org/apache/zookeeper/`; the codes are those of
+//! `KeeperException.Code`. What is not listed can't be an answer to such a request: it is about reconfiguration, watches,
+//! deletion or authentication, it ends the connection instead, or clients make it up themselves.
+
+#[cfg(test)]
+mod server_tests;
+
+/// An error, by its code.
+#[derive(Debug)]
+pub(super) struct Error {
+    pub(super) code: i32,
+    pub(super) name: &'static str,
+    /// Has the request certainly had no effect?
+    pub(super) is_certain: bool,
+    /// Where that was read.
+    #[cfg_attr(not(test), expect(dead_code, reason = "for who reads and tests the table"))]
+    pub(super) source: &'static str,
+}
+
+const fn certain(code: i32, name: &'static str, source: &'static str) -> Error {
+    Error {
+        code,
+        name,
+        is_certain: true,
+        source,
+    }
+}
+
+const fn open(code: i32, name: &'static str, source: &'static str) -> Error {
+    Error {
+        is_certain: false,
+        ..certain(code, name, source)
+    }
+}
+
+pub(super) const NO_NODE: i32 = -101;
+pub(super) const BAD_VERSION: i32 = -103;
+pub(super) const NODE_EXISTS: i32 = -110;
+
+const CHECKS: &str = "server/PrepRequestProcessor.java, pRequest2Txn";
+const CREATION: &str = "server/PrepRequestProcessor.java, pRequest2TxnCreate";
+const SESSIONS: &str = "server/SessionTrackerImpl.java, checkSession";
+const SERVER: &str = "server/ZooKeeperServer.java";
+
+pub(super) const ERRORS: &[Error] = &[
+    // Also said of a request that can't be read. But a server that fails to put the answer together says it of one that
+    // was carried out.
+    open(
+        -5,
+        "marshalling error",
+        "server/FinalRequestProcessor.java, processRequest",
+    ),
+    certain(
+        -6,
+        "unimplemented",
+        "server/UnimplementedRequestProcessor.java, processRequest",
+    ),
+    certain(-8, "bad arguments", CHECKS),
+    certain(NO_NODE, "no node", CHECKS),
+    certain(-102, "no authority", SERVER),
+    certain(BAD_VERSION, "bad version", CHECKS),
+    certain(-108, "no children for ephemerals", CREATION),
+    certain(NODE_EXISTS, "node exists", CREATION),
+    certain(-112, "session expired", SESSIONS),
+    certain(-114, "invalid ACL", "server/PrepRequestProcessor.java, fixupACL"),
+    certain(
+        -119,
+        "not a read-only call",
+        "server/quorum/ReadOnlyRequestProcessor.java, run",
+    ),
+    certain(
+        -124,
+        "authentication required",
+        "server/AuthenticationHelper.java, enforceAuthentication",
+    ),
+    certain(-125, "quota exceeded", SERVER),
+    certain(
+        -127,
+        "throttled",
+        "server/FinalRequestProcessor.java, processRequest",
+    ),
+];
+
+fn find(code: i32) -> Option<&'static Error> {
+    ERRORS.iter().find(|error| error.code == code)
+}
+
+/// Has a request that ended with this error certainly had no effect?
+pub(super) fn is_certain(code: i32) -> bool {
+    find(code).is_some_and(|error| error.is_certain)
+}
+
+pub(super) fn told(code: i32) -> String {
+    match find(code) {
+        Some(error) => format!("ZooKeeper's error {code} ({})", error.name),
+        None => format!("ZooKeeper's error {code}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_listed_errors_are_certain() {
+        let session_expired = -112;
+        assert!(is_certain(session_expired) && is_certain(NO_NODE));
+        let (connection_loss, marshalling, operation_timeout, request_timeout) = (-4, -5, -7, -122);
+        for code in [
+            connection_loss,
+            marshalling,
+            operation_timeout,
+            request_timeout,
+            77,
+        ] {
+            assert!(!is_certain(code), "{code}");
+        }
+        assert_eq!(told(session_expired), "ZooKeeper's error -112 (session expired)");
+        assert_eq!(told(77), "ZooKeeper's error 77");
+    }
+
+    #[test]
+    fn the_table_is_in_order_and_says_where_it_was_read() {
+        assert!(ERRORS.is_sorted_by(|one, next| one.code > next.code));
+        assert!(ERRORS.iter().all(|error| error.source.contains(".java")));
+    }
+}
