@@ -1,19 +1,11 @@
 //! Accounts made of registers, for systems with conditional transactions: a client reads balances, and writes new ones on the
 //! condition that nobody has changed them since.
 
-use std::time::Duration;
-
-use partita_history::{Outcome, Value};
+use partita_history::{Outcome, Value, object};
 use tokio::time::{Instant, timeout_at};
 
-use crate::{BoxFuture, Client, Completion, Request};
-
-/// The object that this offers.
-pub(crate) const OBJECT: &str = "accounts";
-/// Its functions.
-pub(crate) const FUNCTIONS: &[&str] = &["transfer", "read"];
-/// The object that it is made of.
-pub(crate) const REGISTERS: &str = "multi-register";
+use crate::client_skeleton::{Driver, OpError};
+use crate::{Client, ClientOptions, Completion, Request};
 
 /// The accounts that there are.
 pub(crate) const ACCOUNTS: [&str; 8] = ["a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8"];
@@ -22,29 +14,33 @@ pub(crate) const INITIAL: i64 = 10;
 /// How often a transfer is tried if others come between. With stale reads it would never succeed.
 const TRIES: u32 = 3;
 
-/// A client of the accounts.
-pub(crate) struct Accounts<C> {
-    /// Its `txn` also knows the part `["if", key, value]`: unless the register holds that value before, nothing is done, and the
-    /// completion has what was observed.
-    registers: C,
-    timeout: Duration,
+/// The client that the options ask for: `client` itself, or accounts on top of its multi-register transactions.
+///
+/// For that, its `txn` must also know the micro-operation `["if", key, value]`: unless the register holds that value
+/// beforehand, nothing is done, and the completion has the value observed.
+pub(crate) fn wrap(client: impl Driver, options: ClientOptions) -> Box<dyn Client> {
+    let client = client.into_client(options.timeout);
+    match options.object == object::ACCOUNTS.name {
+        true => BankClient { registers: client }.into_client(options.timeout),
+        false => client,
+    }
 }
 
-impl<C: Client> Accounts<C> {
-    /// Of a client of several registers.
-    pub(crate) fn new(registers: C, timeout: Duration) -> Accounts<C> {
-        Accounts { registers, timeout }
-    }
+struct BankClient<C: ?Sized> {
+    registers: Box<C>,
+}
 
-    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
-        let deadline = Instant::now() + self.timeout;
+impl<C: Client + ?Sized + 'static> Driver for BankClient<C> {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
         match (request.f, transfer(request.value)) {
-            ("read", _) => self.read(deadline, request).await,
-            (_, Some(transfer)) => self.transfer(deadline, request, transfer).await,
-            _ => Completion::refused(request, "a transfer is [from, to, amount]"),
+            ("read", _) => Ok(self.read(deadline, request).await),
+            (_, Some(transfer)) => Ok(self.transfer(deadline, request, transfer).await),
+            _ => Err(OpError::Definite("a transfer is [from, to, amount]".into())),
         }
     }
+}
 
+impl<C: Client + ?Sized> BankClient<C> {
     /// Reads all accounts at once.
     async fn read(&mut self, deadline: Instant, request: Request<'_>) -> Completion {
         let parts = ACCOUNTS.map(|account| part("r", &account.into(), Value::Null));
@@ -129,12 +125,6 @@ impl<C: Client> Accounts<C> {
     }
 }
 
-impl<C: Client> Client for Accounts<C> {
-    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
-        Box::pin(self.perform_op(request))
-    }
-}
-
 fn part(f: &str, account: &Value, value: Value) -> Value {
     Value::List(vec![f.into(), account.clone(), value])
 }
@@ -180,8 +170,10 @@ pub(crate) fn transfer(value: &Value) -> Option<(&Value, &Value, i64)> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
+    use std::time::Duration;
 
     use super::*;
+    use crate::BoxFuture;
 
     /// Registers that one client has for itself, but for another's write before each of the first conditional transactions.
     #[derive(Default)]
@@ -218,19 +210,24 @@ mod tests {
         }
     }
 
-    async fn perform(accounts: &mut Accounts<Registers>, f: &str, value: &str) -> Completion {
+    async fn perform(accounts: &mut BankClient<Registers>, f: &str, value: &str) -> Completion {
         let value = Value::from_json(value).unwrap();
         let request = Request {
             f,
             key: None,
             value: &value,
         };
-        accounts.perform(request).await
+        let done = accounts
+            .execute(request, Instant::now() + Duration::from_secs(5))
+            .await;
+        done.unwrap_or_else(|error| error.complete(request))
     }
 
     #[tokio::test]
     async fn money_moves_if_it_is_there_and_nobody_comes_between() {
-        let mut accounts = Accounts::new(Registers::default(), Duration::from_secs(5));
+        let mut accounts = BankClient {
+            registers: Box::<Registers>::default(),
+        };
         let moved = perform(&mut accounts, "transfer", r#"["a1","a2",10]"#).await;
         assert_eq!(
             moved,
@@ -254,7 +251,9 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_no_transfer_is_refused() {
-        let mut accounts = Accounts::new(Registers::default(), Duration::from_secs(5));
+        let mut accounts = BankClient {
+            registers: Box::<Registers>::default(),
+        };
         for transfer in [r#"["a1","a1",1]"#, r#"["a1","a2",-1]"#, r#"["a1","a2"]"#, "null"] {
             let refused = perform(&mut accounts, "transfer", transfer).await;
             assert_eq!(refused.outcome, Outcome::Fail, "{transfer}");

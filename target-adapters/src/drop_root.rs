@@ -19,7 +19,7 @@ const USER: u32 = 1000;
 ///
 /// # Errors
 /// When it is root, and user namespaces are not allowed. `why` says in a clause what does not work then.
-pub(crate) fn become_ordinary(why: &str) -> io::Result<bool> {
+pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
     let (user, group) = (Uid::effective(), Gid::effective());
     if !user.is_root() {
         return Ok(unshare(CloneFlags::CLONE_NEWIPC).is_ok());

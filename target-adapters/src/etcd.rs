@@ -20,16 +20,19 @@ use std::time::{Duration, Instant};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use partita_history::Value;
+use partita_history::object::{ACCOUNTS, MULTI_LIST, MULTI_REGISTER, REGISTER};
 use serde::Deserialize;
 use serde_json::json;
 
 use self::administrator::EtcdAdministrator;
-use self::lease::{Kept, Lease};
+use self::lease::{Keepalives, Lease};
 use self::members::peer_url;
 use self::observer::EtcdObserver;
-use crate::bank_client::{self, Accounts};
+use crate::bank_client;
+use crate::client_skeleton::{Driver, OpError, from_json, to_json};
 use crate::executable;
-use crate::http::{self, NoAnswer};
+use crate::http;
+use crate::target_facts::facts;
 use crate::{
     Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, Compatibility, Completion,
     Node, Observer, Options, Program, Reads, Request, Start, Target,
@@ -74,16 +77,20 @@ const HEARTBEAT_MS: u32 = 50;
 const ELECTION_MS: u32 = 500;
 
 impl Target for Etcd {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
-    fn summary(&self) -> &'static str {
-        self.summary
-    }
-
-    fn package(&self) -> Option<&'static str> {
-        Some(PACKAGE)
+    facts! { self;
+        name: self.name,
+        summary: self.summary,
+        package: Some(PACKAGE),
+        // If the lease ended, nobody could tell whether a transaction's writes depend on keys that were lost with it.
+        objects: if self.is_leased { &[REGISTER] } else { &[REGISTER, MULTI_REGISTER, MULTI_LIST, ACCOUNTS] },
+        // Its status does not show that: a new leader first reports an old term.
+        logs_one_leader_a_term: true,
+        // The lease has the same id in every run.
+        can_be_attached: !self.is_leased,
+        reads_locally: true,
+        // Not `EmptyDisks`: a member that lost its disk has forgotten its votes.
+        administers: &[Capability::Members, Capability::Leadership, Capability::Snapshots],
+        ends_when_removed: true,
     }
 
     fn for_cluster(&self) -> Option<Arc<dyn Target>> {
@@ -93,31 +100,6 @@ impl Target for Etcd {
                 ..*self
             })
         })
-    }
-
-    /// Its status does not tell: new leaders first report an old term.
-    fn logs_one_leader_a_term(&self) -> bool {
-        true
-    }
-
-    fn functions(&self, object: &str) -> &'static [&'static str] {
-        match object {
-            "register" => &["read", "write", "cas"],
-            // If the lease ended, nobody could tell whether what was written depends on what was lost by that.
-            _ if self.is_leased => &[],
-            "multi-register" | "multi-list" => &["txn"],
-            bank_client::OBJECT => bank_client::FUNCTIONS,
-            _ => &[],
-        }
-    }
-
-    fn can_be_attached(&self) -> bool {
-        // The lease has the same number in every run.
-        !self.is_leased
-    }
-
-    fn reads_locally(&self) -> bool {
-        true
     }
 
     fn compatibility(&self, from: &Program, to: &Program) -> Compatibility {
@@ -165,7 +147,7 @@ impl Target for Etcd {
             data,
         };
         match start {
-            Start::Member => members.found(command),
+            Start::Member => members.bootstrap(command),
             Start::Joining => members.command(options, command),
         }
     }
@@ -188,7 +170,7 @@ impl Target for Etcd {
         Box::pin(async move {
             match self.lease() {
                 None => Ok(()),
-                Some(lease) => lease.kept(cluster, source, timeout).await.map(drop),
+                Some(lease) => lease.keepalives(cluster, source, timeout).await.map(drop),
             }
         })
     }
@@ -207,10 +189,7 @@ impl Target for Etcd {
             options,
             lease: self.lease(),
         };
-        Ok(match options.object {
-            bank_client::OBJECT => Box::new(Accounts::new(client, options.timeout)),
-            _ => Box::new(client),
-        })
+        Ok(bank_client::wrap(client, options))
     }
 
     fn observer(
@@ -221,15 +200,6 @@ impl Target for Etcd {
     ) -> Result<Box<dyn Observer>, ClientError> {
         let http = http::client(timeout, source)?;
         Ok(Box::new(EtcdObserver::new(cluster, http, timeout)))
-    }
-
-    fn administers(&self) -> &'static [Capability] {
-        // A member that lost its disk has forgotten its votes.
-        &[Capability::Members, Capability::Leadership, Capability::Snapshots]
-    }
-
-    fn ends_when_removed(&self) -> bool {
-        true
     }
 
     fn administrator(
@@ -250,33 +220,38 @@ struct EtcdClient {
     lease: Option<Arc<Lease>>,
 }
 
-/// Keys and values are JSON texts in etcd, so that an integer comes back as an integer.
+/// The gateway takes bytes in base64.
 fn encode(value: &Value) -> String {
-    BASE64.encode(serde_json::to_vec(value).unwrap_or_default())
+    BASE64.encode(to_json(value))
 }
 
-fn decode(text: &str) -> Result<Value, Foreign> {
+fn decode(text: &str) -> Result<Value, Undecodable> {
     let bytes = BASE64.decode(text).map_err(|_| text.as_bytes().to_vec())?;
-    serde_json::from_slice(&bytes).map_err(|_| bytes)
+    from_json(&bytes)
 }
 
 /// Bytes that no client could have written.
-type Foreign = Vec<u8>;
+type Undecodable = Vec<u8>;
 
 /// The answers to range, put and txn, as far as they matter. Absent fields have protobuf's defaults.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Answer {
+struct GatewayResponse {
     /// Every answer has one that is no error.
     header: Option<serde::de::IgnoredAny>,
     kvs: Vec<KeyValue>,
     succeeded: bool,
-    responses: Vec<Response>,
+    responses: Vec<TxnOpResponse>,
     error: String,
     message: String,
 }
 
-impl Answer {
+impl GatewayResponse {
+    /// An error response; empty if it is no JSON.
+    fn parse(bytes: &[u8]) -> GatewayResponse {
+        serde_json::from_slice(bytes).unwrap_or_default()
+    }
+
     /// What it says of a refusal: 3.4 says it twice, later ones say it once.
     fn refusal(&self) -> &str {
         if self.error.is_empty() {
@@ -301,7 +276,7 @@ struct KeyValue {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Response {
+struct TxnOpResponse {
     response_range: Range,
 }
 
@@ -312,7 +287,7 @@ struct Range {
 }
 
 /// What a key holds: null if it is not there.
-fn held(kvs: &[KeyValue]) -> Result<Value, Foreign> {
+fn held(kvs: &[KeyValue]) -> Result<Value, Undecodable> {
     match kvs {
         [] => Ok(Value::Null),
         [kv, ..] => decode(&kv.value),
@@ -351,67 +326,68 @@ fn call(request: Request<'_>, reads: Reads, lease: u32) -> Option<(&'static str,
     })
 }
 
-impl EtcdClient {
-    async fn perform_op(&self, request: Request<'_>) -> Completion {
-        if request.f == "txn" {
-            return transactions::perform(self, request).await;
-        }
-        let kept = match &self.lease {
-            None => None,
-            Some(lease) => match lease.kept(&self.cluster, None, self.options.timeout).await {
-                Ok(kept) => Some(kept),
-                Err(why) => return Completion::refused(request, why),
-            },
-        };
-        let lease = if kept.is_some() { lease::LEASE } else { 0 };
-        let Some((path, body)) = call(request, self.options.reads, lease) else {
-            return Completion::refused(request, format!("etcd has no `{}`", request.f));
-        };
-        match self.post(request, path, &body).await {
-            Ok(answer) => vouch(kept, request, complete(request, &answer)),
-            Err(completion) => completion,
-        }
-    }
-
-    /// Sends a call of an operation; gives the answer, or how the operation ended without one.
-    async fn post(
-        &self,
+impl Driver for EtcdClient {
+    async fn execute(
+        &mut self,
         request: Request<'_>,
-        path: &str,
-        body: &serde_json::Value,
-    ) -> Result<Answer, Completion> {
-        let at = self.cluster[self.node].client;
-        let (status, bytes) = match http::post(&self.http, at, path, body).await {
-            Ok(answer) => answer,
-            Err(NoAnswer::NotSent(why)) => return Err(Completion::refused(request, why)),
-            Err(NoAnswer::Unknown(why)) => return Err(Completion::unknown(request, why)),
+        deadline: tokio::time::Instant,
+    ) -> Result<Completion, OpError> {
+        if request.f == "txn" {
+            return transactions::perform(self, request, deadline).await;
+        }
+        let keepalives = match &self.lease {
+            None => None,
+            Some(lease) => Some(lease.keepalives(&self.cluster, None, self.options.timeout).await),
         };
-        match serde_json::from_slice::<Answer>(&bytes) {
+        let keepalives = keepalives.transpose().map_err(OpError::Definite)?;
+        let lease = if keepalives.is_some() { lease::LEASE } else { 0 };
+        let Some((path, body)) = call(request, self.options.reads, lease) else {
+            return Err(OpError::Definite(format!("etcd has no `{}`", request.f)));
+        };
+        let answer = self.post(path, &body).await?;
+        Ok(require_live_lease(
+            keepalives,
+            request,
+            complete(request, &answer),
+        ))
+    }
+}
+
+impl EtcdClient {
+    async fn post(&self, path: &str, body: &serde_json::Value) -> Result<GatewayResponse, OpError> {
+        let (status, bytes) = http::post(&self.http, self.cluster[self.node].client, path, body).await?;
+        match serde_json::from_slice::<GatewayResponse>(&bytes) {
             Ok(answer) if status == 200 && answer.header.is_some() => Ok(answer),
-            Ok(_) if status == 200 => Err(Completion::unclear(request, "HTTP 200 without a header")),
-            Ok(answer) => Err(refuse(request, status, &answer)),
-            Err(_) => Err(Completion::unknown(
-                request,
-                format!("HTTP {status} with {}", Completion::UNCLEAR),
-            )),
+            Ok(_) if status == 200 => Err(OpError::unclear("HTTP 200 without a header")),
+            Ok(answer) => Err(errors::classify(errors::ERRORS, status, &answer)),
+            Err(_) => Err(OpError::Indefinite(format!(
+                "HTTP {status} with {}",
+                Completion::UNCLEAR
+            ))),
         }
     }
 }
 
 /// A value that was read counts only if the lease was certainly alive all the time.
-fn vouch(lease: Option<&Kept>, request: Request<'_>, completion: Completion) -> Completion {
+fn require_live_lease(
+    lease: Option<&Keepalives>,
+    request: Request<'_>,
+    completion: Completion,
+) -> Completion {
     let tells_what_was_seen =
         (request.f == "read" || completion.observed.is_some()) && completion.value.as_unreadable().is_none();
     match lease {
-        Some(kept) if tells_what_was_seen && !kept.vouches(Instant::now()) => Completion::refused(
-            request,
-            "the lease may have expired, because no keepalive was answered",
-        ),
+        Some(keepalives) if tells_what_was_seen && !keepalives.is_proven_alive(Instant::now()) => {
+            Completion::refused(
+                request,
+                "the lease may have expired, because no keepalive was answered",
+            )
+        }
         _ => completion,
     }
 }
 
-fn complete(request: Request<'_>, answer: &Answer) -> Completion {
+fn complete(request: Request<'_>, answer: &GatewayResponse) -> Completion {
     match request.f {
         "read" => held(&answer.kvs).map_or_else(Completion::unreadable, Completion::ok),
         "cas" if !answer.succeeded => match answer.responses.first() {
@@ -422,20 +398,6 @@ fn complete(request: Request<'_>, answer: &Answer) -> Completion {
             None => Completion::unclear(request, "a refused transaction without its range"),
         },
         _ => Completion::ok(request.value.clone()),
-    }
-}
-
-fn refuse(request: Request<'_>, status: u16, answer: &Answer) -> Completion {
-    let text = answer.refusal();
-    match errors::refusal(text) {
-        Some(why) => Completion::refused(request, format!("{text} ({why})")),
-        None => Completion::unknown(request, format!("HTTP {status} {text}")),
-    }
-}
-
-impl Client for EtcdClient {
-    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
-        Box::pin(self.perform_op(request))
     }
 }
 
@@ -457,11 +419,13 @@ mod tests {
     fn only_refusals_from_before_any_effect_are_certain() {
         let (key, value) = (Value::from("x"), Value::from(1));
         let judge = |error: &str| {
-            let answer = Answer {
+            let answer = GatewayResponse {
                 error: error.into(),
-                ..Answer::default()
+                ..GatewayResponse::default()
             };
-            refuse(request("write", &key, &value), 503, &answer).outcome
+            errors::classify(errors::ERRORS, 503, &answer)
+                .complete(request("write", &key, &value))
+                .outcome
         };
         assert_eq!(judge("raft proposal dropped"), Outcome::Fail);
         assert_eq!(judge("etcdserver: too many requests"), Outcome::Fail);
@@ -484,7 +448,7 @@ mod tests {
     #[test]
     fn a_refused_compare_and_set_tells_what_it_saw() {
         let (key, value) = (Value::from("x"), Value::pair(1.into(), 2.into()));
-        let answer: Answer = serde_json::from_value(json!({
+        let answer: GatewayResponse = serde_json::from_value(json!({
             "header": { "revision": "7" },
             "responses": [{ "response_range": { "kvs": [{ "key": "eA==", "value": encode(&9.into()) }], "count": "1" } }],
         }))
@@ -494,7 +458,7 @@ mod tests {
             (completion.outcome, completion.observed),
             (Outcome::Fail, Some(Value::Int(9)))
         );
-        let absent: Answer =
+        let absent: GatewayResponse =
             serde_json::from_value(json!({ "responses": [{ "response_range": {} }] })).unwrap();
         let completion = complete(request("cas", &key, &value), &absent);
         assert_eq!(

@@ -34,6 +34,14 @@ pub(crate) fn ask(
     }
 }
 
+/// The program given by `--binary`; else the one at the path where its package installs it, which is not on every user's
+/// search path; else its bare name.
+pub(crate) fn choose<'a>(given: Option<&'a Path>, packaged: &'a str) -> &'a Path {
+    let packaged = Path::new(packaged);
+    let name = packaged.file_name().filter(|_| !packaged.is_file());
+    given.unwrap_or(name.map_or(packaged, Path::new))
+}
+
 /// Checks that a program exists and is executable: at its path, or on the search path if it is a bare name.
 ///
 /// # Errors

@@ -3,10 +3,11 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::ClientError;
+use crate::client_skeleton::OpError;
 
 /// An HTTP client with nothing hidden: it neither retries nor follows redirects nor uses a proxy, for any of
 /// these would falsify when an operation began and what came of it.
@@ -36,21 +37,13 @@ pub(crate) fn client_for_tries(
         .build()?)
 }
 
-/// Why there is no answer.
-pub(crate) enum NoAnswer {
-    /// No connection was made, so the request was never sent.
-    NotSent(String),
-    /// It may have been sent, and may have had its effect.
-    Unknown(String),
-}
-
 /// Posts JSON; gives the status code and the body.
 pub(crate) async fn post(
     http: &reqwest::Client,
     to: SocketAddr,
     path: &str,
     body: &impl Serialize,
-) -> Result<(u16, Vec<u8>), NoAnswer> {
+) -> Result<(u16, Vec<u8>), OpError> {
     answer(http.post(format!("http://{to}{path}")).json(body)).await
 }
 
@@ -58,12 +51,12 @@ pub(crate) async fn post(
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// Sends a request; gives the status code and the body.
-pub(crate) async fn answer(request: reqwest::RequestBuilder) -> Result<(u16, Vec<u8>), NoAnswer> {
+pub(crate) async fn answer(request: reqwest::RequestBuilder) -> Result<(u16, Vec<u8>), OpError> {
     send(request).await.map(|answer| (answer.status, answer.body))
 }
 
 /// What a server answered.
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) body: Vec<u8>,
     /// Did it say where its body ends? If not, nobody knows whether that is all of it (RFC 9112, section 6.3).
@@ -71,8 +64,8 @@ pub(crate) struct Answer {
 }
 
 /// Sends a request.
-pub(crate) async fn send(request: reqwest::RequestBuilder) -> Result<Answer, NoAnswer> {
-    let mut response = request.send().await.map_err(no_answer)?;
+pub(crate) async fn send(request: reqwest::RequestBuilder) -> Result<HttpResponse, OpError> {
+    let mut response = request.send().await.map_err(classify)?;
     let is_framed = response.content_length().is_some()
         || response
             .headers()
@@ -81,14 +74,14 @@ pub(crate) async fn send(request: reqwest::RequestBuilder) -> Result<Answer, NoA
     while let Some(chunk) = response
         .chunk()
         .await
-        .map_err(|error| NoAnswer::Unknown(explain(&error)))?
+        .map_err(|error| OpError::Indefinite(explain(&error)))?
     {
         if body.len() + chunk.len() > ANSWER_BYTES_MAX {
-            return Err(NoAnswer::Unknown("an answer without end".into()));
+            return Err(OpError::Indefinite("an answer without end".into()));
         }
         body.extend_from_slice(&chunk);
     }
-    Ok(Answer {
+    Ok(HttpResponse {
         status: response.status().as_u16(),
         body,
         is_framed,
@@ -109,11 +102,29 @@ pub(crate) async fn ask<T: DeserializeOwned>(request: reqwest::RequestBuilder) -
     serde_json::from_slice(&body).map_err(|error| format!("an answer that can't be read: {error}"))
 }
 
-fn no_answer(error: reqwest::Error) -> NoAnswer {
+/// [Asks](ask) with a POST of JSON.
+pub(crate) async fn query<T: DeserializeOwned>(
+    http: &reqwest::Client,
+    to: SocketAddr,
+    path: &str,
+    body: serde_json::Value,
+) -> Result<T, String> {
+    ask(http.post(format!("http://{to}{path}")).body(body.to_string())).await
+}
+
+/// For `deserialize_with`: tells a member that is null, as a register that was never written, from one that is missing.
+pub(crate) fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    member: D,
+) -> Result<Option<T>, D::Error> {
+    T::deserialize(member).map(Some)
+}
+
+/// Without a connection the request was never sent. After any other error it may have been.
+fn classify(error: reqwest::Error) -> OpError {
     if error.is_connect() {
-        NoAnswer::NotSent(explain(&error))
+        OpError::Definite(explain(&error))
     } else {
-        NoAnswer::Unknown(explain(&error))
+        OpError::Indefinite(explain(&error))
     }
 }
 
@@ -161,7 +172,7 @@ pub(crate) mod tests {
         let (at, _hole) = black_hole().await;
         let client = client(Duration::from_millis(400), None).unwrap();
         let answer = post(&client, at, "/", &1).await;
-        assert!(matches!(answer, Err(NoAnswer::NotSent(why)) if why == "timed out connecting"));
+        assert!(matches!(answer, Err(OpError::Definite(why)) if why == "timed out connecting"));
     }
 
     #[tokio::test]
@@ -176,6 +187,6 @@ pub(crate) mod tests {
             stream
         };
         let (answer, _stream) = tokio::join!(post(&client, at, "/", &1), read);
-        assert!(matches!(answer, Err(NoAnswer::Unknown(why)) if why == "timed out"));
+        assert!(matches!(answer, Err(OpError::Indefinite(why)) if why == "timed out"));
     }
 }

@@ -5,11 +5,14 @@
 //! certainly had no effect; after any other error the outcome is unknown (`info`).
 
 mod bank_client;
+mod client_skeleton;
 mod definition;
 mod deprecated;
 mod drop_root;
+mod error_table;
 mod etcd;
 mod executable;
+mod helper_process;
 mod http;
 mod maelstrom;
 mod mariadb;
@@ -18,10 +21,12 @@ mod nats;
 mod partita_servers;
 mod postgres;
 mod redis;
+mod target_facts;
 mod tcp;
 mod zookeeper;
 
 use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use partita_target::{
     Administrator, BoxFuture, Capability, Change, Changed, Checksum, Client, ClientError, ClientOptions,
@@ -36,7 +41,8 @@ pub use etcd::joining::Joining as EtcdJoining;
 use partita_protocols::ProtocolKind;
 
 /// All targets: our own servers, one for each protocol, and others.
-pub static ALL: &[&dyn Target] = &partita_servers::and::<{ ProtocolKind::ALL.len() + OTHERS.len() }>(OTHERS);
+pub static ALL: &[&dyn Target] =
+    &partita_servers::followed_by::<{ ProtocolKind::ALL.len() + OTHERS.len() }>(OTHERS);
 
 /// The systems that others made.
 static OTHERS: &[&dyn Target] = &[
@@ -88,6 +94,11 @@ pub fn check_name(name: &str) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+/// Locks a mutex, also after a panic in another task: none of them guards an invariant that spans two writes.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

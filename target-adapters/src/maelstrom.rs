@@ -21,9 +21,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use partita_history::object::REGISTER;
+
 use self::client::MaelstromClient;
-use self::diagnostics::Remarks;
+use self::diagnostics::Diagnostics;
 use self::observer::MaelstromObserver;
+use crate::client_skeleton::Driver;
+use crate::target_facts::facts;
 use crate::{
     BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Remark, Start, Target,
     executable,
@@ -32,7 +36,7 @@ use crate::{
 /// A node of the user's own.
 pub(crate) struct Maelstrom {
     /// None in the instance that all clusters share.
-    remarks: Option<Arc<Remarks>>,
+    remarks: Option<Arc<Diagnostics>>,
 }
 
 pub(crate) static TARGET: Maelstrom = Maelstrom { remarks: None };
@@ -40,12 +44,13 @@ pub(crate) static TARGET: Maelstrom = Maelstrom { remarks: None };
 const NAME: &str = "maelstrom";
 
 impl Target for Maelstrom {
-    fn name(&self) -> &'static str {
-        NAME
-    }
-
-    fn summary(&self) -> &'static str {
-        "your own node that speaks Maelstrom's protocol (lin-kv) on standard input and output: --binary ./my_node"
+    facts! { self;
+        name: NAME,
+        summary: "your own node that speaks Maelstrom's protocol (lin-kv) on standard input and output: --binary ./my_node",
+        objects: &[REGISTER],
+        // Maelstrom kills no node by default, so most nodes keep everything in memory.
+        is_durable: false,
+        has_leader: false,
     }
 
     fn for_cluster(&self) -> Option<Arc<dyn Target>> {
@@ -54,23 +59,10 @@ impl Target for Maelstrom {
     }
 
     fn remarks(&self) -> Vec<Remark> {
-        self.remarks.iter().flat_map(|remarks| remarks.told()).collect()
-    }
-
-    /// Maelstrom kills no node unless it is told to, so most nodes keep everything in memory.
-    fn is_durable(&self) -> bool {
-        false
-    }
-
-    fn has_leader(&self) -> bool {
-        false
-    }
-
-    fn functions(&self, object: &str) -> &'static [&'static str] {
-        match object {
-            "register" => &["read", "write", "cas"],
-            _ => &[],
-        }
+        self.remarks
+            .iter()
+            .flat_map(|remarks| remarks.remarks())
+            .collect()
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
@@ -106,18 +98,16 @@ impl Target for Maelstrom {
             format!("--listen-client={}", node.client_listen),
             format!("--data={}", data.display()),
         ]);
-        command.extend(
-            cluster
-                .iter()
-                .map(|node| format!("--node={}={}", node.name, node.peer)),
-        );
+        for node in cluster {
+            command.push(format!("--node={}={}", node.name, node.peer));
+        }
         command.extend(["--".into(), program.path.display().to_string()]);
         command
     }
 
     /// The bridge of a node.
     fn helper<'a>(&'a self, arguments: &'a [String]) -> BoxFuture<'a, io::Result<u8>> {
-        Box::pin(async move { bridge::Arguments::parse(arguments)?.run().await })
+        Box::pin(async move { bridge::BridgeOptions::parse(arguments)?.run().await })
     }
 
     fn client(
@@ -127,13 +117,8 @@ impl Target for Maelstrom {
         name: &str,
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
-        Ok(Box::new(MaelstromClient::new(
-            cluster,
-            node,
-            name,
-            options.timeout,
-            self.remarks.clone().unwrap_or_default(),
-        )))
+        let remarks = self.remarks.clone().unwrap_or_default();
+        Ok(MaelstromClient::new(cluster, node, name, remarks).into_client(options.timeout))
     }
 
     fn observer(

@@ -16,11 +16,15 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use client::DatabaseClient;
+use client::MariaDbClient;
 use connection::Connection;
-use observer::DatabaseObserver;
-use startup::{DATABASE_FOLDER, Place, Starting, TEMPORARY_FOLDER};
+use observer::MariaDbObserver;
+use partita_history::object::{ACCOUNTS, IDS, LIST, MULTI_LIST, MULTI_REGISTER, REGISTER};
+use startup::{BootstrapRole, DATABASE_FOLDER, Startup, TEMPORARY_FOLDER};
 
+use crate::client_skeleton::{Driver, within};
+use crate::helper_process::invalid;
+use crate::target_facts::facts;
 use crate::{
     BoxFuture, Capability, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start,
     Target, executable,
@@ -30,7 +34,7 @@ use crate::{
 pub(crate) struct MariaDb {
     name: &'static str,
     summary: &'static str,
-    package: &'static str,
+
     /// Is it a Galera cluster?
     is_cluster: bool,
 }
@@ -39,17 +43,18 @@ pub(crate) struct MariaDb {
 pub(crate) const SERVER: MariaDb = MariaDb {
     name: "mariadb",
     summary: "MariaDB 10.5 or later, one server (Debian: apt-get install mariadb-server; another: --binary PATH)",
-    package: "mariadb-server",
+
     is_cluster: false,
 };
 /// Several, of which each takes writes.
 pub(crate) const GALERA: MariaDb = MariaDb {
     name: "galera",
     summary: "MariaDB Galera Cluster, in which every node takes writes (Debian: apt-get install mariadb-server)",
-    package: "mariadb-server",
+
     is_cluster: true,
 };
 
+const PACKAGE: &str = "mariadb-server";
 /// Where clients find their tables.
 const DATABASE: &str = "partita";
 /// The library that replicates.
@@ -67,7 +72,7 @@ const PROVIDER_FOLDERS: [&str; 8] = [
     "lib",
     "lib64",
 ];
-/// Where Debian's package installs the server, which is not on every user's search path.
+/// Where Debian's package installs the server.
 const PROGRAM: &str = "/usr/sbin/mariadbd";
 const INSTALLER: &str = "mariadb-install-db";
 /// Small files, which are soon made and copied.
@@ -91,67 +96,27 @@ const PROVIDER_OPTIONS: &str = "evs.keepalive_period=PT0.3S;evs.inactive_check_p
 const CLUSTER_START_LIMIT: Duration = Duration::from_secs(120);
 
 impl Target for MariaDb {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
-    fn summary(&self) -> &'static str {
-        self.summary
-    }
-
-    fn package(&self) -> Option<&'static str> {
-        Some(self.package)
-    }
-
-    fn has_leader(&self) -> bool {
-        false
-    }
-
-    fn functions(&self, object: &str) -> &'static [&'static str] {
-        let offered = operations::FUNCTIONS
-            .iter()
-            .find(|(offered, _)| *offered == object);
-        offered.map_or(&[], |(_, functions)| functions)
-    }
-
-    /// A node of a cluster may lag behind the others.
-    fn reads_locally(&self) -> bool {
-        self.is_cluster
-    }
-
-    fn isolations(&self) -> &'static [&'static str] {
-        session_settings::NAMES
-    }
-
-    fn usual_nodes(&self) -> usize {
-        if self.is_cluster { 3 } else { 1 }
-    }
-
-    fn needs_own_addresses(&self) -> bool {
-        // What a node missed, and whole copies, come over ports of their own.
-        self.is_cluster
-    }
-
-    fn start_limit(&self) -> Duration {
-        if self.is_cluster {
-            CLUSTER_START_LIMIT
-        } else {
-            crate::DEFAULT_LIMIT
-        }
-    }
-
-    fn recovery_limit(&self) -> Duration {
-        self.start_limit()
+    facts! { self;
+        name: self.name,
+        summary: self.summary,
+        package: Some(PACKAGE),
+        objects: &[REGISTER, LIST, MULTI_REGISTER, MULTI_LIST, ACCOUNTS, IDS],
+        has_leader: false,
+        // A node of a cluster may lag behind the others.
+        reads_locally: self.is_cluster,
+        isolations: session_settings::NAMES,
+        usual_nodes: if self.is_cluster { 3 } else { 1 },
+        // Incremental and full state transfers use ports of their own.
+        needs_own_addresses: self.is_cluster,
+        start_limit: if self.is_cluster { CLUSTER_START_LIMIT } else { crate::DEFAULT_LIMIT },
+        recovery_limit: self.start_limit(),
+        // A node without data gets all of it from another.
+        administers: if self.is_cluster { &[Capability::EmptyDisks] } else { &[] },
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
-        let installed = [PROGRAM, "mariadbd"].map(Path::new);
-        let path = match &options.binary {
-            Some(path) => path,
-            None if installed[0].is_file() => installed[0],
-            None => installed[1],
-        };
-        let program = executable::ask(path, "mariadbd", self.package, version)?;
+        let path = executable::choose(options.binary.as_deref(), PROGRAM);
+        let program = executable::ask(path, "mariadbd", PACKAGE, version)?;
         if self.is_cluster && provider(&program.path).is_none() {
             return Err(format!(
                 "Galera's library {PROVIDER} is in none of the folders {} of /usr, /usr/local or the server's own \
@@ -172,7 +137,7 @@ impl Target for MariaDb {
     fn prepare(&self, cluster: &[Node], _: &Node, _: &Path) -> io::Result<()> {
         if !self.is_cluster && cluster.len() > 1 {
             let why = "`mariadb` is one server: use --nodes 1, or the target `galera`";
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+            return Err(invalid(why));
         }
         Ok(())
     }
@@ -201,22 +166,22 @@ impl Target for MariaDb {
             server.extend(replication(&program.path, cluster, node));
         }
         let before = cluster.iter().take_while(|other| *other != node).last();
-        let starting = Starting {
+        let startup = Startup {
             data: data.to_owned(),
-            place: match before {
-                _ if !self.is_cluster => Place::Alone,
-                None => Place::First,
-                Some(before) => Place::After(before.client),
+            role: match before {
+                _ if !self.is_cluster => BootstrapRole::Alone,
+                None => BootstrapRole::First,
+                Some(before) => BootstrapRole::After(before.client),
             },
             installer: installer(&program.path),
         };
-        starting.command(options, self.name, server)
+        startup.command(options, self.name, server)
     }
 
     fn helper<'a>(&'a self, arguments: &'a [String]) -> BoxFuture<'a, io::Result<u8>> {
         Box::pin(async move {
-            let (starting, server) = Starting::parse(arguments)?;
-            starting.run(server).await
+            let (startup, server) = Startup::parse(arguments)?;
+            startup.run(server).await
         })
     }
 
@@ -236,10 +201,8 @@ impl Target for MariaDb {
                 }
             }
             let first = cluster.first().ok_or("there are no nodes")?;
-            tokio::time::timeout(timeout, create_tables(first.control, source))
-                .await
-                .map_err(|_| "the tables could not be made: timed out".to_owned())?
-                .map_err(|trouble| format!("the tables could not be made: {trouble}"))
+            let created = within(timeout, create_tables(first.control, source)).await;
+            created.map_err(|why| format!("the tables could not be made: {why}"))
         })
     }
 
@@ -250,21 +213,13 @@ impl Target for MariaDb {
         _name: &str,
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
-        Ok(Box::new(DatabaseClient {
+        let client = MariaDbClient {
             at: cluster[node].client,
             options,
             is_cluster: self.is_cluster,
             connection: None,
-        }))
-    }
-
-    /// A node without data gets everything from another.
-    fn administers(&self) -> &'static [Capability] {
-        if self.is_cluster {
-            &[Capability::EmptyDisks]
-        } else {
-            &[]
-        }
+        };
+        Ok(client.into_client(options.timeout))
     }
 
     fn observer(
@@ -273,7 +228,7 @@ impl Target for MariaDb {
         source: Option<IpAddr>,
         timeout: Duration,
     ) -> Result<Box<dyn Observer>, ClientError> {
-        Ok(Box::new(DatabaseObserver {
+        Ok(Box::new(MariaDbObserver {
             cluster: cluster.to_vec(),
             source,
             timeout,
@@ -282,7 +237,7 @@ impl Target for MariaDb {
     }
 }
 
-async fn create_tables(at: SocketAddr, source: Option<IpAddr>) -> Result<(), connection::Trouble> {
+async fn create_tables(at: SocketAddr, source: Option<IpAddr>) -> Result<(), connection::MariaDbError> {
     let mut connection = Connection::open(at, source).await?;
     connection
         .query(&format!("CREATE DATABASE IF NOT EXISTS {DATABASE}"))
@@ -336,14 +291,12 @@ fn installer(server: &Path) -> Vec<String> {
         ],
         None => vec![INSTALLER.into(), "--no-defaults".into()],
     };
-    command.extend(
-        [
-            "--force",
-            "--auth-root-authentication-method=normal",
-            "--skip-test-db",
-        ]
-        .map(str::to_owned),
-    );
+    let unattended = [
+        "--force",
+        "--auth-root-authentication-method=normal",
+        "--skip-test-db",
+    ];
+    command.extend(unattended.map(str::to_owned));
     command.extend(COMMON.map(str::to_owned));
     command
 }

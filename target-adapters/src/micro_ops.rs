@@ -1,6 +1,6 @@
 //! The parts of transactions: `[["r","x",null],["w","y",1]]`.
 
-use partita_history::Value;
+use partita_history::{Value, object};
 
 use crate::Request;
 
@@ -16,9 +16,12 @@ pub(crate) fn of(transaction: &Value) -> impl Iterator<Item = &[Value]> {
     })
 }
 
-/// Whether it changes nothing.
-pub(crate) fn only_read(transaction: &Value) -> bool {
-    of(transaction).all(|part| matches!(part, [Value::Str(f), ..] if f == "r"))
+/// Whether an operation changes nothing: a read, or a transaction of reads.
+pub(crate) fn is_read_only(request: Request<'_>) -> bool {
+    match request.f {
+        "txn" => of(request.value).all(|part| matches!(part, [Value::Str(f), ..] if f == "r")),
+        f => object::signature(f).is_read_only,
+    }
 }
 
 /// The parts, the name of each object being that of its group and its own. The key of a transaction is such a group; systems

@@ -24,17 +24,20 @@ use std::path::Path;
 use std::time::Duration;
 
 use client::NatsClient;
-use connection::{Answer, Connection};
+use connection::{Connection, Reply};
 use observer::NatsObserver;
+use partita_history::object::REGISTER;
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::client_skeleton::Driver;
+use crate::target_facts::facts;
 use crate::{
     BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Target,
     executable, http,
 };
 
-/// NATS JetStream.
+/// NATS JetStream. It has no downgrades: an older server can't read the files of a newer one.
 pub(crate) struct Nats;
 
 /// The stream, and the first word of all its subjects.
@@ -42,46 +45,21 @@ const STREAM: &str = "partita";
 /// JetStream keeps no more copies of a stream.
 const COPIES_MAX: usize = 5;
 const PACKAGE: &str = "nats-server";
-/// Where Debian's package installs it, which is not on every user's search path.
+/// Where Debian's package installs it.
 const PROGRAM: &str = "/usr/sbin/nats-server";
 
 impl Target for Nats {
-    fn name(&self) -> &'static str {
-        "nats"
-    }
-
-    fn summary(&self) -> &'static str {
-        "NATS JetStream 2.9 or later (Debian: apt-get install nats-server; another version: --binary PATH)"
-    }
-
-    fn package(&self) -> Option<&'static str> {
-        Some(PACKAGE)
-    }
-
-    fn functions(&self, object: &str) -> &'static [&'static str] {
-        match object {
-            "register" => &["read", "write", "cas"],
-            _ => &[],
-        }
-    }
-
-    fn needs_own_addresses(&self) -> bool {
-        // Servers tell how they are over a port of its own, and each other where they are.
-        true
-    }
-
-    /// An older server can't read the files of a newer one.
-    fn compatibility(&self, _from: &Program, _to: &Program) -> crate::Compatibility {
-        crate::Compatibility::FORWARD
+    facts! { self;
+        name: "nats",
+        summary: "NATS JetStream 2.9 or later (Debian: apt-get install nats-server; another version: --binary PATH)",
+        package: Some(PACKAGE),
+        objects: &[REGISTER],
+        // Monitoring has a port of its own, and servers gossip their addresses.
+        needs_own_addresses: true,
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
-        let installed = [PROGRAM, "nats-server"].map(Path::new);
-        let path = match &options.binary {
-            Some(path) => path,
-            None if installed[0].is_file() => installed[0],
-            None => installed[1],
-        };
+        let path = executable::choose(options.binary.as_deref(), PROGRAM);
         executable::ask(path, "nats-server", PACKAGE, |text| {
             let version = text.trim().strip_prefix("nats-server: v")?;
             Some(format!("NATS {version}"))
@@ -136,11 +114,7 @@ impl Target for Nats {
         name: &str,
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
-        Ok(Box::new(NatsClient::new(
-            cluster[node].client,
-            name,
-            options.timeout,
-        )))
+        Ok(NatsClient::new(cluster[node].client, name).into_client(options.timeout))
     }
 
     fn observer(
@@ -178,7 +152,7 @@ impl std::fmt::Display for ApiError {
 
 async fn make_stream(cluster: &[Node], source: Option<IpAddr>) -> Result<(), String> {
     #[derive(Deserialize)]
-    struct Made {
+    struct Created {
         error: Option<ApiError>,
     }
 
@@ -202,10 +176,10 @@ async fn make_stream(cluster: &[Node], source: Option<IpAddr>) -> Result<(), Str
         connection.ask(&subject, None, text.as_bytes()).await
     };
     match asked.await.map_err(|error| format!("{}: {error}", first.name))? {
-        Answer::NobodyThere => Err("JetStream does not answer yet".into()),
-        Answer::Text(text) => match serde_json::from_slice::<Made>(&text) {
-            Ok(Made { error: None }) => Ok(()),
-            Ok(Made { error: Some(error) }) => {
+        Reply::NoResponders => Err("JetStream does not answer yet".into()),
+        Reply::Text(text) => match serde_json::from_slice::<Created>(&text) {
+            Ok(Created { error: None }) => Ok(()),
+            Ok(Created { error: Some(error) }) => {
                 Err(format!("the stream could not be made: {}", error.description))
             }
             Err(error) => Err(format!("an answer that can't be read: {error}")),

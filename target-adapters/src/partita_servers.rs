@@ -10,79 +10,83 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use partita_history::object::{
+    ACCOUNTS, COUNTER, IDS, LIST, LOCK, MULTI_LIST, MULTI_REGISTER, ObjectType, QUEUE, REGISTER, SET,
+    WRITE_ONCE_REGISTER,
+};
 use partita_protocols::{ProtocolKind, Serves};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use self::administrator::OwnAdministrator;
-use self::api::{Answer, Op, WRITE_ONCE};
-pub(crate) use self::api::{Functions, STORE};
-use crate::bank_client::{self, Accounts};
+use self::administrator::PartitaAdministrator;
+use self::api::{Op, OpResponse};
+
+use crate::Capability::{EmptyDisks, Leadership, Members, Snapshots};
+use crate::client_skeleton::{Driver, OpError};
 use crate::executable;
-use crate::http::{self, NoAnswer};
+use crate::http;
+use crate::target_facts::facts;
 use crate::{
-    Administrator, BoxFuture, Capability, Checksum, Client, ClientError, ClientOptions, Compatibility,
-    Completion, Node, Observer, Options, Program, Reads, Request, Start, Status, Target,
+    Administrator, BoxFuture, Checksum, Client, ClientError, ClientOptions, Compatibility, Completion, Node,
+    Observer, Options, Program, Reads, Request, Start, Status, Target,
 };
+use crate::{bank_client, micro_ops};
 
 /// How long a node may keep silent before another is asked the same. Sessions make that safe; without it every
 /// client would wait at a leader that was cut off, and nobody would see what the next one does meanwhile.
-const PATIENCE: Duration = Duration::from_millis(200);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(200);
 /// With less time than this left, a try could end before it is known whether it found a connection at all.
-const LEAST_TIME: Duration = Duration::from_millis(150);
+const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(150);
 /// How long to wait before asking again, where no node knew a leader.
 const NO_LEADER_WAIT: Duration = Duration::from_millis(50);
 
+/// What the replicated store offers.
+const STORE: &[ObjectType] = &[
+    REGISTER,
+    WRITE_ONCE_REGISTER,
+    LIST,
+    SET,
+    COUNTER,
+    QUEUE,
+    LOCK,
+    MULTI_REGISTER,
+    MULTI_LIST,
+    ACCOUNTS,
+    IDS,
+];
+
 /// The server of one protocol.
 #[derive(Clone, Copy)]
-struct Own(ProtocolKind);
+struct PartitaServer(ProtocolKind);
 
-static OURS: [Own; ProtocolKind::ALL.len()] = {
-    let mut ours = [Own(ProtocolKind::ALL[0]); ProtocolKind::ALL.len()];
+static SERVERS: [PartitaServer; ProtocolKind::ALL.len()] = {
+    let mut ours = [PartitaServer(ProtocolKind::ALL[0]); ProtocolKind::ALL.len()];
     let mut place = 0;
     while place < ours.len() {
-        ours[place] = Own(ProtocolKind::ALL[place]);
+        ours[place] = PartitaServer(ProtocolKind::ALL[place]);
         place += 1;
     }
     ours
 };
 
-impl Target for Own {
-    fn name(&self) -> &'static str {
-        self.0.name()
-    }
-
-    fn summary(&self) -> &'static str {
-        self.0.facts().summary
-    }
-
-    fn is_ours(&self) -> bool {
-        true
-    }
-
-    fn functions(&self, object: &str) -> &'static [&'static str] {
-        let offered = match self.0.facts().serves {
+impl Target for PartitaServer {
+    facts! { self;
+        name: self.0.name(),
+        summary: self.0.facts().summary,
+        is_ours: true,
+        objects: match self.0.facts().serves {
             Serves::Store => STORE,
-            Serves::WriteOnceRegisters => WRITE_ONCE,
-        };
-        let offered = offered.iter().find(|(offered, _)| *offered == object);
-        offered.map_or(&[], |(_, functions)| functions)
-    }
-
-    fn can_be_attached(&self) -> bool {
-        true
-    }
-
-    fn reads_locally(&self) -> bool {
-        true
-    }
-
-    fn has_leader(&self) -> bool {
-        self.0.facts().has_one_log
-    }
-
-    fn has_one_leader_a_term(&self) -> bool {
-        self.0.facts().has_one_leader_a_term
+            Serves::WriteOnceRegisters => &[WRITE_ONCE_REGISTER],
+        },
+        can_be_attached: true,
+        reads_locally: true,
+        has_leader: self.0.facts().has_one_log,
+        has_one_leader_a_term: self.0.facts().has_one_leader_a_term,
+        administers: match (self.0.facts().is_administered, self.0.facts().recovers_lost_disks) {
+            (false, _) => &[],
+            (true, false) => &[Members, Leadership, Snapshots],
+            (true, true) => &[Members, Leadership, Snapshots, EmptyDisks],
+        },
     }
 
     fn compatibility(&self, _from: &Program, _to: &Program) -> Compatibility {
@@ -91,16 +95,15 @@ impl Target for Own {
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
-        let path = options
-            .binary
-            .clone()
-            .unwrap_or_else(|| options.own_program.clone());
-        let version = if options.binary.is_some() {
-            executable::check(&path)?;
-            format!("{}, given by --binary", path.display())
-        } else {
-            format!("partita {}", env!("CARGO_PKG_VERSION"))
+        let Some(path) = options.binary.clone() else {
+            let (path, version) = (
+                options.own_program.clone(),
+                format!("partita {}", env!("CARGO_PKG_VERSION")),
+            );
+            return Ok(Program { path, version });
         };
+        executable::check(&path)?;
+        let version = format!("{}, given by --binary", path.display());
         Ok(Program { path, version })
     }
 
@@ -117,26 +120,23 @@ impl Target for Own {
             program.path.display().to_string(),
             "node".into(),
             self.0.name().into(),
-            "--id".into(),
-            node.name.clone(),
-            "--data".into(),
-            data.display().to_string(),
-            "--listen-peer".into(),
-            node.peer_listen.to_string(),
-            "--listen-client".into(),
-            node.client_listen.to_string(),
         ];
+        let mut option = |name: &str, value: String| command.extend([format!("--{name}"), value]);
+        option("id", node.name.clone());
+        option("data", data.display().to_string());
+        option("listen-peer", node.peer_listen.to_string());
+        option("listen-client", node.client_listen.to_string());
         for peer in cluster.iter().filter(|peer| peer.name != node.name) {
-            command.extend(["--peer".into(), format!("{}={}", peer.name, peer.peer)]);
+            option("peer", format!("{}={}", peer.name, peer.peer));
         }
         if let Some(defect) = &options.defect {
-            command.extend(["--defect".into(), defect.clone()]);
+            option("defect", defect.clone());
         }
         if let Some(entries) = options.snapshot_entries {
-            command.extend(["--snapshot-entries".into(), entries.to_string()]);
+            option("snapshot-entries", entries.to_string());
         }
         if let Some(file) = &options.steps {
-            command.extend(["--steps".into(), file.display().to_string()]);
+            option("steps", file.display().to_string());
         }
         if start == Start::Joining {
             command.push("--join".into());
@@ -155,11 +155,11 @@ impl Target for Own {
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
         let object = match options.object {
-            bank_client::OBJECT => bank_client::REGISTERS,
+            object if object == ACCOUNTS.name => MULTI_REGISTER.name,
             object => object,
         };
-        let client = OwnClient {
-            http: http::client_for_tries(PATIENCE, options.timeout, None)?,
+        let client = PartitaClient {
+            http: http::client_for_tries(ATTEMPT_TIMEOUT, options.timeout, None)?,
             cluster: cluster.to_vec(),
             home: node,
             at: node,
@@ -167,10 +167,7 @@ impl Target for Own {
             session: name.to_owned(),
             sequence: 0,
         };
-        Ok(match options.object {
-            bank_client::OBJECT => Box::new(Accounts::new(client, options.timeout)),
-            _ => Box::new(client),
-        })
+        Ok(bank_client::wrap(client, options))
     }
 
     fn observer(
@@ -179,25 +176,11 @@ impl Target for Own {
         source: Option<IpAddr>,
         timeout: Duration,
     ) -> Result<Box<dyn Observer>, ClientError> {
-        Ok(Box::new(OwnObserver {
+        Ok(Box::new(PartitaObserver {
             has_one_log: self.0.facts().has_one_log,
             http: http::client(timeout, source)?,
             cluster: cluster.to_vec(),
         }))
-    }
-
-    fn administers(&self) -> &'static [Capability] {
-        let facts = self.0.facts();
-        match (facts.is_administered, facts.recovers_lost_disks) {
-            (false, _) => &[],
-            (true, false) => &[Capability::Members, Capability::Leadership, Capability::Snapshots],
-            (true, true) => &[
-                Capability::Members,
-                Capability::Leadership,
-                Capability::Snapshots,
-                Capability::EmptyDisks,
-            ],
-        }
     }
 
     fn administrator(
@@ -205,26 +188,28 @@ impl Target for Own {
         cluster: &[Node],
         timeout: Duration,
     ) -> Result<Option<Box<dyn Administrator>>, ClientError> {
-        Ok(Some(Box::new(OwnAdministrator::new(cluster, timeout)?)))
+        Ok(Some(Box::new(PartitaAdministrator::new(cluster, timeout)?)))
     }
 }
 
 /// Our own servers, one for each protocol, and then these.
-pub(crate) const fn and<const ALL: usize>(others: &[&'static dyn Target]) -> [&'static dyn Target; ALL] {
-    let mut all: [&'static dyn Target; ALL] = [&OURS[0]; ALL];
+pub(crate) const fn followed_by<const ALL: usize>(
+    others: &[&'static dyn Target],
+) -> [&'static dyn Target; ALL] {
+    let mut all: [&'static dyn Target; ALL] = [&SERVERS[0]; ALL];
     let mut place = 0;
     while place < ALL {
-        all[place] = if place < OURS.len() {
-            &OURS[place]
+        all[place] = if place < SERVERS.len() {
+            &SERVERS[place]
         } else {
-            others[place - OURS.len()]
+            others[place - SERVERS.len()]
         };
         place += 1;
     }
     all
 }
 
-struct OwnClient {
+struct PartitaClient {
     http: reqwest::Client,
     cluster: Vec<Node>,
     /// The node that it was given.
@@ -247,28 +232,24 @@ struct OpBody<'a> {
 }
 
 /// What to do after one try.
-enum Try {
+enum Attempt {
     Done(Completion),
     /// Certainly not done; another node may do it.
-    Elsewhere {
+    Redirect {
         leader: Option<String>,
         why: String,
     },
     /// Perhaps done.
-    Perhaps(String),
+    Indefinite(String),
 }
 
-impl OwnClient {
-    fn node(&self, name: &str) -> Option<usize> {
-        self.cluster.iter().position(|node| node.name == name)
-    }
-
-    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
+impl Driver for PartitaClient {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
         // Reads are not remembered, and leave no gap.
-        if !api::only_reads(request) {
+        if !micro_ops::is_read_only(request) {
             self.sequence += 1;
         }
-        let deadline = Instant::now() + self.options.timeout;
+
         let local = self.is_local(request);
         let mut at = if local { self.home } else { self.at };
         // Once a try may have been carried out, a later refusal no longer says that nothing happened.
@@ -277,28 +258,23 @@ impl OwnClient {
         let mut silent = None;
         loop {
             let began = Instant::now();
-            let patience = deadline.min(began + PATIENCE);
+            let patience = deadline.min(began + ATTEMPT_TIMEOUT);
             let tried = tokio::time::timeout_at(patience, self.try_at(at, request)).await;
             let node = (at != self.home).then(|| self.cluster[at].name.clone());
-            let why = match tried.unwrap_or_else(|_| Try::Perhaps("timed out".into())) {
-                Try::Done(completion) => {
+            let why = match tried.unwrap_or_else(|_| Attempt::Indefinite("timed out".into())) {
+                Attempt::Done(completion) => {
                     if !local {
                         self.at = at;
                     }
-                    return match (completion.error, perhaps) {
-                        (Some(refusal), Some(_)) => Completion {
-                            node,
-                            ..Completion::unknown(request, refusal)
-                        },
-                        (error, _) => Completion {
-                            node,
-                            error,
-                            ..completion
-                        },
+                    let completion = match &completion.error {
+                        Some(refusal) if perhaps.is_some() => Completion::unknown(request, refusal),
+                        _ => completion,
                     };
+                    return Ok(Completion { node, ..completion });
                 }
-                Try::Elsewhere { leader, why } => {
-                    let leader = leader.and_then(|leader| self.node(&leader));
+                Attempt::Redirect { leader, why } => {
+                    let leader =
+                        leader.and_then(|leader| self.cluster.iter().position(|node| node.name == leader));
                     at = match leader.filter(|&leader| leader != at && Some(leader) != silent) {
                         Some(leader) => leader,
                         None => {
@@ -308,7 +284,7 @@ impl OwnClient {
                     };
                     why
                 }
-                Try::Perhaps(why) => {
+                Attempt::Indefinite(why) => {
                     perhaps.get_or_insert_with(|| why.clone());
                     silent = Some(at);
                     at = self.other_than(at, None);
@@ -317,22 +293,19 @@ impl OwnClient {
                     why
                 }
             };
-            if Instant::now() + LEAST_TIME >= deadline {
+            if Instant::now() + MIN_ATTEMPT_TIME >= deadline {
                 self.at = self.home;
-                return match perhaps {
-                    Some(why) => Completion {
-                        node,
-                        ..Completion::unknown(request, why)
-                    },
-                    None => Completion {
-                        node,
-                        ..Completion::refused(request, why)
-                    },
-                };
+                let error = perhaps.map_or(OpError::Definite(why), OpError::Indefinite);
+                return Ok(Completion {
+                    node,
+                    ..error.complete(request)
+                });
             }
         }
     }
+}
 
+impl PartitaClient {
     /// The next node in turn, passing over one.
     fn other_than(&self, at: usize, silent: Option<usize>) -> usize {
         let nodes = self.cluster.len();
@@ -344,10 +317,10 @@ impl OwnClient {
 
     /// Is it to be answered by the node asked, from what that has applied?
     fn is_local(&self, request: Request<'_>) -> bool {
-        self.options.reads == Reads::Local && api::only_reads(request)
+        self.options.reads == Reads::Local && micro_ops::is_read_only(request)
     }
 
-    async fn try_at(&self, at: usize, request: Request<'_>) -> Try {
+    async fn try_at(&self, at: usize, request: Request<'_>) -> Attempt {
         let body = OpBody {
             session: &self.session,
             sequence: self.sequence,
@@ -356,65 +329,45 @@ impl OwnClient {
         };
         let (status, bytes) = match http::post(&self.http, self.cluster[at].client, "/v1/op", &body).await {
             Ok(answer) => answer,
-            Err(NoAnswer::NotSent(why)) => return Try::Elsewhere { leader: None, why },
-            Err(NoAnswer::Unknown(why)) => return Try::Perhaps(why),
+            Err(OpError::Definite(why)) => return Attempt::Redirect { leader: None, why },
+            Err(error) => return Attempt::Indefinite(error.into()),
         };
         // To ask once more would hide a read that gave nonsense.
-        let not_understood = || match status == 200 && api::only_reads(request) {
-            true => Try::Done(Completion::unreadable(&bytes)),
-            false => Try::Perhaps(format!("HTTP {status} with {}", Completion::UNCLEAR)),
+        let not_understood = || match status == 200 && micro_ops::is_read_only(request) {
+            true => Attempt::Done(Completion::unreadable(&bytes)),
+            false => Attempt::Indefinite(format!("HTTP {status} with {}", Completion::UNCLEAR)),
         };
-        let Ok(answer) = serde_json::from_slice::<Answer>(&bytes) else {
+        let Ok(answer) = serde_json::from_slice::<OpResponse>(&bytes) else {
             return not_understood();
         };
         let error = answer.error.clone().unwrap_or_default();
         match status {
             200 if error.is_empty() => match api::done(self.options.object, request, answer) {
-                Some(completion) => Try::Done(completion),
+                Some(completion) => Attempt::Done(completion),
                 None => not_understood(),
             },
             // These, by the contract of our servers (servers/replica/src/api/mod.rs), had no effect.
-            421 => Try::Elsewhere {
+            421 => Attempt::Redirect {
                 leader: answer.leader,
                 why: error,
             },
-            503 => Try::Elsewhere {
+            503 => Attempt::Redirect {
                 leader: None,
                 why: error,
             },
-            400 | 404 | 405 | 409 => Try::Done(Completion::refused(
+            400 | 404 | 405 | 409 => Attempt::Done(Completion::refused(
                 request,
                 format!("{error}: {}", answer.message.unwrap_or_default()),
             )),
-            _ => Try::Perhaps(format!("HTTP {status} {error}")),
+            _ => Attempt::Indefinite(format!("HTTP {status} {error}")),
         }
     }
 }
 
-impl Client for OwnClient {
-    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
-        Box::pin(self.perform_op(request))
-    }
-}
-
-struct OwnObserver {
+struct PartitaObserver {
     has_one_log: bool,
     http: reqwest::Client,
     cluster: Vec<Node>,
-}
-
-#[derive(Deserialize)]
-struct StatusBody {
-    role: String,
-    term: u64,
-    leader: Option<String>,
-    commit: u64,
-    applied: u64,
-    log_bytes: u64,
-    members: Option<Vec<String>>,
-    snapshot_index: Option<u64>,
-    snapshots_installed: Option<u64>,
-    leader_silence_us: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -434,15 +387,20 @@ struct BlockBody {
     checksum: String,
 }
 
-impl Observer for OwnObserver {
+impl PartitaObserver {
+    async fn get<T: serde::de::DeserializeOwned>(&self, node: usize, what: &str) -> Result<T, String> {
+        let address = self.cluster[node].control;
+        http::ask(self.http.get(format!("http://{address}/v1/{what}"))).await
+    }
+}
+
+impl Observer for PartitaObserver {
     fn applied(&self, node: usize) -> BoxFuture<'_, Result<Vec<Checksum>, String>> {
         Box::pin(async move {
             if !self.has_one_log {
                 return Ok(Vec::new());
             }
-            let address = self.cluster[node].control;
-            let request = self.http.get(format!("http://{address}/v1/applied"));
-            let AppliedBody { blocks } = http::ask(request).await?;
+            let AppliedBody { blocks } = self.get(node, "applied").await?;
             let sums = blocks.into_iter().map(|block| Checksum {
                 position: block.last,
                 sum: block.checksum,
@@ -456,9 +414,7 @@ impl Observer for OwnObserver {
             if !self.has_one_log {
                 return Ok(None);
             }
-            let address = self.cluster[node].control;
-            let request = self.http.get(format!("http://{address}/v1/checksum"));
-            let ChecksumBody { applied, checksum } = http::ask(request).await?;
+            let ChecksumBody { applied, checksum } = self.get(node, "checksum").await?;
             Ok(Some(Checksum {
                 position: applied,
                 sum: checksum,
@@ -467,35 +423,7 @@ impl Observer for OwnObserver {
     }
 
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
-        let request = self
-            .http
-            .get(format!("http://{}/v1/status", self.cluster[node].control));
-        Box::pin(async move {
-            let StatusBody {
-                role,
-                term,
-                leader,
-                commit,
-                applied,
-                log_bytes,
-                members,
-                snapshot_index,
-                snapshots_installed,
-                leader_silence_us,
-            } = http::ask(request).await?;
-            Ok(Status {
-                role,
-                term,
-                leader,
-                commit,
-                applied,
-                log_bytes,
-                members,
-                snapshot_index,
-                snapshots_installed,
-                leader_silence_us,
-            })
-        })
+        Box::pin(self.get(node, "status"))
     }
 }
 
@@ -518,7 +446,9 @@ mod tests {
             isolation: None,
             timeout: Duration::from_millis(700),
         };
-        let mut client = Own(ProtocolKind::Raft).client(&cluster, 0, "c", options).unwrap();
+        let mut client = PartitaServer(ProtocolKind::Raft)
+            .client(&cluster, 0, "c", options)
+            .unwrap();
         let (key, value) = (Value::from("x"), Value::from(1));
         let request = Request {
             f: "write",

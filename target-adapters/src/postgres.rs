@@ -19,8 +19,11 @@ use std::time::Duration;
 
 use client::PostgresClient;
 use observer::PostgresObserver;
+use partita_history::object::{ACCOUNTS, IDS, LIST, MULTI_LIST, MULTI_REGISTER, REGISTER};
 use patroni::Patroni;
 
+use crate::client_skeleton::Driver;
+use crate::target_facts::facts;
 use crate::{
     BoxFuture, Client, ClientError, ClientOptions, Compatibility, Node, Observer, Options, ProcessEnv,
     Program, Start, Target,
@@ -30,7 +33,7 @@ use crate::{
 pub(crate) struct Postgres {
     name: &'static str,
     summary: &'static str,
-    package: &'static str,
+
     /// How it looks after the servers, if it does.
     patroni: Option<Patroni>,
 }
@@ -39,80 +42,42 @@ pub(crate) struct Postgres {
 pub(crate) const PLAIN: Postgres = Postgres {
     name: "postgres",
     summary: "PostgreSQL 12 or later; more nodes than one are streaming replicas (Debian: apt-get install postgresql)",
-    package: executable::PACKAGE,
+
     patroni: None,
 };
 /// With Patroni, as it is by default.
 pub(crate) const PATRONI: Postgres = Postgres {
     name: "patroni",
     summary: "PostgreSQL with Patroni and etcd: replicas take over (Debian: apt-get install patroni postgresql etcd-server)",
-    package: patroni::PACKAGE,
+
     patroni: Some(Patroni::Asynchronous),
 };
 pub(crate) const PATRONI_SYNCHRONOUS: Postgres = Postgres {
     name: "patroni-synchronous",
     summary: "the same with synchronous_mode, so that each commit waits for a replica",
-    package: patroni::PACKAGE,
+
     patroni: Some(Patroni::Synchronous),
 };
-
-/// The isolation levels that it has, as `--isolation` names them. "Read uncommitted" is the same as "read committed".
-const ISOLATIONS: &[&str] = &["serializable", "repeatable-read", "read-committed"];
 
 /// Asks for a fast shutdown. SIGTERM would wait for all clients to leave.
 const SIGINT: i32 = 2;
 
 impl Target for Postgres {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
-    fn summary(&self) -> &'static str {
-        self.summary
-    }
-
-    fn package(&self) -> Option<&'static str> {
-        Some(self.package)
-    }
-
-    /// Nobody is elected among servers alone, and systems that only speak PostgreSQL's protocol may have no primary.
-    fn has_leader(&self) -> bool {
-        self.patroni.is_some()
-    }
-
-    fn usual_nodes(&self) -> usize {
-        if self.patroni.is_some() { 3 } else { 1 }
-    }
-
-    fn needs_own_addresses(&self) -> bool {
-        self.patroni.is_some()
-    }
-
-    fn start_limit(&self) -> Duration {
-        match self.patroni {
-            Some(_) => patroni::LIMIT,
-            None => crate::DEFAULT_LIMIT,
-        }
-    }
-
-    fn recovery_limit(&self) -> Duration {
-        self.start_limit()
-    }
-
-    fn isolations(&self) -> &'static [&'static str] {
-        ISOLATIONS
-    }
-
-    fn functions(&self, object: &str) -> &'static [&'static str] {
-        operations::functions(object)
-    }
-
-    fn reads_locally(&self) -> bool {
-        true
-    }
-
-    fn can_be_attached(&self) -> bool {
-        self.patroni.is_none()
+    facts! { self;
+        name: self.name,
+        summary: self.summary,
+        package: Some(if self.patroni.is_some() { patroni::PACKAGE } else { executable::PACKAGE }),
+        objects: &[REGISTER, LIST, MULTI_REGISTER, MULTI_LIST, ACCOUNTS, IDS],
+        // Plain servers elect nobody, and systems that only speak PostgreSQL's protocol may have no primary.
+        has_leader: self.patroni.is_some(),
+        usual_nodes: if self.patroni.is_some() { 3 } else { 1 },
+        needs_own_addresses: self.patroni.is_some(),
+        start_limit: if self.patroni.is_some() { patroni::LIMIT } else { crate::DEFAULT_LIMIT },
+        recovery_limit: self.start_limit(),
+        // PostgreSQL's "read uncommitted" is the same as "read committed".
+        isolations: &["serializable", "repeatable-read", "read-committed"],
+        reads_locally: true,
+        can_be_attached: self.patroni.is_none(),
     }
 
     fn compatibility(&self, from: &Program, to: &Program) -> Compatibility {
@@ -186,7 +151,7 @@ impl Target for Postgres {
         _name: &str,
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
-        Ok(Box::new(PostgresClient::new(cluster, node, options)))
+        Ok(PostgresClient::new(cluster, node, options).into_client(options.timeout))
     }
 
     fn observer(

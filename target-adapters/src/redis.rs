@@ -17,10 +17,13 @@ use std::time::Duration;
 
 use client::RedisClient;
 use observer::RedisObserver;
+use partita_history::object::REGISTER;
 
+use crate::client_skeleton::Driver;
+use crate::target_facts::facts;
 use crate::{Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Target};
 
-/// Redis with Sentinel.
+/// Redis with Sentinel. It has no downgrades: an older server refuses the snapshots of a newer one.
 pub(crate) struct RedisSentinel;
 
 /// What sentinels call the master and its replicas together.
@@ -40,33 +43,13 @@ const SENTINEL_FILE: &str = "sentinel.conf";
 const SERVER_FILE: &str = "redis.conf";
 
 impl Target for RedisSentinel {
-    fn name(&self) -> &'static str {
-        "redis-sentinel"
-    }
-
-    fn summary(&self) -> &'static str {
-        "Redis 6.2 or later, or Valkey, with Sentinel (Debian: apt-get install redis-server; another: --binary PATH)"
-    }
-
-    fn package(&self) -> Option<&'static str> {
-        Some(executable::PACKAGE)
-    }
-
-    fn functions(&self, object: &str) -> &'static [&'static str] {
-        match object {
-            "register" => &["read", "write", "cas"],
-            _ => &[],
-        }
-    }
-
-    fn needs_own_addresses(&self) -> bool {
+    facts! { self;
+        name: "redis-sentinel",
+        summary: "Redis 6.2 or later, or Valkey, with Sentinel (Debian: apt-get install redis-server; another: --binary PATH)",
+        package: Some(executable::PACKAGE),
+        objects: &[REGISTER],
         // Replicas follow the master over the port that clients use.
-        true
-    }
-
-    /// An older server refuses the snapshots of a newer one.
-    fn compatibility(&self, _from: &Program, _to: &Program) -> crate::Compatibility {
-        crate::Compatibility::FORWARD
+        needs_own_addresses: true,
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
@@ -107,7 +90,7 @@ impl Target for RedisSentinel {
         _name: &str,
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
-        Ok(Box::new(RedisClient::new(cluster, node, options.timeout)))
+        Ok(RedisClient::new(cluster, node).into_client(options.timeout))
     }
 
     fn observer(

@@ -19,6 +19,34 @@ pub(crate) async fn connect(at: SocketAddr, source: Option<IpAddr>) -> io::Resul
     Ok(stream)
 }
 
+/// Whether the server has closed an idle connection. Between requests there is nothing to read but the end of the stream.
+pub(crate) fn is_closed(stream: &TcpStream) -> bool {
+    !matches!(stream.try_read(&mut [0]), Err(error) if error.kind() == io::ErrorKind::WouldBlock)
+}
+
+/// The error for bytes that break the protocol.
+pub(crate) fn malformed(why: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why)
+}
+
+/// Why the bytes received so far are not a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ParseError {
+    /// The rest has not arrived yet.
+    Incomplete,
+    /// No further bytes can make them one.
+    Malformed,
+}
+
+/// The first `length` bytes, which must be followed by CRLF, and what comes after that.
+pub(crate) fn split_payload(bytes: &[u8], length: usize) -> Result<(&[u8], &[u8]), ParseError> {
+    let (payload, rest) = bytes.split_at_checked(length).ok_or(ParseError::Incomplete)?;
+    match rest.split_at_checked(2).ok_or(ParseError::Incomplete)? {
+        (b"\r\n", rest) => Ok((payload, rest)),
+        _ => Err(ParseError::Malformed),
+    }
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
     //! Real servers on loopback, for the tests of what they answer.

@@ -9,18 +9,21 @@ mod session;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use client::ZooKeeperClient;
+use partita_history::object::REGISTER;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use crate::client_skeleton::{Driver, within};
+use crate::target_facts::facts;
 use crate::{
     BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Status, Target,
-    tcp,
+    lock, tcp,
 };
 
-/// Apache ZooKeeper.
+/// Apache ZooKeeper. It has no downgrades: nothing promises that an older server reads the data of a newer one.
 pub(crate) struct ZooKeeper;
 
 /// ZooKeeper measures its patience in ticks. On a network without latency they can be short, and a test of half a
@@ -32,37 +35,14 @@ const SYNC_TICKS: u32 = 5;
 const ANSWER_BYTES_MAX: u64 = 64 << 10;
 
 impl Target for ZooKeeper {
-    fn name(&self) -> &'static str {
-        "zookeeper"
-    }
-
-    fn summary(&self) -> &'static str {
-        "Apache ZooKeeper 3.6 or later (Debian: apt-get install zookeeper; another version: --binary FOLDER or JAR)"
-    }
-
-    fn package(&self) -> Option<&'static str> {
-        Some("zookeeper")
-    }
-
-    fn functions(&self, object: &str) -> &'static [&'static str] {
-        match object {
-            "register" => &["read", "write", "cas"],
-            _ => &[],
-        }
-    }
-
-    fn reads_locally(&self) -> bool {
-        true
-    }
-
-    fn needs_own_addresses(&self) -> bool {
+    facts! { self;
+        name: "zookeeper",
+        summary: "Apache ZooKeeper 3.6 or later (Debian: apt-get install zookeeper; another version: --binary FOLDER or JAR)",
+        package: Some("zookeeper"),
+        objects: &[REGISTER],
+        reads_locally: true,
         // Leaders are elected over a port of their own.
-        true
-    }
-
-    /// Nothing promises that an older server reads what a newer one has written.
-    fn compatibility(&self, _from: &Program, _to: &Program) -> crate::Compatibility {
-        crate::Compatibility::FORWARD
+        needs_own_addresses: true,
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
@@ -119,12 +99,12 @@ impl Target for ZooKeeper {
         _name: &str,
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
-        Ok(Box::new(ZooKeeperClient {
+        let client = ZooKeeperClient {
             at: cluster[node].client,
             reads: options.reads,
-            timeout: options.timeout,
             session: None,
-        }))
+        };
+        Ok(client.into_client(options.timeout))
     }
 
     fn observer(
@@ -152,12 +132,9 @@ struct ZooKeeperObserver {
 
 impl ZooKeeperObserver {
     async fn status_of(&self, node: usize) -> Result<Status, String> {
-        let answer = tokio::time::timeout(self.timeout, self.ask(self.cluster[node].control))
-            .await
-            .map_err(|_| "timed out".to_owned())?
-            .map_err(|error| error.to_string())?;
+        let answer = within(self.timeout, self.ask(self.cluster[node].control)).await?;
         let mut status = status(&answer)?;
-        let mut leads = self.leads.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut leads = lock(&self.leads);
         leads[node] = (status.role == "leader").then_some(status.term);
         // A follower does not say whom it follows. It follows someone, so that must be the newest leader.
         if matches!(status.role.as_str(), "leader" | "follower") {

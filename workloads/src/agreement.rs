@@ -3,21 +3,30 @@
 use std::collections::BTreeSet;
 
 use partita_generator::{Client, Generator, Op, Random, UntilOk};
-use partita_history::{OpEvent, Value};
+use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::Workload;
+use crate::builtin::Builtin;
 
 /// Several registers at a time, each replaced by a new one after a bounded number of operations. Clients of all nodes
 /// propose values of their own for the same register at about the same time, most of all for the newest; what they
 /// and the readers are told must be one value (agreement) that somebody proposed (validity), now and later (integrity),
 /// and no read that begins after that may find nothing.
-pub(crate) struct Agreement;
+pub(crate) const AGREEMENT: Builtin = Builtin {
+    name: "agreement",
+    summary: "proposals of different values for registers that are written once, and reads: agreement, validity, integrity",
+    object: object::WRITE_ONCE_REGISTER,
+    functions: None,
+    model: "write-once-register",
+    remembers: false,
+    settings: &[],
+    generator: |_| Box::new(Operations::default()),
+};
 
 /// Registers in use at a time.
 const KEYS: u64 = 6;
 /// Operations on one register before a new one comes: long enough for every client to have its say.
-const OPERATIONS_A_KEY: u32 = 40;
+const OPS_PER_KEY: u32 = 40;
 /// Of a hundred operations this many are about the newest register, the one that is most likely not decided,
 const NEWEST: u32 = 50;
 /// and this many about one that has not been in use for some time: it must be what it was.
@@ -26,32 +35,6 @@ const OLD: u32 = 5;
 const READS: u32 = 25;
 /// How many registers are read at the end, the last that were used.
 const FINAL_KEYS_MAX: u64 = 1_000;
-
-impl Workload for Agreement {
-    fn name(&self) -> &'static str {
-        "agreement"
-    }
-
-    fn summary(&self) -> &'static str {
-        "proposals of different values for registers that are written once, and reads: agreement, validity, integrity"
-    }
-
-    fn object(&self) -> &'static str {
-        "write-once-register"
-    }
-
-    fn functions(&self) -> &'static [&'static str] {
-        &["propose", "read"]
-    }
-
-    fn model(&self) -> &'static str {
-        "write-once-register"
-    }
-
-    fn generator(&self) -> Box<dyn Generator> {
-        Box::new(Operations::default())
-    }
-}
 
 #[derive(Default)]
 struct Operations {
@@ -67,7 +50,7 @@ impl Operations {
     fn key(&mut self, rng: &mut Random) -> u64 {
         // A register leaves when KEYS newer ones have come.
         self.begun += 1;
-        if self.begun > OPERATIONS_A_KEY {
+        if self.begun > OPS_PER_KEY {
             (self.newest, self.begun) = (self.newest + 1, 1);
         }
         let die = rng.random_range(0..100);
@@ -118,10 +101,11 @@ mod tests {
     use partita_generator::random;
 
     use super::*;
+    use crate::Workload;
 
     #[test]
     fn many_clients_propose_values_of_their_own_for_the_same_register() {
-        let mut generator = Agreement.generator();
+        let mut generator = AGREEMENT.generator();
         let mut rng = random(7, "operations");
         let mut proposed: BTreeMap<Value, BTreeSet<Value>> = BTreeMap::new();
         let mut values = BTreeSet::new();
@@ -145,7 +129,7 @@ mod tests {
 
     #[test]
     fn at_the_end_the_last_registers_are_read() {
-        let mut generator = Agreement.generator();
+        let mut generator = AGREEMENT.generator();
         let mut rng = random(7, "operations");
         let client = Client { process: 0, seat: 0 };
         for _ in 0..100_000 {

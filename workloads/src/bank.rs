@@ -1,57 +1,34 @@
 //! Money that is moved between accounts, and never made or lost.
 
 use partita_generator::{Client, Generator, Op, Random, UntilOk};
-use partita_history::{EventType, OpEvent, Value};
+use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
+use crate::builtin::Builtin;
 use crate::settings::READ_PERCENT;
-use crate::{Settings, Workload};
 
 /// The accounts, and what is in them, are those that the first read shows. Amounts go up to half of what an account has
 /// on average, so that now and then a transfer would leave less than nothing.
-pub(crate) struct Bank;
-
-const READS: u32 = 30;
-/// Reads when all faults are healed: enough for every node to be asked.
-const LAST_READS: u32 = 10;
-
-impl Workload for Bank {
-    fn name(&self) -> &'static str {
-        "bank"
-    }
-
-    fn summary(&self) -> &'static str {
-        "transfers between accounts, and reads of all balances: the total stays the same, and no balance is negative"
-    }
-
-    fn object(&self) -> &'static str {
-        "accounts"
-    }
-
-    fn functions(&self) -> &'static [&'static str] {
-        &["transfer", "read"]
-    }
-
-    fn model(&self) -> &'static str {
-        "bank"
-    }
-
-    fn generator(&self) -> Box<dyn Generator> {
-        self.generator_with(&Settings::default())
-    }
-
-    fn settings(&self) -> &'static [&'static str] {
-        &[READ_PERCENT]
-    }
-
-    fn generator_with(&self, settings: &Settings) -> Box<dyn Generator> {
+pub(crate) const BANK: Builtin = Builtin {
+    name: "bank",
+    summary: "transfers between accounts, and reads of all balances: the total stays the same, and no balance is negative",
+    object: object::ACCOUNTS,
+    functions: None,
+    model: "bank",
+    remembers: false,
+    settings: &[READ_PERCENT],
+    generator: |settings| {
         Box::new(Operations {
             accounts: Vec::new(),
             amount_max: 1,
             read_percent: settings.read_percent.unwrap_or(READS),
         })
-    }
-}
+    },
+};
+
+const READS: u32 = 30;
+/// Reads when all faults are healed: enough for every node to be asked.
+const FINAL_READS: u32 = 10;
 
 struct Operations {
     /// None before the first read has ended.
@@ -115,7 +92,7 @@ impl Generator for Operations {
     }
 
     fn finally(self: Box<Self>) -> Box<dyn Generator> {
-        Box::new(UntilOk::new([read()], LAST_READS))
+        Box::new(UntilOk::new([read()], FINAL_READS))
     }
 }
 
@@ -124,11 +101,12 @@ mod tests {
     use partita_generator::random;
 
     use super::*;
+    use crate::Workload;
 
     #[test]
     fn money_is_moved_between_the_accounts_that_the_first_read_shows() {
         for shown in [r#"{"a":15,"b":5,"c":10}"#, r#"[["a",15],["b",5],["c",10]]"#] {
-            let mut generator = Bank.generator();
+            let mut generator = BANK.generator();
             let mut rng = random(3, "operations");
             let client = Client { process: 0, seat: 0 };
             assert!((0..20).all(|_| generator.next(client, &mut rng) == Some(read())));

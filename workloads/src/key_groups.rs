@@ -7,7 +7,7 @@ use crate::keys::Keys;
 use crate::transactions::{read, read_all};
 
 /// Registers that a final transaction reads.
-const LAST_READS: usize = 50;
+const FINAL_READS: usize = 50;
 
 /// Groups of `size` registers. All of a group are new when it is.
 pub(crate) struct Groups {
@@ -16,9 +16,9 @@ pub(crate) struct Groups {
 }
 
 impl Groups {
-    pub(crate) fn new(prefix: char, at_a_time: usize, operations_a_group: u32, size: usize) -> Groups {
+    pub(crate) fn new(prefix: char, at_a_time: usize, ops_per_group: u32, size: usize) -> Groups {
         Groups {
-            keys: Keys::new(prefix, at_a_time, operations_a_group),
+            keys: Keys::new(prefix, at_a_time, ops_per_group),
             size,
         }
     }
@@ -33,7 +33,7 @@ impl Groups {
         let size = self.size;
         read_all(
             self.keys.all().flat_map(|group| registers(&group, size)),
-            LAST_READS,
+            FINAL_READS,
         )
     }
 }

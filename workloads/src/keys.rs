@@ -1,19 +1,19 @@
 //! Several objects at a time, each replaced by a new one after a bounded number of operations, so that the
 //! checker's work stays bounded too.
 
-use partita_generator::{Op, Random};
+use partita_generator::{Generator, Op, Random, UntilOk};
 use partita_history::Value;
 use rand::RngExt;
 
 /// Of a hundred operations, this many are reads of any object that was ever used.
-const LOOKS_BACK: u32 = 5;
+const OLD_KEY_READS: u32 = 5;
 
 /// The objects in use, and all that ever were.
 #[derive(Debug)]
 pub(crate) struct Keys {
     prefix: char,
     at_a_time: usize,
-    operations_a_key: u32,
+    ops_per_key: u32,
     /// The number of each key in use, and of the operations on it.
     in_use: Vec<(u64, u32)>,
     next: u64,
@@ -28,11 +28,11 @@ pub(crate) struct Key {
 }
 
 impl Keys {
-    pub(crate) fn new(prefix: char, at_a_time: usize, operations_a_key: u32) -> Keys {
+    pub(crate) fn new(prefix: char, at_a_time: usize, ops_per_key: u32) -> Keys {
         Keys {
             prefix,
             at_a_time,
-            operations_a_key,
+            ops_per_key,
             in_use: Vec::new(),
             next: 0,
         }
@@ -48,7 +48,7 @@ impl Keys {
         let (number, operations) = &mut self.in_use[slot];
         *operations += 1;
         let name = name(self.prefix, *number);
-        let is_done = *operations == self.operations_a_key;
+        let is_done = *operations == self.ops_per_key;
         if is_done {
             self.in_use.swap_remove(slot);
         }
@@ -57,15 +57,21 @@ impl Keys {
 
     /// Now and then a read of one that was used before: what was lost, or is held by one node alone, may show long
     /// after, when that node leads.
-    pub(crate) fn look_back(&self, rng: &mut Random) -> Option<Op> {
-        if rng.random_range(0..100) >= LOOKS_BACK {
+    pub(crate) fn read_old_key(&self, rng: &mut Random) -> Option<Op> {
+        if rng.random_range(0..100) >= OLD_KEY_READS {
             return None;
         }
         let key = name(self.prefix, rng.random_range(0..self.next.max(1)));
         Some(Op::new("read", key, Value::Null))
     }
 
-    /// Every one that was ever used.
+    /// Two reads of every key that was ever used: what was acknowledged must still be there.
+    pub(crate) fn final_reads(&self) -> Box<dyn Generator> {
+        let read = |key| Op::new("read", key, Value::Null);
+        Box::new(UntilOk::new(self.all().map(read), 2))
+    }
+
+    /// Every key that was ever used.
     pub(crate) fn all(&self) -> impl Iterator<Item = Value> + use<> {
         let prefix = self.prefix;
         (0..self.next).map(move |number| name(prefix, number))

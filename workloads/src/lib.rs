@@ -2,6 +2,7 @@
 
 mod agreement;
 mod bank;
+mod builtin;
 mod counter;
 mod key_groups;
 mod keys;
@@ -66,21 +67,21 @@ pub trait Workload: Sync {
 /// All workloads. By default, a run uses the first one whose functions the target offers.
 pub const ALL: &[&dyn Workload] = &[
     &register::REGISTER,
-    &agreement::Agreement,
-    &list_append::ListAppend,
-    &set::Set,
-    &counter::Counter,
-    &queue::Queue,
-    &lock::Lock,
-    &multi_register::MultiRegister,
+    &agreement::AGREEMENT,
+    &list_append::LIST_APPEND,
+    &set::SET,
+    &counter::COUNTER,
+    &queue::QUEUE,
+    &lock::LOCK,
+    &multi_register::MULTI_REGISTER,
     &register::PLAIN,
     &txn_append::TXN_APPEND,
     &txn_register::TXN_REGISTER,
-    &bank::Bank,
+    &bank::BANK,
     &long_fork::LONG_FORK,
     &write_skew::WRITE_SKEW,
     &monotonic::MONOTONIC,
-    &unique_ids::UniqueIds,
+    &unique_ids::UNIQUE_IDS,
 ];
 
 /// The workload of this name.
@@ -126,6 +127,10 @@ mod tests {
                     .all(|b| b.is_ascii_lowercase() || b == b'-')
             );
             assert!(!workload.summary().is_empty() && !workload.functions().is_empty());
+            let declared = partita_history::object::find(workload.object())
+                .unwrap()
+                .functions;
+            assert!(workload.functions().iter().all(|f| declared.contains(f)));
             assert_eq!(
                 find(workload.name()).map(|found| found.summary()),
                 Some(workload.summary())

@@ -3,49 +3,34 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use partita_generator::{Client, Generator, Op, Random};
-use partita_history::{EventType, OpEvent, Value};
+use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::Workload;
+use crate::builtin::Builtin;
 use crate::keys::Keys;
 
 /// Clients acquire locks and release what they hold, by its token. A client whose operation has an unknown
 /// outcome is gone, and what it holds would be held for ever: whoever is refused learns the token, and if no
 /// client is known to have it, the lock is released by that. In the end every lock is acquired once more: a lock
 /// that was lost gives a token for the second time.
-pub(crate) struct Lock;
-
-const KEYS: usize = 8;
-const OPERATIONS_A_KEY: u32 = 60;
-
-impl Workload for Lock {
-    fn name(&self) -> &'static str {
-        "lock"
-    }
-
-    fn summary(&self) -> &'static str {
-        "acquisitions and releases of several locks, each acquisition telling its fencing token; must be linearizable"
-    }
-
-    fn object(&self) -> &'static str {
-        "lock"
-    }
-
-    fn functions(&self) -> &'static [&'static str] {
-        &["acquire", "release"]
-    }
-
-    fn model(&self) -> &'static str {
-        "fenced-lock"
-    }
-
-    fn generator(&self) -> Box<dyn Generator> {
+pub(crate) const LOCK: Builtin = Builtin {
+    name: "lock",
+    summary: "acquisitions and releases of several locks, each acquisition telling its fencing token; must be linearizable",
+    object: object::LOCK,
+    functions: None,
+    model: "fenced-lock",
+    remembers: false,
+    settings: &[],
+    generator: |_| {
         Box::new(Operations {
-            keys: Keys::new('l', KEYS, OPERATIONS_A_KEY),
+            keys: Keys::new('l', KEYS, OPS_PER_KEY),
             holds: Holds::default(),
         })
-    }
-}
+    },
+};
+
+const KEYS: usize = 8;
+const OPS_PER_KEY: u32 = 60;
 
 /// Who is known to hold what.
 #[derive(Debug, Default)]

@@ -3,23 +3,27 @@
 use std::collections::BTreeMap;
 
 use partita_generator::{Client, Generator, Op, Random};
-use partita_history::{OpEvent, Value};
+use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
+use crate::builtin::Builtin;
 use crate::key_groups::{Groups, read_each};
 use crate::settings::READ_PERCENT;
-use crate::transactions::{Objects, Transactions, part, txn};
+use crate::transactions::{part, txn};
 
 /// Each register is written once, by a transaction that does nothing else, while others read its whole group. If one of them sees
 /// the first write without the second, and another the second without the first, there were two histories for a while.
-pub(crate) const LONG_FORK: Transactions = Transactions {
+pub(crate) const LONG_FORK: Builtin = Builtin {
     name: "long-fork",
     summary: "single writes to new registers, and reads of several together: do all clients see the writes in one order?",
-    objects: Objects::Registers,
+    object: object::MULTI_REGISTER,
+    functions: None,
+    model: "rw-register",
+    remembers: false,
     settings: &[READ_PERCENT],
     generator: |settings| {
         Box::new(Operations {
-            groups: Groups::new('f', GROUPS, OPERATIONS_A_GROUP, REGISTERS),
+            groups: Groups::new('f', GROUPS, OPS_PER_GROUP, REGISTERS),
             written: BTreeMap::new(),
             read_percent: settings.read_percent.unwrap_or(READS),
             last_value: 0,
@@ -31,7 +35,7 @@ pub(crate) const LONG_FORK: Transactions = Transactions {
 const GROUPS: usize = 2;
 const REGISTERS: usize = 3;
 /// Enough for some reads between any two writes.
-const OPERATIONS_A_GROUP: u32 = 20;
+const OPS_PER_GROUP: u32 = 20;
 const READS: u32 = 70;
 
 struct Operations {

@@ -3,18 +3,22 @@
 use std::collections::BTreeMap;
 
 use partita_generator::{Client, Generator, Op, Random};
-use partita_history::{EventType, OpEvent, Value};
+use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
+use crate::builtin::Builtin;
 use crate::settings::READ_PERCENT;
-use crate::transactions::{Objects, Transactions, part, read, read_all, txn};
+use crate::transactions::{part, read, read_all, txn};
 
 /// Each client that writes has a register of its own, and writes 1, 2, 3, ... to it, having read it. So of any two reads of all
 /// registers it is plain which was first, and a client that sees a smaller number than before was shown the past.
-pub(crate) const MONOTONIC: Transactions = Transactions {
+pub(crate) const MONOTONIC: Builtin = Builtin {
     name: "monotonic",
     summary: "registers whose numbers only grow, each written by one client and read together: does anybody see them go back?",
-    objects: Objects::Registers,
+    object: object::MULTI_REGISTER,
+    functions: None,
+    model: "rw-register",
+    remembers: false,
     settings: &[READ_PERCENT],
     generator: |settings| {
         Box::new(Operations {
@@ -29,9 +33,9 @@ const READS: u32 = 20;
 /// The most registers that a transaction reads.
 const READ_TOGETHER: usize = 8;
 /// After so many writes, a client gets a new register.
-const WRITES_A_REGISTER: i64 = 200;
+const WRITES_PER_REGISTER: i64 = 200;
 /// Registers that a final transaction reads.
-const LAST_READS: usize = 50;
+const FINAL_READS: usize = 50;
 
 struct Operations {
     /// By process: its register, and the last number for it.
@@ -56,7 +60,7 @@ impl Generator for Operations {
         });
         *last += 1;
         let update = txn(vec![read(register), part("w", register, Value::Int(*last))]);
-        if *last == WRITES_A_REGISTER {
+        if *last == WRITES_PER_REGISTER {
             self.writers.remove(&client.process);
         }
         Some(update)
@@ -70,7 +74,7 @@ impl Generator for Operations {
     }
 
     fn finally(self: Box<Self>) -> Box<dyn Generator> {
-        read_all(self.used, LAST_READS)
+        read_all(self.used, FINAL_READS)
     }
 }
 

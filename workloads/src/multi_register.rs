@@ -1,63 +1,45 @@
 //! Transactions that read and write several registers.
 
 use partita_generator::{Client, Generator, Op, Random, UntilOk};
-use partita_history::{OpEvent, Value};
+use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::Workload;
+use crate::builtin::Builtin;
 use crate::keys::Keys;
+use crate::transactions::{part, read};
 
 /// Registers come in groups, each judged by itself, since the work of judging grows fast with what belongs
 /// together. Every write writes a value of its own.
-pub(crate) struct MultiRegister;
+pub(crate) const MULTI_REGISTER: Builtin = Builtin {
+    name: "multi-register",
+    summary: "transactions that read and write several registers at a time; must be linearizable, nothing coming between",
+    object: object::MULTI_REGISTER,
+    functions: None,
+    model: "multi-register",
+    remembers: false,
+    settings: &[],
+    generator: |_| {
+        Box::new(Operations {
+            groups: Keys::new('g', GROUPS, OPS_PER_GROUP),
+            last_value: 0,
+        })
+    },
+};
 
 /// Groups in use at a time.
 const GROUPS: usize = 5;
-const OPERATIONS_A_GROUP: u32 = 100;
+const OPS_PER_GROUP: u32 = 100;
 /// Registers of a group.
 const REGISTERS: [&str; 3] = ["x", "y", "z"];
-
-impl Workload for MultiRegister {
-    fn name(&self) -> &'static str {
-        "multi-register"
-    }
-
-    fn summary(&self) -> &'static str {
-        "transactions that read and write several registers at a time; must be linearizable, nothing coming between"
-    }
-
-    fn object(&self) -> &'static str {
-        "multi-register"
-    }
-
-    fn functions(&self) -> &'static [&'static str] {
-        &["txn"]
-    }
-
-    fn model(&self) -> &'static str {
-        "multi-register"
-    }
-
-    fn generator(&self) -> Box<dyn Generator> {
-        Box::new(Operations {
-            groups: Keys::new('g', GROUPS, OPERATIONS_A_GROUP),
-            last_value: 0,
-        })
-    }
-}
 
 struct Operations {
     groups: Keys,
     last_value: i64,
 }
 
-fn part(f: &str, register: &str, value: Value) -> Value {
-    Value::List(vec![f.into(), register.into(), value])
-}
-
 /// A transaction that reads all registers of a group.
 fn read_all(group: Value) -> Op {
-    let parts = REGISTERS.map(|register| part("r", register, Value::Null));
+    let parts = REGISTERS.map(|register| read(&register.into()));
     Op::new("txn", group, Value::List(parts.to_vec()))
 }
 
@@ -68,12 +50,12 @@ impl Generator for Operations {
             return Some(read_all(group));
         }
         let parts = (0..rng.random_range(1..=3)).map(|_| {
-            let register = REGISTERS[rng.random_range(0..REGISTERS.len())];
+            let register = REGISTERS[rng.random_range(0..REGISTERS.len())].into();
             if rng.random_bool(0.4) {
-                return part("r", register, Value::Null);
+                return read(&register);
             }
             self.last_value += 1;
-            part("w", register, Value::Int(self.last_value))
+            part("w", &register, Value::Int(self.last_value))
         });
         let parts = parts.collect();
         Some(Op::new("txn", group, Value::List(parts)))

@@ -3,48 +3,33 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use partita_generator::{Client, Generator, Op, Random};
-use partita_history::{EventType, OpEvent, Value};
+use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::Workload;
+use crate::builtin::Builtin;
 use crate::keys::Keys;
 
 /// Every item is enqueued once. In the end all queues are emptied: what was lost does not come out.
-pub(crate) struct Queue;
-
-const KEYS: usize = 4;
-const OPERATIONS_A_KEY: u32 = 100;
-/// Of a hundred operations this many put an item in; the rest take one out.
-const ENQUEUES: u32 = 52;
-
-impl Workload for Queue {
-    fn name(&self) -> &'static str {
-        "queue"
-    }
-
-    fn summary(&self) -> &'static str {
-        "unique items through several first-in, first-out queues, emptied in the end; must be linearizable"
-    }
-
-    fn object(&self) -> &'static str {
-        "queue"
-    }
-
-    fn functions(&self) -> &'static [&'static str] {
-        &["enqueue", "dequeue"]
-    }
-
-    fn model(&self) -> &'static str {
-        "fifo-queue"
-    }
-
-    fn generator(&self) -> Box<dyn Generator> {
+pub(crate) const QUEUE: Builtin = Builtin {
+    name: "queue",
+    summary: "unique items through several first-in, first-out queues, emptied in the end; must be linearizable",
+    object: object::QUEUE,
+    functions: Some(&["enqueue", "dequeue"]),
+    model: "fifo-queue",
+    remembers: false,
+    settings: &[],
+    generator: |_| {
         Box::new(Operations {
-            keys: Keys::new('q', KEYS, OPERATIONS_A_KEY),
+            keys: Keys::new('q', KEYS, OPS_PER_KEY),
             last_item: 0,
         })
-    }
-}
+    },
+};
+
+const KEYS: usize = 4;
+const OPS_PER_KEY: u32 = 100;
+/// Of a hundred operations this many put an item in; the rest take one out.
+const ENQUEUES: u32 = 52;
 
 struct Operations {
     keys: Keys,

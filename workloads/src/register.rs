@@ -2,71 +2,43 @@
 
 use std::collections::BTreeMap;
 
-use partita_generator::{Client, Generator, Op, Random, UntilOk};
-use partita_history::{EventType, OpEvent, Value};
+use partita_generator::{Client, Generator, Op, Random};
+use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::Workload;
+use crate::builtin::Builtin;
 use crate::keys::Keys;
 
 /// Every write writes a value of its own: what a read returned then tells which write it saw.
-pub(crate) struct Register {
-    /// Does it also compare and set?
-    compares: bool,
-}
+pub(crate) const REGISTER: Builtin = Builtin {
+    name: "register",
+    summary: "reads, writes of unique values and compare-and-sets on several registers; must be linearizable",
+    object: object::REGISTER,
+    functions: None,
+    model: "cas-register",
+    remembers: false,
+    settings: &[],
+    generator: |_| Box::new(Operations::new(true)),
+};
 
-pub(crate) const REGISTER: Register = Register { compares: true };
-/// For targets that can't compare and set, or can't do it well.
-pub(crate) const PLAIN: Register = Register { compares: false };
+/// For targets without a reliable compare-and-set.
+pub(crate) const PLAIN: Builtin = Builtin {
+    name: "plain-register",
+    summary: "reads and writes of unique values on several registers; must be linearizable",
+    functions: Some(&["read", "write"]),
+    model: "register",
+    generator: |_| Box::new(Operations::new(false)),
+    ..REGISTER
+};
 
 /// Registers in use at a time.
 const KEYS: usize = 5;
 /// Operations on one register before the next takes its place: long enough to outlive most faults.
-const OPERATIONS_A_KEY: u32 = 600;
+const OPS_PER_KEY: u32 = 600;
 /// Of a hundred operations of a client that also writes, this many are reads,
 const READS: u32 = 10;
 /// and this many writes; the rest are compare-and-sets.
 const WRITES: u32 = 45;
-
-impl Workload for Register {
-    fn name(&self) -> &'static str {
-        match self.compares {
-            true => "register",
-            false => "plain-register",
-        }
-    }
-
-    fn summary(&self) -> &'static str {
-        match self.compares {
-            true => {
-                "reads, writes of unique values and compare-and-sets on several registers; must be linearizable"
-            }
-            false => "reads and writes of unique values on several registers; must be linearizable",
-        }
-    }
-
-    fn object(&self) -> &'static str {
-        "register"
-    }
-
-    fn functions(&self) -> &'static [&'static str] {
-        match self.compares {
-            true => &["read", "write", "cas"],
-            false => &["read", "write"],
-        }
-    }
-
-    fn model(&self) -> &'static str {
-        match self.compares {
-            true => "cas-register",
-            false => "register",
-        }
-    }
-
-    fn generator(&self) -> Box<dyn Generator> {
-        Box::new(Operations::new(self.compares))
-    }
-}
 
 struct Operations {
     compares: bool,
@@ -80,7 +52,7 @@ impl Operations {
     fn new(compares: bool) -> Self {
         Operations {
             compares,
-            keys: Keys::new('r', KEYS, OPERATIONS_A_KEY),
+            keys: Keys::new('r', KEYS, OPS_PER_KEY),
             last_value: 0,
             seen: BTreeMap::new(),
         }
@@ -94,7 +66,7 @@ impl Operations {
 
 impl Generator for Operations {
     fn next(&mut self, client: Client, rng: &mut Random) -> Option<Op> {
-        if let Some(read) = self.keys.look_back(rng) {
+        if let Some(read) = self.keys.read_old_key(rng) {
             return Some(read);
         }
         let key = self.keys.pick(rng);
@@ -128,10 +100,8 @@ impl Generator for Operations {
         self.seen.insert(key.clone(), seen.clone());
     }
 
-    /// Two reads of every register that was used: what was acknowledged must still be there.
     fn finally(self: Box<Self>) -> Box<dyn Generator> {
-        let read = |key| Op::new("read", key, Value::Null);
-        Box::new(UntilOk::new(self.keys.all().map(read), 2))
+        self.keys.final_reads()
     }
 }
 
@@ -142,6 +112,7 @@ mod tests {
     use partita_generator::random;
 
     use super::*;
+    use crate::Workload;
 
     const WRITER: Client = Client { process: 0, seat: 0 };
 
@@ -171,10 +142,7 @@ mod tests {
             assert!(written.insert(value), "written twice");
         }
         // And some looks back.
-        assert!(
-            keys.values()
-                .all(|&operations| operations <= 2 * OPERATIONS_A_KEY)
-        );
+        assert!(keys.values().all(|&operations| operations <= 2 * OPS_PER_KEY));
         assert!(keys.len() >= 30);
     }
 

@@ -7,78 +7,22 @@ use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{OpEvent, Value};
 use rand::RngExt;
 
-use crate::{Settings, Workload};
+use crate::Settings;
 
 /// Keys in use at a time.
 const KEYS: usize = 10;
 /// After so many writes, a key is replaced.
-const WRITES_A_KEY: u32 = 64;
+const WRITES_PER_KEY: u32 = 64;
 /// Of a hundred transactions, this many read keys that may have been replaced long ago: what was lost, or is held by one node
 /// alone, may show only when that node leads.
-const LOOKS_BACK: u32 = 5;
+const OLD_KEY_READS: u32 = 5;
 /// Keys that a final transaction reads.
-const LAST_READS: usize = 10;
+const FINAL_READS: usize = 10;
 
 /// What is not set.
 const TXN_LENGTH: u32 = 4;
 const READ_PERCENT: u32 = 50;
 const KEY_SKEW: f64 = 2.0;
-
-/// What transactions read and write.
-pub(crate) enum Objects {
-    Lists,
-    Registers,
-}
-
-/// A workload of transactions.
-pub(crate) struct Transactions {
-    pub(crate) name: &'static str,
-    pub(crate) summary: &'static str,
-    pub(crate) objects: Objects,
-    /// The names of the settings that the generator heeds.
-    pub(crate) settings: &'static [&'static str],
-    pub(crate) generator: fn(&Settings) -> Box<dyn Generator>,
-}
-
-impl Workload for Transactions {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
-    fn summary(&self) -> &'static str {
-        self.summary
-    }
-
-    fn object(&self) -> &'static str {
-        match self.objects {
-            Objects::Lists => "multi-list",
-            Objects::Registers => "multi-register",
-        }
-    }
-
-    fn functions(&self) -> &'static [&'static str] {
-        &["txn"]
-    }
-
-    fn model(&self) -> &'static str {
-        match self.objects {
-            Objects::Lists => "list-append",
-            Objects::Registers => "rw-register",
-        }
-    }
-
-    fn generator(&self) -> Box<dyn Generator> {
-        self.generator_with(&Settings::default())
-    }
-
-    fn settings(&self) -> &'static [&'static str] {
-        self.settings
-    }
-
-    fn generator_with(&self, settings: &Settings) -> Box<dyn Generator> {
-        (self.generator)(settings)
-    }
-}
 
 /// A part of a transaction: `["r", "x", null]`.
 pub(crate) fn part(f: &str, key: &Value, value: Value) -> Value {
@@ -137,7 +81,7 @@ impl Mixed {
 impl Generator for Mixed {
     fn next(&mut self, client: Client, rng: &mut Random) -> Option<Op> {
         let length = rng.random_range(1..=self.length_max) as usize;
-        let looks_back = rng.random_range(0..100) < LOOKS_BACK;
+        let looks_back = rng.random_range(0..100) < OLD_KEY_READS;
         let mut parts = Vec::with_capacity(length);
         while parts.len() < length {
             if looks_back {
@@ -164,7 +108,7 @@ impl Generator for Mixed {
 
     /// Two reads of every key.
     fn finally(self: Box<Self>) -> Box<dyn Generator> {
-        read_all((0..self.keys.next).map(name), LAST_READS)
+        read_all((0..self.keys.next).map(name), FINAL_READS)
     }
 }
 
@@ -214,7 +158,7 @@ impl Skewed {
     fn written(&mut self, slot: usize) {
         let (_, writes) = &mut self.in_use[slot];
         *writes += 1;
-        if *writes == WRITES_A_KEY {
+        if *writes == WRITES_PER_KEY {
             self.in_use[slot] = (self.next, 0);
             self.next += 1;
         }
@@ -263,9 +207,9 @@ mod tests {
                 assert_eq!((f, value), ("r".into(), Value::Null));
             }
         }
-        assert!(written.len() > 100 && written.values().all(|&writes| writes <= WRITES_A_KEY));
+        assert!(written.len() > 100 && written.values().all(|&writes| writes <= WRITES_PER_KEY));
         assert!(
-            written.values().any(|&writes| writes < WRITES_A_KEY / 2),
+            written.values().any(|&writes| writes < WRITES_PER_KEY / 2),
             "some live long"
         );
         let reads = drawn(&mut generator, READER, 100);

@@ -1,14 +1,20 @@
 //! Transactions that read lists and append to them.
 
+use partita_history::object;
+
+use crate::builtin::Builtin;
 use crate::settings::{KEY_SKEW, READ_PERCENT, TXN_LENGTH};
-use crate::transactions::{Mixed, Objects, Transactions};
+use crate::transactions::Mixed;
 
 /// Every item is appended once. A list shows the order of all appends to it, so nothing about the order of transactions has to
 /// be guessed: this finds the most anomalies.
-pub(crate) const TXN_APPEND: Transactions = Transactions {
+pub(crate) const TXN_APPEND: Builtin = Builtin {
     name: "txn-append",
     summary: "transactions that read several lists and append unique items to them: finds every isolation anomaly",
-    objects: Objects::Lists,
+    object: object::MULTI_LIST,
+    functions: None,
+    model: "list-append",
+    remembers: false,
     settings: &[TXN_LENGTH, READ_PERCENT, KEY_SKEW],
     generator: |settings| Box::new(Mixed::new("append", false, settings)),
 };

@@ -1,13 +1,19 @@
 //! Transactions that read and write registers, judged by their isolation.
 
+use partita_history::object;
+
+use crate::builtin::Builtin;
 use crate::settings::{KEY_SKEW, READ_PERCENT, TXN_LENGTH};
-use crate::transactions::{Mixed, Objects, Transactions};
+use crate::transactions::Mixed;
 
 /// Every value is written once. For systems without lists; a read tells less here, as it shows only the last write.
-pub(crate) const TXN_REGISTER: Transactions = Transactions {
+pub(crate) const TXN_REGISTER: Builtin = Builtin {
     name: "txn-register",
     summary: "transactions that read several registers and write unique values to them: finds isolation anomalies",
-    objects: Objects::Registers,
+    object: object::MULTI_REGISTER,
+    functions: None,
+    model: "rw-register",
+    remembers: false,
     settings: &[TXN_LENGTH, READ_PERCENT, KEY_SKEW],
     generator: |settings| Box::new(Mixed::new("w", true, settings)),
 };

@@ -1,44 +1,27 @@
 //! Ids that nobody else may get.
 
 use partita_generator::{Client, Generator, Op, Random, UntilOk};
-use partita_history::{OpEvent, Value};
+use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::Workload;
+use crate::builtin::Builtin;
 
 /// Clients ask for ids from a few generators. These live as long as the run: after a failover, a new leader that has forgotten
 /// something gives ids again.
-pub(crate) struct UniqueIds;
+pub(crate) const UNIQUE_IDS: Builtin = Builtin {
+    name: "unique-ids",
+    summary: "ids from several generators: none of them may give one twice",
+    object: object::IDS,
+    functions: None,
+    model: "unique-ids",
+    remembers: false,
+    settings: &[],
+    generator: |_| Box::new(Operations),
+};
 
 const GENERATORS: i64 = 3;
 /// Ids that are wanted of each when all faults are healed.
-const LAST_IDS: u32 = 10;
-
-impl Workload for UniqueIds {
-    fn name(&self) -> &'static str {
-        "unique-ids"
-    }
-
-    fn summary(&self) -> &'static str {
-        "ids from several generators: none of them may give one twice"
-    }
-
-    fn object(&self) -> &'static str {
-        "ids"
-    }
-
-    fn functions(&self) -> &'static [&'static str] {
-        &["generate"]
-    }
-
-    fn model(&self) -> &'static str {
-        "unique-ids"
-    }
-
-    fn generator(&self) -> Box<dyn Generator> {
-        Box::new(Operations)
-    }
-}
+const FINAL_IDS: u32 = 10;
 
 struct Operations;
 
@@ -54,6 +37,6 @@ impl Generator for Operations {
     fn update(&mut self, _event: &OpEvent) {}
 
     fn finally(self: Box<Self>) -> Box<dyn Generator> {
-        Box::new(UntilOk::new((0..GENERATORS).map(generate), LAST_IDS))
+        Box::new(UntilOk::new((0..GENERATORS).map(generate), FINAL_IDS))
     }
 }

@@ -1,23 +1,27 @@
 //! Do two transactions both act on something that the other one changes?
 
 use partita_generator::{Client, Generator, Op, Random};
-use partita_history::{OpEvent, Value};
+use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
+use crate::builtin::Builtin;
 use crate::key_groups::{Groups, read_each};
-use crate::transactions::{Objects, Transactions, part, txn};
+use crate::transactions::{part, txn};
 
 /// A transaction looks whether any of two keys exists, and writes one of them. Of two that both found none, the first would have
 /// been seen by the second if one had run after the other. As the keys are new, it is their absence that was read, which locks on
 /// rows that exist don't protect.
-pub(crate) const WRITE_SKEW: Transactions = Transactions {
+pub(crate) const WRITE_SKEW: Builtin = Builtin {
     name: "write-skew",
     summary: "transactions that read two new keys and write one of them: can two of them both find neither?",
-    objects: Objects::Registers,
+    object: object::MULTI_REGISTER,
+    functions: None,
+    model: "rw-register",
+    remembers: false,
     settings: &[],
     generator: |_| {
         Box::new(Operations {
-            pairs: Groups::new('p', 1, OPERATIONS_A_PAIR, KEYS),
+            pairs: Groups::new('p', 1, OPS_PER_PAIR, KEYS),
             last_value: 0,
         })
     },
@@ -25,7 +29,7 @@ pub(crate) const WRITE_SKEW: Transactions = Transactions {
 
 const KEYS: usize = 2;
 /// One pair is in use at a time, and for a short time: its transactions meet.
-const OPERATIONS_A_PAIR: u32 = 4;
+const OPS_PER_PAIR: u32 = 4;
 /// Of a hundred transactions, this many only read.
 const READS: u32 = 10;
 

@@ -5,6 +5,7 @@
 //!   fault ([`FaultEvent`]).
 //! - [`History`]: the events paired into operations, in columns; an [`Operation`] is a view of one. A
 //!   [`Call`] is one to be put in.
+//! - [`object`]: the types of objects that operations act on, and their functions.
 //! - [`jsonl`]: our file format, one event a line, read with the line and column of every mistake.
 //! - [`mod@format`]: every format that can be read, found by looking; and a writer of Jepsen's EDN
 //!   ([`format::edn`]).
@@ -19,6 +20,7 @@ pub mod format;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 pub mod history;
+pub mod object;
 pub mod value;
 
 pub use display::{clock, counted, duration, is_printable, printable};

@@ -5,21 +5,21 @@ use partita_history::{OpId, Outcome};
 use crate::cycle::{self, Link};
 use crate::display::name_and_client;
 use crate::findings::Findings;
-use crate::graph::{Graph, Kind};
+use crate::graph::Graph;
 use crate::graph_view::{Shape, View, components};
-use crate::version_index::{NONE, Scene, Txn};
-use crate::version_order::{self, Decision, Question};
-use crate::visibility::{self, Duty, Miss};
+use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
+use crate::version_order::{self, Decision};
+use crate::visibility::{self, Miss, VisibilityRule};
 use crate::{
     AnomalyKind, Cycle, ExtraOrder, Holds, Level, LevelResult, Objects, Options, Report, explain_cycle,
     explain_edge, g_single,
 };
 
-const WRITES: u8 = Kind::Ww.bit();
-const READS: u8 = WRITES | Kind::Wr.bit();
-const UPDATES: u8 = READS | Kind::CursorWw.bit();
-const ALL: u8 = UPDATES | Kind::Rw.bit() | Kind::Helper.bit();
-const SESSIONS: u8 = ALL | Kind::Process.bit();
+const WRITES: u8 = Dependency::Ww.bit();
+const READS: u8 = WRITES | Dependency::Wr.bit();
+const UPDATES: u8 = READS | Dependency::CursorWw.bit();
+const ALL: u8 = UPDATES | Dependency::Rw.bit() | Dependency::Helper.bit();
+const SESSIONS: u8 = ALL | Dependency::Process.bit();
 
 /// The view of the graph in which a level forbids every cycle; none for levels that are not of this kind.
 fn view(graph: &Graph, level: Level) -> Option<View<'_>> {
@@ -73,8 +73,8 @@ fn kind_for(level: Level, links: &[Link], holds: &[Option<Holds>]) -> AnomalyKin
     }
 }
 
-struct Judge<'s, 'a> {
-    scene: &'s Scene<'a>,
+struct LevelChecker<'s, 'a> {
+    index: &'s VersionIndex<'a>,
     graph: Graph,
     options: &'s Options,
     stop: &'s (dyn Fn() -> bool + Sync),
@@ -84,31 +84,35 @@ struct Judge<'s, 'a> {
     /// Some writes came in an order that nothing tells.
     is_open: bool,
     /// Serial levels, with an order of all writes that fits.
-    decided: Vec<(Level, Box<Scene<'a>>)>,
+    decided: Vec<(Level, Box<VersionIndex<'a>>)>,
     /// Levels for which there is no order of the writes, each with a cycle that the likeliest order has.
     no_order: Vec<(Level, Vec<Link>)>,
 }
 
 /// Judges all levels.
-pub(crate) fn judge(mut scene: Scene<'_>, options: &Options, stop: &(dyn Fn() -> bool + Sync)) -> Report {
-    let findings = std::mem::take(&mut scene.findings);
-    let notes = std::mem::take(&mut scene.notes);
-    let mut judge = Judge {
-        graph: Graph::new(&scene),
-        scene: &scene,
+pub(crate) fn check(
+    mut index: VersionIndex<'_>,
+    options: &Options,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Report {
+    let findings = std::mem::take(&mut index.findings);
+    let notes = std::mem::take(&mut index.notes);
+    let mut checker = LevelChecker {
+        graph: Graph::new(&index),
+        index: &index,
         options,
         stop,
         findings,
         holds: [None; Level::ALL.len()],
-        is_open: version_order::is_open(&scene),
+        is_open: version_order::is_open(&index),
         decided: Vec::new(),
         no_order: Vec::new(),
     };
-    judge.climb();
-    judge.report(notes)
+    checker.decide_all();
+    checker.report(notes)
 }
 
-impl Judge<'_, '_> {
+impl LevelChecker<'_, '_> {
     fn is_known(&self, level: Level) -> bool {
         self.holds[level as usize].is_some()
     }
@@ -127,7 +131,7 @@ impl Judge<'_, '_> {
         }
     }
 
-    fn climb(&mut self) {
+    fn decide_all(&mut self) {
         let kinds: Vec<AnomalyKind> = self.findings.kinds().collect();
         for level in Level::ALL {
             if kinds.iter().any(|kind| kind.breaks(level)) {
@@ -146,9 +150,9 @@ impl Judge<'_, '_> {
 
     fn decide(&mut self, level: Level) -> Holds {
         match level {
-            Level::MonotonicAtomicView => self.sees_all(level, Duty::FromThenOn),
-            Level::ReadAtomic => self.sees_all(level, Duty::Whole),
-            Level::Causal => self.sees_all(level, Duty::Causes),
+            Level::MonotonicAtomicView => self.sees_all(level, VisibilityRule::Monotonic),
+            Level::ReadAtomic => self.sees_all(level, VisibilityRule::Atomic),
+            Level::Causal => self.sees_all(level, VisibilityRule::Causal),
             Level::ParallelSnapshotIsolation => match self.has_no_skew() {
                 Holds::Yes => self.order(level),
                 holds => holds,
@@ -167,7 +171,7 @@ impl Judge<'_, '_> {
 
     /// Nothing contradicts the level yet; is there an order of the writes of which nothing tells the order?
     fn order(&mut self, level: Level) -> Holds {
-        let is_ordered = match (level, self.scene.objects) {
+        let is_ordered = match (level, self.index.objects) {
             (Level::ReadUncommitted | Level::ReadCommitted, _) => true,
             // What nobody read may be put in any order if a transaction is one moment, as all others are before it.
             (Level::SnapshotIsolation | Level::ParallelSnapshotIsolation, _) => false,
@@ -186,14 +190,8 @@ impl Judge<'_, '_> {
         let Some(view) = view(&self.graph, base) else {
             return Holds::Unknown;
         };
-        let question = Question {
-            kinds: view.kinds,
-            shape: view.shape,
-            real_time: view.real_time,
-            only_skew,
-        };
         let (steps_max, stop) = (self.options.configurations_max, self.stop);
-        match version_order::decide(self.scene, &self.graph, question, steps_max, &|| stop()) {
+        match version_order::decide(self.index, view, only_skew, steps_max, &|| stop()) {
             Decision::Yes(decided) => {
                 if self.options.order && level.implies(Level::Serializable) {
                     self.decided.push((level, decided));
@@ -222,13 +220,13 @@ impl Judge<'_, '_> {
         view(&self.graph, Level::SnapshotIsolation).map_or_else(Vec::new, |view| view.txns(&components))
     }
 
-    fn sees_all(&mut self, level: Level, duty: Duty) -> Holds {
-        let suspects = match self.scene.objects {
+    fn sees_all(&mut self, level: Level, rule: VisibilityRule) -> Holds {
+        let suspects = match self.index.objects {
             Objects::Lists => self.suspects(),
             Objects::Registers => (0..self.graph.txns).collect(),
         };
         let steps_max = self.options.configurations_max;
-        let Ok(found) = visibility::consequences(self.scene, duty, suspects.into_iter(), steps_max) else {
+        let Ok(found) = visibility::consequences(self.index, rule, suspects.into_iter(), steps_max) else {
             return Holds::Unknown;
         };
         if let Some(miss) = found.miss {
@@ -247,9 +245,11 @@ impl Judge<'_, '_> {
         if order.is_empty() {
             return None;
         }
-        let extra = order.iter().map(|&(first, second)| (first, second, Kind::Ww));
-        let mut known = self.scene.in_order(&|_, _| 0);
-        known.ordered.clone_from(&self.scene.ordered);
+        let extra = order
+            .iter()
+            .map(|&(first, second)| (first, second, Dependency::Ww));
+        let mut known = self.index.in_order(&|_, _| 0);
+        known.ordered.clone_from(&self.index.ordered);
         known.extra.extend(extra);
         let graph = Graph::new(&known);
         let view = view(&graph, Level::ReadCommitted)?;
@@ -259,21 +259,21 @@ impl Judge<'_, '_> {
     }
 
     fn missed(&mut self, level: Level, miss: Miss) {
-        let scene = self.scene;
+        let index = self.index;
         let kind = match level {
             Level::MonotonicAtomicView => AnomalyKind::NonMonotonicRead,
             Level::ReadAtomic => AnomalyKind::FracturedRead,
             _ => AnomalyKind::CausalityViolation,
         };
-        let key = scene.keys[miss.old.key() as usize];
+        let key = index.keys[miss.old.key() as usize];
         self.findings.add(kind, key, &[miss.reader, miss.writer], || {
-            let [reader, writer] = [miss.reader, miss.writer].map(|txn| name_and_client(scene.history, txn));
-            let old = explain_edge::found(scene, miss.reader, miss.old);
-            let write = explain_edge::wrote(scene, miss.writer, miss.write);
+            let [reader, writer] = [miss.reader, miss.writer].map(|txn| name_and_client(index.history, txn));
+            let old = explain_edge::found(index, miss.reader, miss.old);
+            let write = explain_edge::wrote(index, miss.writer, miss.write);
             match miss.seen {
                 Some(seen) => format!(
                     "{reader} saw one part of what {writer} did, and missed another: it read {}, and it read {old}, although {write}.",
-                    explain_edge::found(scene, miss.reader, seen)
+                    explain_edge::found(index, miss.reader, seen)
                 ),
                 None => format!(
                     "{reader} saw what depends on {writer}, but not that itself: it read {old}, although {write}."
@@ -300,7 +300,7 @@ impl Judge<'_, '_> {
     fn add_cycle(&mut self, level: Level, links: Vec<Link>) {
         let kind = kind_for(level, &links, &self.holds);
         if self.findings.count(kind) == 0 {
-            let anomaly = explain_cycle::tell(self.scene, links, kind);
+            let anomaly = explain_cycle::explain(self.index, links, kind);
             if let Some(skew) = explain_cycle::as_write_skew(&anomaly) {
                 self.findings.add_cycle(skew);
             }
@@ -314,7 +314,7 @@ impl Judge<'_, '_> {
             let (_, links) = self.no_order.swap_remove(at);
             let kind = kind_for(level, &links, &self.holds);
             if self.findings.count(kind) == 0 {
-                let anomaly = explain_cycle::tell_without_order(self.scene, links, kind);
+                let anomaly = explain_cycle::explain_without_order(self.index, links, kind);
                 self.findings.add_cycle(anomaly);
             }
             return;
@@ -368,12 +368,12 @@ impl Judge<'_, '_> {
             return None;
         }
         let decided = self.decided.iter().find(|(level, _)| level.implies(asked));
-        let graph = decided.map(|(_, scene)| Graph::new(scene));
+        let graph = decided.map(|(_, index)| Graph::new(index));
         let view = view(graph.as_ref().unwrap_or(&self.graph), asked)?;
         let happened = |txn: Txn| {
-            let outcome = self.scene.history.operation(txn as OpId).outcome;
-            let mut acts = self.scene.acts_of(txn).iter();
-            outcome == Outcome::Ok || outcome == Outcome::Info && acts.any(|act| act.at != NONE)
+            let outcome = self.index.history.operation(txn as OpId).outcome;
+            let mut accesses = self.index.accesses_of(txn).iter();
+            outcome == Outcome::Ok || outcome == Outcome::Info && accesses.any(|access| access.at != NONE)
         };
         let order = components(&view, true).backwards.into_iter().rev();
         let order = order.filter(|&vertex| vertex < self.graph.txns && happened(vertex));
@@ -404,7 +404,7 @@ impl Judge<'_, '_> {
             (count > shown).then(|| format!("There are {count} cases of {}; {shown} are shown.", kind.name()))
         }));
         let failed = (0..self.graph.txns)
-            .filter(|&txn| self.scene.is_failed(txn))
+            .filter(|&txn| self.index.is_failed(txn))
             .count();
         Report {
             verdict: holds(self.options.consistency),
@@ -414,7 +414,7 @@ impl Judge<'_, '_> {
             anomalies,
             order: self.serial_order(),
             notes,
-            transactions: self.scene.len() - failed,
+            transactions: self.index.len() - failed,
         }
     }
 }

@@ -1,8 +1,7 @@
 //! Short cycles, as evidence.
 
-use crate::graph::Kind;
-use crate::graph_view::{Shape, Vertex, View};
-use crate::version_index::Txn;
+use crate::graph_view::{Shape, View};
+use crate::version_index::{Dependency, Txn};
 use crate::{AnomalyKind, Cycle, EdgeKind, ExtraOrder};
 
 /// So many edges are followed in search of a shorter cycle than the first one.
@@ -21,18 +20,18 @@ pub(crate) struct Link {
 
 impl Link {
     /// `None` is the order of real time.
-    pub(crate) fn new(before: Txn, after: Txn, kind: Option<Kind>) -> Link {
+    pub(crate) fn new(before: Txn, after: Txn, kind: Option<Dependency>) -> Link {
         Link {
             before,
             after,
             kind: match kind {
-                Some(Kind::Ww | Kind::CursorWw) => EdgeKind::WriteWrite,
-                Some(Kind::Wr) => EdgeKind::WriteRead,
-                Some(Kind::Rw | Kind::Helper) => EdgeKind::ReadWrite,
-                Some(Kind::Process) => EdgeKind::Process,
+                Some(Dependency::Ww | Dependency::CursorWw) => EdgeKind::WriteWrite,
+                Some(Dependency::Wr) => EdgeKind::WriteRead,
+                Some(Dependency::Rw | Dependency::Helper) => EdgeKind::ReadWrite,
+                Some(Dependency::Process) => EdgeKind::Process,
                 None => EdgeKind::RealTime,
             },
-            is_update: kind == Some(Kind::CursorWw),
+            is_update: kind == Some(Dependency::CursorWw),
         }
     }
 }
@@ -49,7 +48,7 @@ pub(crate) fn shortest(view: &View<'_>, component: &[u32]) -> Vec<Link> {
     };
     let mut best: Option<Vec<u32>> = None;
     for &start in component {
-        if matches!(view.vertex(start), Vertex::Helper(_) | Vertex::Barrier(_)) {
+        if view.txn(start).is_none() {
             continue;
         }
         let limit = best.as_ref().map_or(usize::MAX, Vec::len);
@@ -61,7 +60,7 @@ pub(crate) fn shortest(view: &View<'_>, component: &[u32]) -> Vec<Link> {
         }
     }
     let links = links(view, &best.unwrap_or_default(), &|_| None);
-    told(links, view.shape)
+    simplify(links, view.shape)
 }
 
 struct Search<'v, 'g> {
@@ -118,16 +117,13 @@ impl Search<'_, '_> {
 
 /// The dependencies between transactions along a closed way, without helpers and barriers. `kind` knows those edges that
 /// are not in the view, by the place of their beginning.
-pub(crate) fn links(view: &View<'_>, cycle: &[u32], kind: &dyn Fn(usize) -> Option<Kind>) -> Vec<Link> {
-    let txn = |number: u32| match view.vertex(number) {
-        Vertex::Txn(txn) | Vertex::Commit(txn) => Some(txn),
-        _ => None,
-    };
+pub(crate) fn links(view: &View<'_>, cycle: &[u32], kind: &dyn Fn(usize) -> Option<Dependency>) -> Vec<Link> {
+    let txn = |number| view.txn(number);
     let Some(&first) = cycle.first() else {
         return Vec::new();
     };
     let mut links = Vec::new();
-    let mut open: Option<(Txn, Option<Kind>)> = None;
+    let mut open: Option<(Txn, Option<Dependency>)> = None;
     // It begins with a transaction.
     let begin = cycle
         .iter()
@@ -150,7 +146,7 @@ pub(crate) fn links(view: &View<'_>, cycle: &[u32], kind: &dyn Fn(usize) -> Opti
 
 /// The cycle as it is told: without detours, and with a miss if there is one. Of a lost update the miss says more than the
 /// order of the writes. But a second miss could make the cycle one that the level allows.
-pub(crate) fn told(links: Vec<Link>, shape: Shape) -> Vec<Link> {
+pub(crate) fn simplify(links: Vec<Link>, shape: Shape) -> Vec<Link> {
     let mut links = without_detours(links, shape);
     if links.iter().all(|link| link.kind != EdgeKind::ReadWrite)
         && let Some(update) = links.iter_mut().find(|link| link.is_update)

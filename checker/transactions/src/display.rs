@@ -12,13 +12,16 @@ pub(crate) fn name(id: u32) -> String {
     format!("T{id}")
 }
 
+/// `client 3`, or the name that the history has for it.
+pub(crate) fn client(history: &History, process: u64) -> String {
+    let name = history.process_name(process);
+    name.map_or_else(|| format!("client {process}"), str::to_owned)
+}
+
 /// `T17 (client 3 via n1)`.
 pub(crate) fn name_and_client(history: &History, id: u32) -> String {
     let operation = history.operation(id as OpId);
-    let client = match history.process_name(operation.process) {
-        Some(name) => name.to_owned(),
-        None => format!("client {}", operation.process),
-    };
+    let client = client(history, operation.process);
     match operation.node {
         Some(node) => format!("T{id} ({client} via {node})"),
         None => format!("T{id} ({client})"),

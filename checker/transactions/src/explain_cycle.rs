@@ -4,17 +4,17 @@ use partita_history::OpId;
 
 use crate::cycle::Link;
 use crate::display::{name, name_and_client};
-use crate::version_index::Scene;
+use crate::version_index::VersionIndex;
 use crate::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder, explain_edge};
 
 /// The cycle, told as what it is called.
-pub(crate) fn tell(scene: &Scene<'_>, mut links: Vec<Link>, kind: AnomalyKind) -> Anomaly {
+pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: AnomalyKind) -> Anomaly {
     // It begins with what somebody missed, which is where one would look first.
     let first = links.iter().position(|link| link.kind == EdgeKind::ReadWrite);
     links.rotate_left(first.unwrap_or(0));
     let cycle: Vec<Edge> = links
         .iter()
-        .map(|&link| explain_edge::edge(scene, link))
+        .map(|&link| explain_edge::edge(index, link))
         .collect();
     let keys: Vec<_> = cycle.iter().filter_map(|edge| edge.key.as_ref()).collect();
     let is_one = keys.windows(2).all(|pair| pair[0] == pair[1]);
@@ -34,7 +34,7 @@ pub(crate) fn tell(scene: &Scene<'_>, mut links: Vec<Link>, kind: AnomalyKind) -
         operations: links.iter().map(|link| link.before as OpId).collect(),
         story: format!(
             "{} {}. {order}",
-            headline(scene, kind, &links),
+            headline(index, kind, &links),
             reasons.join(". ")
         ),
         cycle,
@@ -42,49 +42,42 @@ pub(crate) fn tell(scene: &Scene<'_>, mut links: Vec<Link>, kind: AnomalyKind) -
 }
 
 /// A cycle of which some edges are only likely, as nothing tells the order of some writes; but every order has a cycle.
-pub(crate) fn tell_without_order(scene: &Scene<'_>, links: Vec<Link>, kind: AnomalyKind) -> Anomaly {
-    let told = tell(scene, links, kind);
-    let story = match told.cycle.is_empty() {
+pub(crate) fn explain_without_order(
+    index: &VersionIndex<'_>,
+    links: Vec<Link>,
+    kind: AnomalyKind,
+) -> Anomaly {
+    let anomaly = explain(index, links, kind);
+    let story = match anomaly.cycle.is_empty() {
         true => format!("{} No order of the writes fits what was read.", kind.gloss()),
         false => format!(
             "{} Not all writes were read in a way that tells their order, but no order of them fits what was read.",
-            told.story
+            anomaly.story
         ),
     };
-    Anomaly { story, ..told }
+    Anomaly { story, ..anomaly }
 }
 
 /// The whole in a sentence.
-fn headline(scene: &Scene<'_>, kind: AnomalyKind, links: &[Link]) -> String {
+fn headline(index: &VersionIndex<'_>, kind: AnomalyKind, links: &[Link]) -> String {
     use EdgeKind::*;
-    let AnomalyKind::Cycle(class, through) = kind else {
+    let (AnomalyKind::Cycle(class, through), [one, back]) = (kind, links) else {
         return kind.gloss().to_owned();
     };
-    let [one, back] = links else {
-        return kind.gloss().to_owned();
-    };
-    let [a, b] = [one.before, one.after].map(|txn| name_and_client(scene.history, txn));
+    let second = name(one.after);
+    let [a, b] = [one.before, one.after].map(|txn| name_and_client(index.history, txn));
     match (class, through, back.kind) {
         (Cycle::GSingle, ExtraOrder::RealTime, RealTime) => {
-            format!(
-                "Stale read: {a} did not see what {b} had written, although {} had ended before.",
-                name(one.after)
-            )
+            format!("Stale read: {a} did not see what {b} had written, although {second} had ended before.")
         }
         (Cycle::GSingle, ExtraOrder::Process, Process) => {
-            format!(
-                "{a} did not see what the same client had written before in {}.",
-                name(one.after)
-            )
+            format!("{a} did not see what the same client had written before in {second}.")
         }
         (Cycle::GSingle, ExtraOrder::Data, WriteRead) if one.kind == ReadWrite => {
             format!("Read skew: {a} saw one part of what {b} did, and missed another.")
         }
         (Cycle::GSingle, ExtraOrder::Data, WriteWrite) if one.kind == ReadWrite => {
-            format!(
-                "{a} overwrote what {b} had written, without having seen all that {} did.",
-                name(one.after)
-            )
+            format!("{a} overwrote what {b} had written, without having seen all that {second} did.")
         }
         (Cycle::G2Item, ExtraOrder::Data, ReadWrite) => {
             format!("{a} and {b} each read what the other one changed, and neither saw the change.")

@@ -3,41 +3,38 @@
 use partita_history::{OpId, Value, clock};
 
 use crate::cycle::Link;
-use crate::display::{list, name, short};
-use crate::micro_ops::{Micro, elements, micros};
-use crate::version_index::{Act, NONE, Scene, Txn};
+use crate::display::{client, list, name, short};
+use crate::micro_ops::{MicroOp, elements, micros};
+use crate::version_index::{Access, Txn, VersionIndex};
 use crate::{Edge, EdgeKind, Objects};
 
 /// The edge with its reason.
-pub(crate) fn edge(scene: &Scene<'_>, link: Link) -> Edge {
+pub(crate) fn edge(index: &VersionIndex<'_>, link: Link) -> Edge {
     let (key, why) = match link.kind {
-        EdgeKind::WriteWrite if link.is_update => updated(scene, link),
-        EdgeKind::WriteWrite => overwrote(scene, link),
-        EdgeKind::WriteRead => read_it(scene, link),
-        EdgeKind::ReadWrite => missed(scene, link),
-        EdgeKind::Process => (None, in_process(scene, link)),
-        EdgeKind::RealTime => (None, in_time(scene, link)),
+        EdgeKind::WriteWrite if link.is_update => updated(index, link),
+        EdgeKind::WriteWrite => overwrote(index, link),
+        EdgeKind::WriteRead => read_it(index, link),
+        EdgeKind::ReadWrite => missed(index, link),
+        EdgeKind::Process => (None, in_process(index, link)),
+        EdgeKind::RealTime => (None, in_time(index, link)),
     };
     Edge {
         before: link.before as OpId,
         after: link.after as OpId,
         kind: link.kind,
-        key: key.map(|key| scene.keys[key as usize].clone()),
+        key: key.map(|key| index.keys[key as usize].clone()),
         why,
     }
 }
 
-fn in_process(scene: &Scene<'_>, link: Link) -> String {
-    let process = scene.history.operation(link.after as OpId).process;
-    let client = match scene.history.process_name(process) {
-        Some(name) => name.to_owned(),
-        None => format!("client {process}"),
-    };
+fn in_process(index: &VersionIndex<'_>, link: Link) -> String {
+    let process = index.history.operation(link.after as OpId).process;
+    let client = client(index.history, process);
     format!("{client} did {} before {}", name(link.before), name(link.after))
 }
 
-fn in_time(scene: &Scene<'_>, link: Link) -> String {
-    let [before, after] = [link.before, link.after].map(|txn| scene.history.operation(txn as OpId));
+fn in_time(index: &VersionIndex<'_>, link: Link) -> String {
+    let [before, after] = [link.before, link.after].map(|txn| index.history.operation(txn as OpId));
     let ended = before.completed.map_or(0, |moment| moment.time);
     let (before, after_name) = (name(link.before), name(link.after));
     match after.invoked.time.checked_sub(ended) {
@@ -56,36 +53,26 @@ fn span(time: u64) -> String {
     }
 }
 
-fn writes(scene: &Scene<'_>, txn: Txn) -> impl Iterator<Item = Act> {
-    let acts = scene.acts_of(txn).iter().copied();
-    acts.filter(|act| act.is_write())
-}
-
-fn reads(scene: &Scene<'_>, txn: Txn) -> impl Iterator<Item = Act> {
-    let acts = scene.acts_of(txn).iter().copied();
-    acts.filter(|act| !act.is_write())
-}
-
 /// The value of a write.
-pub(crate) fn written<'a>(scene: &Scene<'a>, txn: Txn, write: Act) -> &'a Value {
-    let number = writes(scene, txn).position(|act| act == write).unwrap_or(0);
-    let operation = scene.history.operation(txn as OpId);
-    let mut values = micros(&operation, scene.objects).filter_map(|step| match step {
-        Micro::Write(_, value) => Some(value),
-        Micro::Read(..) => None,
+pub(crate) fn written<'a>(index: &VersionIndex<'a>, txn: Txn, write: Access) -> &'a Value {
+    let number = index.writes(txn).position(|access| access == write).unwrap_or(0);
+    let operation = index.history.operation(txn as OpId);
+    let mut values = micros(&operation, index.objects).filter_map(|step| match step {
+        MicroOp::Write(_, value) => Some(value),
+        MicroOp::Read(..) => None,
     });
     values.nth(number).unwrap_or(&Value::Null)
 }
 
 /// What a transaction found, as `x = [1, 2]`.
-pub(crate) fn found(scene: &Scene<'_>, txn: Txn, read: Act) -> String {
-    let key = scene.keys[read.key() as usize];
-    let operation = scene.history.operation(txn as OpId);
-    let mut values = micros(&operation, scene.objects).filter_map(|step| match step {
-        Micro::Read(name, value) if name == key => Some(value),
+pub(crate) fn found(index: &VersionIndex<'_>, txn: Txn, read: Access) -> String {
+    let key = index.keys[read.key() as usize];
+    let operation = index.history.operation(txn as OpId);
+    let mut values = micros(&operation, index.objects).filter_map(|step| match step {
+        MicroOp::Read(name, value) if name == key => Some(value),
         _ => None,
     });
-    let shown = match scene.objects {
+    let shown = match index.objects {
         Objects::Lists => {
             let mut lists = values.filter_map(elements);
             lists
@@ -93,14 +80,11 @@ pub(crate) fn found(scene: &Scene<'_>, txn: Txn, read: Act) -> String {
                 .map(list)
         }
         Objects::Registers => {
-            let writer = read
-                .at
-                .checked_sub(1)
-                .map(|place| scene.writers_of(read.key())[place as usize]);
-            let value = writer.filter(|&writer| writer != NONE).and_then(|writer| {
-                let write =
-                    writes(scene, writer).find(|act| act.key() == read.key() && act.at + 1 == read.at)?;
-                Some(written(scene, writer, write))
+            let value = index.source(read).and_then(|writer| {
+                let write = index
+                    .writes(writer)
+                    .find(|access| access.key() == read.key() && access.at + 1 == read.at)?;
+                Some(written(index, writer, write))
             });
             value.or_else(|| values.next_back()).map(short)
         }
@@ -108,124 +92,106 @@ pub(crate) fn found(scene: &Scene<'_>, txn: Txn, read: Act) -> String {
     format!("{key} = {}", shown.unwrap_or_default())
 }
 
-pub(crate) fn wrote(scene: &Scene<'_>, txn: Txn, write: Act) -> String {
+pub(crate) fn wrote(index: &VersionIndex<'_>, txn: Txn, write: Access) -> String {
     let (value, key) = (
-        short(written(scene, txn, write)),
-        scene.keys[write.key() as usize],
+        short(written(index, txn, write)),
+        index.keys[write.key() as usize],
     );
-    match scene.objects {
+    match index.objects {
         Objects::Lists => format!("{} appended {value} to {key}", name(txn)),
         Objects::Registers => format!("{} wrote {key} = {value}", name(txn)),
     }
 }
 
-fn read_it(scene: &Scene<'_>, link: Link) -> (Option<u32>, String) {
+fn read_it(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     let (writer, reader) = (link.before, link.after);
-    let seen = reads(scene, reader).find_map(|read| {
+    let seen = index.reads(reader).find_map(|read| {
         let place = read.at.checked_sub(1)?;
-        let is_it = scene.writers_of(read.key()).get(place as usize) == Some(&writer);
-        let write = writes(scene, writer).find(|act| act.key() == read.key() && act.at == place)?;
+        let is_it = index.writers_of(read.key()).get(place as usize) == Some(&writer);
+        let write = index
+            .writes(writer)
+            .find(|access| access.key() == read.key() && access.at == place)?;
         is_it.then_some((read, write))
     });
     let Some((read, write)) = seen else {
         return (None, format!("{} read what {} wrote", name(reader), name(writer)));
     };
-    let why = format!(
-        "{}, and {} read {}",
-        wrote(scene, writer, write),
-        name(reader),
-        found(scene, reader, read)
-    );
+    let (wrote, found) = (wrote(index, writer, write), found(index, reader, read));
+    let why = format!("{wrote}, and {} read {found}", name(reader));
     (Some(read.key()), why)
 }
 
-fn missed(scene: &Scene<'_>, link: Link) -> (Option<u32>, String) {
+fn missed(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     let (reader, writer) = (link.before, link.after);
-    let lacking = reads(scene, reader).find_map(|read| {
-        let next = scene.next_writer(read.key(), read.at);
-        let is_later = |act: &Act| {
-            act.key() == read.key()
-                && act.at >= read.at
-                && (next == Some(writer) || next.is_none() && act.at >= scene.ordered[act.key() as usize])
+    let lacking = index.reads(reader).find_map(|read| {
+        let next = index.next_writer(read.key(), read.at);
+        let is_later = |access: &Access| {
+            access.key() == read.key()
+                && access.at >= read.at
+                && (next == Some(writer)
+                    || next.is_none() && access.at >= index.ordered[access.key() as usize])
         };
-        Some((read, writes(scene, writer).find(is_later)?))
+        Some((read, index.writes(writer).find(is_later)?))
     });
     let any = || {
-        reads(scene, reader).find_map(|read| {
-            let write = writes(scene, writer).find(|act| act.key() == read.key() && act.at + 1 != read.at)?;
+        index.reads(reader).find_map(|read| {
+            let write = index
+                .writes(writer)
+                .find(|access| access.key() == read.key() && access.at + 1 != read.at)?;
             Some((read, write))
         })
     };
+    let (by_reader, by_writer) = (name(reader), name(writer));
     let Some((read, write)) = lacking.or_else(any) else {
-        return (
-            None,
-            format!("{} missed what {} wrote", name(reader), name(writer)),
-        );
+        return (None, format!("{by_reader} missed what {by_writer} wrote"));
     };
-    let (found, value) = (found(scene, reader, read), short(written(scene, writer, write)));
-    let why = match scene.objects {
-        Objects::Lists => format!(
-            "{} read {found}, which lacks {value}, appended by {}",
-            name(reader),
-            name(writer)
-        ),
-        Objects::Registers => format!(
-            "{} read {found}, which {} overwrote with {value}",
-            name(reader),
-            name(writer)
-        ),
+    let (found, value) = (found(index, reader, read), short(written(index, writer, write)));
+    let why = match index.objects {
+        Objects::Lists => format!("{by_reader} read {found}, which lacks {value}, appended by {by_writer}"),
+        Objects::Registers => format!("{by_reader} read {found}, which {by_writer} overwrote with {value}"),
     };
     (Some(read.key()), why)
 }
 
-fn overwrote(scene: &Scene<'_>, link: Link) -> (Option<u32>, String) {
+fn overwrote(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     let (earlier, later) = (link.before, link.after);
-    let both = writes(scene, later).find_map(|write| {
-        let before = writes(scene, earlier).filter(|act| act.key() == write.key());
-        let last = before.max_by_key(|act| act.at)?;
-        let ordered = scene.ordered[write.key() as usize];
-        let is_known = scene.objects == Objects::Registers || last.at < write.at && last.at < ordered;
+    let both = index.writes(later).find_map(|write| {
+        let before = index.writes(earlier).filter(|access| access.key() == write.key());
+        let last = before.max_by_key(|access| access.at)?;
+        let ordered = index.ordered[write.key() as usize];
+        let is_known = index.objects == Objects::Registers || last.at < write.at && last.at < ordered;
         is_known.then_some((last, write, write.at < ordered))
     });
-    match both {
-        Some((before, write, is_read)) => {
-            let first = wrote(scene, earlier, before);
-            let second = short(written(scene, later, write));
-            let why = match (is_read, scene.objects) {
-                (true, Objects::Lists) => format!("{first}, and {} appended {second} behind it", name(later)),
-                (false, Objects::Lists) => format!(
-                    "{first}, which was read, and {} appended {second}, which is in none of these reads",
-                    name(later)
-                ),
-                (_, Objects::Registers) => {
-                    format!("{first}, and {} overwrote that with {second}", name(later))
-                }
-            };
-            (Some(write.key()), why)
+    let Some((before, write, is_read)) = both else {
+        return updated(index, link);
+    };
+    let (first, second) = (wrote(index, earlier, before), short(written(index, later, write)));
+    let later = name(later);
+    let why = match (is_read, index.objects) {
+        (true, Objects::Lists) => format!("{first}, and {later} appended {second} behind it"),
+        (false, Objects::Lists) => {
+            format!("{first}, which was read, and {later} appended {second}, which is in none of these reads")
         }
-        None => updated(scene, link),
-    }
+        (_, Objects::Registers) => format!("{first}, and {later} overwrote that with {second}"),
+    };
+    (Some(write.key()), why)
 }
 
 /// The earlier one read the last version, and changed the key; so the later one came later, if no update was lost.
-fn updated(scene: &Scene<'_>, link: Link) -> (Option<u32>, String) {
-    let shared = reads(scene, link.before).find_map(|read| {
-        let write = |txn| writes(scene, txn).find(|act| act.key() == read.key());
+fn updated(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
+    let shared = index.reads(link.before).find_map(|read| {
+        let write = |txn| index.writes(txn).find(|access| access.key() == read.key());
         write(link.before)?;
         Some((read, write(link.after)?))
     });
+    let (earlier, later) = (name(link.before), name(link.after));
     let Some((read, write)) = shared else {
-        return (
-            None,
-            format!("{} overwrote what {} wrote", name(link.after), name(link.before)),
-        );
+        return (None, format!("{later} overwrote what {earlier} wrote"));
     };
+    let found = found(index, link.before, read);
+    let value = short(written(index, link.after, write));
     let why = format!(
-        "{} read {} and changed it, and no update was lost, so {} wrote {} there later",
-        name(link.before),
-        found(scene, link.before, read),
-        name(link.after),
-        short(written(scene, link.after, write))
+        "{earlier} read {found} and changed it, and no update was lost, so {later} wrote {value} there later"
     );
     (Some(read.key()), why)
 }

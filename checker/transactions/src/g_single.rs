@@ -6,15 +6,14 @@
 use rustc_hash::FxHashMap;
 
 use crate::cycle::Link;
-use crate::graph::Kind;
 use crate::graph_view::{Shape, View, components};
-use crate::version_index::Txn;
+use crate::version_index::{Dependency, Txn};
 
 /// What counts as a dependency here.
-pub(crate) const DEPENDENCIES: u8 = Kind::Ww.bit() | Kind::Wr.bit() | Kind::CursorWw.bit();
+pub(crate) const DEPENDENCIES: u8 = Dependency::Ww.bit() | Dependency::Wr.bit() | Dependency::CursorWw.bit();
 
 /// The transactions of a strongly connected component, and the dependencies among them.
-struct Part {
+struct Component {
     txns: Vec<Txn>,
     /// By place in `txns`, which has them in an order that all dependencies keep to.
     places: FxHashMap<Txn, u32>,
@@ -45,7 +44,7 @@ pub(crate) fn single(
         let mut txns = view.txns(component);
         txns.sort_unstable_by_key(|&txn| ranks[txn as usize]);
         let places = txns.iter().copied().zip(0..).collect();
-        let part = Part { txns, places };
+        let part = Component { txns, places };
         if let Some(cycle) = part.search(view, stop)? {
             return Ok(Some(cycle));
         }
@@ -53,7 +52,7 @@ pub(crate) fn single(
     Ok(None)
 }
 
-impl Part {
+impl Component {
     fn search(&self, view: &View<'_>, stop: &dyn Fn() -> bool) -> Result<Option<Vec<Link>>, ()> {
         let missed: Vec<(u32, Vec<u32>)> = self
             .txns
@@ -92,16 +91,8 @@ impl Part {
 
     /// Who overwrote what a transaction read.
     fn missed(&self, view: &View<'_>, reader: Txn) -> Vec<u32> {
-        let mut missed = Vec::new();
-        let anti = view.graph.edges(reader).filter(|(_, kind)| kind.is_anti());
-        let mut open: Vec<u32> = anti.map(|(to, _)| to).collect();
-        while let Some(vertex) = open.pop() {
-            if vertex >= view.graph.txns {
-                open.extend(view.graph.edges(vertex).map(|(to, _)| to));
-            } else if let Some(&place) = self.places.get(&vertex) {
-                missed.push(place);
-            }
-        }
+        let writers = view.graph.overwriters(reader);
+        let mut missed: Vec<u32> = writers.filter_map(|txn| self.places.get(&txn).copied()).collect();
         missed.sort_unstable();
         missed.dedup();
         missed
@@ -137,7 +128,7 @@ impl Part {
             after = before;
         }
         let [before, after] = [reader, after].map(|place| self.txns[place as usize]);
-        links.push(Link::new(before, after, Some(Kind::Rw)));
+        links.push(Link::new(before, after, Some(Dependency::Rw)));
         links.reverse();
         Some(links)
     }

@@ -7,46 +7,7 @@
 use rustc_hash::FxHashMap;
 
 use crate::real_time::Timeline;
-use crate::version_index::{Act, NONE, Scene, Txn};
-
-/// Why one vertex comes before another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[repr(u8)]
-pub(crate) enum Kind {
-    /// It overwrote what the other wrote.
-    Ww,
-    /// It read what the other wrote.
-    Wr,
-    /// It overwrote what the other read.
-    Rw,
-    /// The same client did the other one before.
-    Process,
-    /// From a helper: the second part of an `Rw`.
-    Helper,
-    /// As `Ww`, if no update was lost.
-    CursorWw,
-}
-
-impl Kind {
-    const ALL: [Kind; 6] = [
-        Kind::Ww,
-        Kind::Wr,
-        Kind::Rw,
-        Kind::Process,
-        Kind::Helper,
-        Kind::CursorWw,
-    ];
-
-    /// Its bit in a set of kinds.
-    pub(crate) const fn bit(self) -> u8 {
-        1 << self as u8
-    }
-
-    /// Does it say that the earlier one read what the later one overwrote?
-    pub(crate) fn is_anti(self) -> bool {
-        self == Kind::Rw
-    }
-}
+use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 
 /// The dependencies, by where they begin.
 pub(crate) struct Graph {
@@ -64,8 +25,8 @@ impl Graph {
     /// So many transactions have numbers, with helpers beside them.
     pub(crate) const TXNS_MAX: usize = 1 << (u32::BITS - KIND_BITS - 2);
 
-    pub(crate) fn new(scene: &Scene<'_>) -> Graph {
-        let builder = Builder::new(scene);
+    pub(crate) fn new(index: &VersionIndex<'_>) -> Graph {
+        let builder = Builder::new(index);
         let mut first = vec![0_u32; builder.vertices as usize + 1];
         builder.each(&mut |from, _, _| first[from as usize + 1] += 1);
         for vertex in 1..first.len() {
@@ -81,10 +42,10 @@ impl Graph {
         first.rotate_right(1);
         first[0] = 0;
         Graph {
-            txns: scene.len() as u32,
+            txns: index.len() as u32,
             first,
             edges,
-            timeline: Timeline::new(scene.history),
+            timeline: Timeline::new(index.history),
         }
     }
 
@@ -94,24 +55,38 @@ impl Graph {
     }
 
     /// The edge of that number from a vertex.
-    pub(crate) fn edge(&self, from: u32, number: u32) -> Option<(u32, Kind)> {
+    pub(crate) fn edge(&self, from: u32, number: u32) -> Option<(u32, Dependency)> {
         let place = self.first[from as usize] + number;
         let is_there = place < self.first[from as usize + 1];
         is_there.then(|| {
             let edge = self.edges[place as usize];
-            let kind = Kind::ALL[(edge & ((1 << KIND_BITS) - 1)) as usize];
+            let kind = Dependency::ALL[(edge & ((1 << KIND_BITS) - 1)) as usize];
             (edge >> KIND_BITS, kind)
         })
     }
 
+    /// The transactions that overwrote what this one read, also by way of helpers. They may repeat.
+    pub(crate) fn overwriters(&self, reader: Txn) -> impl Iterator<Item = Txn> {
+        let anti = self.edges(reader).filter(|(_, kind)| kind.is_anti());
+        let mut open: Vec<u32> = anti.map(|(to, _)| to).collect();
+        std::iter::from_fn(move || {
+            loop {
+                match open.pop()? {
+                    writer if writer < self.txns => return Some(writer),
+                    helper => open.extend(self.edges(helper).map(|(to, _)| to)),
+                }
+            }
+        })
+    }
+
     /// All edges from a vertex.
-    pub(crate) fn edges(&self, from: u32) -> impl Iterator<Item = (u32, Kind)> {
+    pub(crate) fn edges(&self, from: u32) -> impl Iterator<Item = (u32, Dependency)> {
         (0..).map_while(move |number| self.edge(from, number))
     }
 }
 
 struct Builder<'s, 'a> {
-    scene: &'s Scene<'a>,
+    index: &'s VersionIndex<'a>,
     /// The first helper of each key that has any.
     helpers: Vec<u32>,
     vertices: u32,
@@ -120,10 +95,10 @@ struct Builder<'s, 'a> {
 }
 
 impl<'s, 'a> Builder<'s, 'a> {
-    fn new(scene: &'s Scene<'a>) -> Builder<'s, 'a> {
-        let mut vertices = scene.len() as u32;
-        let helpers = (0..scene.keys.len() as u32).map(|key| {
-            let loose = loose_count(scene, key);
+    fn new(index: &'s VersionIndex<'a>) -> Builder<'s, 'a> {
+        let mut vertices = index.len() as u32;
+        let helpers = (0..index.keys.len() as u32).map(|key| {
+            let loose = loose_count(index, key);
             let first = vertices;
             vertices += if loose > 1 { 2 * loose } else { 0 };
             first
@@ -131,65 +106,64 @@ impl<'s, 'a> Builder<'s, 'a> {
         Builder {
             helpers: helpers.collect(),
             vertices,
-            scene,
-            before: process_order(scene),
+            index,
+            before: process_order(index),
         }
     }
 
-    fn each(&self, add: &mut impl FnMut(u32, u32, Kind)) {
-        let scene = self.scene;
-        for key in 0..scene.keys.len() as u32 {
+    fn each(&self, add: &mut impl FnMut(u32, u32, Dependency)) {
+        let index = self.index;
+        for key in 0..index.keys.len() as u32 {
             self.versions(key, add);
         }
-        for txn in 0..scene.len() as Txn {
-            for &act in scene.acts_of(txn) {
-                if !act.is_write() {
-                    self.read(txn, act, add);
-                }
+        for txn in 0..index.len() as Txn {
+            for read in index.reads(txn) {
+                self.read(txn, read, add);
             }
             if self.before[txn as usize] != NONE {
-                add(self.before[txn as usize], txn, Kind::Process);
+                add(self.before[txn as usize], txn, Dependency::Process);
             }
         }
-        for &(first, second, kind) in &scene.extra {
+        for &(first, second, kind) in &index.extra {
             add(first, second, kind);
         }
     }
 
     /// The order of the versions of a key.
-    fn versions(&self, key: u32, add: &mut impl FnMut(u32, u32, Kind)) {
-        let scene = self.scene;
-        let ordered = scene.ordered[key as usize] as usize;
+    fn versions(&self, key: u32, add: &mut impl FnMut(u32, u32, Dependency)) {
+        let index = self.index;
+        let ordered = index.ordered[key as usize] as usize;
         let mut last = NONE;
-        for &writer in &scene.writers_of(key)[..ordered] {
+        for &writer in &index.writers_of(key)[..ordered] {
             if writer != NONE && writer != last {
                 if last != NONE {
-                    add(last, writer, Kind::Ww);
+                    add(last, writer, Dependency::Ww);
                 }
                 last = writer;
             }
         }
         if last != NONE {
-            for writer in scene.loose_writers(key).filter(|&writer| writer != last) {
-                add(last, writer, Kind::Ww);
+            for writer in index.loose_writers(key).filter(|&writer| writer != last) {
+                add(last, writer, Dependency::Ww);
             }
         }
-        let loose = loose_count(scene, key);
+        let loose = loose_count(index, key);
         if loose > 1 {
-            let versions = scene.writers_of(key)[ordered..].iter().zip(0..);
+            let versions = index.writers_of(key)[ordered..].iter().zip(0..);
             for (&writer, place) in versions {
                 for helper in [self.onwards(key, place), self.up_to(key, place)] {
                     if writer != NONE {
-                        add(helper, writer, Kind::Helper);
+                        add(helper, writer, Dependency::Helper);
                     }
                 }
                 if place > 0 {
+                    let previous = self.onwards(key, place - 1);
+                    add(previous, self.onwards(key, place), Dependency::Helper);
                     add(
-                        self.onwards(key, place - 1),
-                        self.onwards(key, place),
-                        Kind::Helper,
+                        self.up_to(key, place),
+                        self.up_to(key, place - 1),
+                        Dependency::Helper,
                     );
-                    add(self.up_to(key, place), self.up_to(key, place - 1), Kind::Helper);
                 }
             }
         }
@@ -202,75 +176,71 @@ impl<'s, 'a> Builder<'s, 'a> {
 
     /// The helper before all loose versions up to a place.
     fn up_to(&self, key: u32, place: u32) -> u32 {
-        self.helpers[key as usize] + loose_count(self.scene, key) + place
+        self.helpers[key as usize] + loose_count(self.index, key) + place
     }
 
     fn writes(&self, txn: Txn, key: u32) -> bool {
-        let mut acts = self.scene.acts_of(txn).iter();
-        acts.any(|act| act.is_write() && act.key() == key && act.at != NONE)
+        self.index
+            .writes(txn)
+            .any(|access| access.key() == key && access.at != NONE)
     }
 
-    fn read(&self, reader: Txn, read: Act, add: &mut impl FnMut(u32, u32, Kind)) {
-        let (scene, key) = (self.scene, read.key());
-        let writers = scene.writers_of(key);
-        if let Some(&writer) = read
-            .at
-            .checked_sub(1)
-            .and_then(|place| writers.get(place as usize))
-            && writer != NONE
-            && writer != reader
-        {
-            add(writer, reader, Kind::Wr);
+    fn read(&self, reader: Txn, read: Access, add: &mut impl FnMut(u32, u32, Dependency)) {
+        let (index, key) = (self.index, read.key());
+        if let Some(writer) = index.source(read).filter(|&writer| writer != reader) {
+            add(writer, reader, Dependency::Wr);
         }
-        let ordered = scene.ordered[key as usize];
+        let ordered = index.ordered[key as usize];
         if read.at > ordered {
             return;
         }
-        if let Some(writer) = scene.next_writer(key, read.at) {
+        if let Some(writer) = index.next_writer(key, read.at) {
             if writer != reader {
-                add(reader, writer, Kind::Rw);
+                add(reader, writer, Dependency::Rw);
                 // Nobody may write between its read and its own write.
                 if self.writes(reader, key) {
-                    add(reader, writer, Kind::CursorWw);
+                    add(reader, writer, Dependency::CursorWw);
                 }
             }
             return;
         }
-        let loose = loose_count(scene, key);
+        let loose = loose_count(index, key);
         if loose < 2 {
-            for writer in scene.loose_writers(key).filter(|&writer| writer != reader) {
-                add(reader, writer, Kind::Rw);
+            for writer in index.loose_writers(key).filter(|&writer| writer != reader) {
+                add(reader, writer, Dependency::Rw);
             }
             return;
         }
-        let acts = scene.acts_of(reader).iter();
-        let mine = acts
-            .filter(|act| act.is_write() && act.key() == key && act.at != NONE && act.at >= ordered)
-            .map(|act| act.at - ordered);
+        let accesses = index.accesses_of(reader).iter();
+        let mine = accesses
+            .filter(|access| {
+                access.is_write() && access.key() == key && access.at != NONE && access.at >= ordered
+            })
+            .map(|access| access.at - ordered);
         match (mine.clone().min(), mine.max()) {
             (Some(least), Some(greatest)) => {
                 if least > 0 {
-                    add(reader, self.up_to(key, least - 1), Kind::Rw);
+                    add(reader, self.up_to(key, least - 1), Dependency::Rw);
                 }
                 if greatest + 1 < loose {
-                    add(reader, self.onwards(key, greatest + 1), Kind::Rw);
+                    add(reader, self.onwards(key, greatest + 1), Dependency::Rw);
                 }
             }
-            _ => add(reader, self.onwards(key, 0), Kind::Rw),
+            _ => add(reader, self.onwards(key, 0), Dependency::Rw),
         }
     }
 }
 
 /// How many versions of a key came after the others in an unknown order.
-fn loose_count(scene: &Scene<'_>, key: u32) -> u32 {
-    scene.writers_of(key).len() as u32 - scene.ordered[key as usize]
+fn loose_count(index: &VersionIndex<'_>, key: u32) -> u32 {
+    index.writers_of(key).len() as u32 - index.ordered[key as usize]
 }
 
 /// What the client of each transaction had done directly before. What ended in an unknown outcome may take effect at any
 /// later time, so nothing comes after it.
-fn process_order(scene: &Scene<'_>) -> Vec<Txn> {
+fn process_order(index: &VersionIndex<'_>) -> Vec<Txn> {
     let mut last: FxHashMap<u64, Txn> = FxHashMap::default();
-    let operations = scene.history.operations().zip(0..);
+    let operations = index.history.operations().zip(0..);
     operations
         .map(|(operation, txn)| match operation.outcome {
             partita_history::Outcome::Ok => last.insert(operation.process, txn).unwrap_or(NONE),

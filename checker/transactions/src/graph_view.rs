@@ -1,8 +1,8 @@
 //! What of the graph counts for a level, and whether that has cycles.
 
-use crate::graph::{Graph, Kind};
+use crate::graph::Graph;
 use crate::real_time::After;
-use crate::version_index::Txn;
+use crate::version_index::{Dependency, Txn};
 
 /// A cursor that is past all successors.
 const DONE: u32 = u32::MAX;
@@ -64,13 +64,17 @@ impl View<'_> {
         }
     }
 
-    /// The transactions that vertices belong to, in ascending order.
-    pub(crate) fn txns(&self, vertices: &[u32]) -> Vec<Txn> {
-        let txn = |&number: &u32| match self.vertex(number) {
+    /// The transaction that a vertex belongs to, unless it is a helper or a barrier.
+    pub(crate) fn txn(&self, number: u32) -> Option<Txn> {
+        match self.vertex(number) {
             Vertex::Txn(txn) | Vertex::Commit(txn) => Some(txn),
             _ => None,
-        };
-        let mut txns: Vec<Txn> = vertices.iter().filter_map(txn).collect();
+        }
+    }
+
+    /// The transactions that vertices belong to, in ascending order.
+    pub(crate) fn txns(&self, vertices: &[u32]) -> Vec<Txn> {
+        let mut txns: Vec<Txn> = vertices.iter().filter_map(|&number| self.txn(number)).collect();
         txns.sort_unstable();
         txns.dedup();
         txns
@@ -113,7 +117,7 @@ impl View<'_> {
     }
 
     /// Where an edge leads in this view, if it counts.
-    fn leads(&self, from: Vertex, to: u32, kind: Kind) -> Option<u32> {
+    fn leads(&self, from: Vertex, to: u32, kind: Dependency) -> Option<u32> {
         if self.kinds & kind.bit() == 0 {
             return None;
         }
@@ -140,7 +144,7 @@ impl View<'_> {
     }
 
     /// The edge between two vertices that follow each other, if it is one between transactions or to a helper.
-    pub(crate) fn kind(&self, from: u32, to: u32) -> Option<Kind> {
+    pub(crate) fn kind(&self, from: u32, to: u32) -> Option<Dependency> {
         let vertex = self.vertex(from);
         let (Vertex::Txn(own) | Vertex::Helper(own) | Vertex::Commit(own)) = vertex else {
             return None;

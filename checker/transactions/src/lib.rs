@@ -78,9 +78,9 @@ pub fn check(
     options: &Options,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<Report, InputError> {
-    let scene = match options.objects {
+    let index = match options.objects {
         Objects::Lists => lists::scan(history, &options.initial)?,
         Objects::Registers => registers::scan(history, options)?,
     };
-    Ok(check_levels::judge(scene, options, stop))
+    Ok(check_levels::check(index, options, stop))
 }

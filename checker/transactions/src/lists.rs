@@ -9,11 +9,10 @@ mod versions;
 use partita_history::{History, Outcome, Value};
 use rustc_hash::FxHashMap;
 
-use crate::graph::Graph;
-use crate::micro_ops::{Micro, elements, items, micro};
-use crate::version_index::{Act, NONE, Scene, Txn};
+use crate::micro_ops::{MicroOp, elements, items, micro};
+use crate::version_index::{Access, NONE, Txn, VersionIndex};
 use crate::{AnomalyKind, Initial, InputError, Objects};
-use internal_consistency::Own;
+use internal_consistency::TxnState;
 
 /// The longest read of a key, and how far the others agree with it.
 #[derive(Clone, Copy)]
@@ -67,32 +66,28 @@ fn first_difference(a: &[Value], b: &[Value]) -> Option<usize> {
 ///
 /// # Errors
 /// If an operation is no such transaction, or an element was appended to a key twice.
-pub(crate) fn scan<'a>(history: &'a History, initial: &Initial) -> Result<Scene<'a>, InputError> {
-    let mut scene = Scene::new(history, Objects::Lists);
+pub(crate) fn scan<'a>(history: &'a History, initial: &Initial) -> Result<VersionIndex<'a>, InputError> {
+    let mut index = VersionIndex::new(history, Objects::Lists);
     let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
     let mut longest: Vec<Longest<'_>> = Vec::new();
-    let mut own = Own::default();
+    let mut own = TxnState::default();
     let mut doubled = versions::Doubled::default();
     for (id, operation) in history.operations().enumerate() {
-        if id >= Graph::TXNS_MAX {
-            let message = format!("more than {id} transactions can't be judged together");
-            return Err(InputError::new(id, &operation, message));
-        }
-        scene.first_act.push(scene.acts.len() as u32);
+        index.first_access.push(index.accesses.len() as u32);
         own.begin();
         for (place, item) in items(id, &operation)?.iter().enumerate() {
             let step = micro(id, &operation, item, Objects::Lists)?;
             let key = *numbers.entry(step.key()).or_insert_with(|| {
-                scene.keys.push(step.key());
+                index.keys.push(step.key());
                 longest.push(Longest::NOTHING);
                 longest.len() as u32 - 1
             });
             match step {
-                Micro::Write(_, element) => {
+                MicroOp::Write(_, element) => {
                     own.append(key, element);
-                    scene.acts.push(Act::write(key, place as u32));
+                    index.accesses.push(Access::write(key, place as u32));
                 }
-                Micro::Read(name, value) if operation.outcome == Outcome::Ok => {
+                MicroOp::Read(name, value) if operation.outcome == Outcome::Ok => {
                     let Some(read) = elements(value) else {
                         let message = format!("it read {name} = {value}, and a list was expected");
                         return Err(InputError::new(id, &operation, message));
@@ -104,22 +99,22 @@ pub(crate) fn scan<'a>(history: &'a History, initial: &Initial) -> Result<Scene<
                     let seen = own.read(key, read, fits);
                     if let Some(expected) = seen.contradiction {
                         let txn = id as Txn;
-                        scene.findings.add(AnomalyKind::Internal, name, &[txn], || {
+                        index.findings.add(AnomalyKind::Internal, name, &[txn], || {
                             expected.story(history, txn, name, read)
                         });
                     }
                     if let Some(length) = seen.external {
-                        scene.acts.push(Act::read(key, length));
+                        index.accesses.push(Access::read(key, length));
                     }
                 }
-                Micro::Read(..) => {}
+                MicroOp::Read(..) => {}
             }
         }
     }
-    scene.first_act.push(scene.acts.len() as u32);
+    index.first_access.push(index.accesses.len() as u32);
     drop(numbers);
-    versions::order_versions(&mut scene, &longest, &doubled, initial)?;
-    Ok(scene)
+    versions::order_versions(&mut index, &longest, &doubled, initial)?;
+    Ok(index)
 }
 
 /// The place of the first element that is in a list twice, and counts.

@@ -2,20 +2,21 @@
 
 use partita_history::{OpId, Operation, Outcome, Value};
 
+use crate::graph::Graph;
 use crate::{InputError, Objects};
 
 /// One step of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Micro<'a> {
+pub(crate) enum MicroOp<'a> {
     /// It read a key, and found this.
     Read(&'a Value, &'a Value),
     /// It appended an element to a list, or wrote a register.
     Write(&'a Value, &'a Value),
 }
 
-impl<'a> Micro<'a> {
+impl<'a> MicroOp<'a> {
     /// Reads `["append", "x", 1]`.
-    fn parse(item: &'a Value, objects: Objects) -> Result<Micro<'a>, String> {
+    fn parse(item: &'a Value, objects: Objects) -> Result<MicroOp<'a>, String> {
         let parts = match item {
             Value::List(parts) => parts.as_slice(),
             _ => &[],
@@ -32,8 +33,10 @@ impl<'a> Micro<'a> {
             }
         };
         match (f.as_str(), objects) {
-            ("r" | "read", _) => Ok(Micro::Read(key, value)),
-            ("append", Objects::Lists) | ("w" | "write", Objects::Registers) => Ok(Micro::Write(key, value)),
+            ("r" | "read", _) => Ok(MicroOp::Read(key, value)),
+            ("append", Objects::Lists) | ("w" | "write", Objects::Registers) => {
+                Ok(MicroOp::Write(key, value))
+            }
             ("append", Objects::Registers) => Err(format!(
                 "`{item}` appends to a list, and the history is judged as one of registers; choose lists"
             )),
@@ -50,7 +53,7 @@ impl<'a> Micro<'a> {
     /// The key that it is about.
     pub(crate) fn key(self) -> &'a Value {
         match self {
-            Micro::Read(key, _) | Micro::Write(key, _) => key,
+            MicroOp::Read(key, _) | MicroOp::Write(key, _) => key,
         }
     }
 }
@@ -65,9 +68,12 @@ fn example(objects: Objects) -> &'static str {
 /// The parts of a transaction, as far as they are known: of one that completed with what it read, of others as invoked.
 ///
 /// # Errors
-/// If the operation is no transaction.
+/// If the operation is not a transaction, or is one too many.
 pub(crate) fn items<'a>(id: OpId, operation: &Operation<'a>) -> Result<&'a [Value], InputError> {
     let wrong = |message: String| Err(InputError::new(id, operation, message));
+    if id >= Graph::TXNS_MAX {
+        return wrong(format!("more than {id} transactions can't be judged together"));
+    }
     if operation.f != "txn" {
         return wrong("expected the function `txn`".to_owned());
     }
@@ -86,11 +92,11 @@ pub(crate) fn items<'a>(id: OpId, operation: &Operation<'a>) -> Result<&'a [Valu
         return Ok(asked);
     }
     match operation.output {
-        Value::List(told) if told.len() == asked.len() => Ok(told),
-        Value::List(told) => wrong(format!(
+        Value::List(completed) if completed.len() == asked.len() => Ok(completed),
+        Value::List(completed) => wrong(format!(
             "it was invoked with {} micro-operations and completed with {}",
             asked.len(),
-            told.len()
+            completed.len()
         )),
         other => wrong(format!(
             "expected the same list of micro-operations with what was read, found {}",
@@ -108,8 +114,8 @@ pub(crate) fn micro<'a>(
     operation: &Operation<'a>,
     item: &'a Value,
     objects: Objects,
-) -> Result<Micro<'a>, InputError> {
-    Micro::parse(item, objects).map_err(|message| InputError::new(id, operation, message))
+) -> Result<MicroOp<'a>, InputError> {
+    MicroOp::parse(item, objects).map_err(|message| InputError::new(id, operation, message))
 }
 
 /// The elements of a list that was read; none if it is no list.
@@ -125,7 +131,7 @@ pub(crate) fn elements(value: &Value) -> Option<&[Value]> {
 pub(crate) fn micros<'a>(
     operation: &Operation<'a>,
     objects: Objects,
-) -> impl DoubleEndedIterator<Item = Micro<'a>> + use<'a> {
+) -> impl DoubleEndedIterator<Item = MicroOp<'a>> + use<'a> {
     let value = match operation.outcome {
         Outcome::Ok => operation.output,
         _ => operation.input,
@@ -136,5 +142,5 @@ pub(crate) fn micros<'a>(
     };
     items
         .iter()
-        .filter_map(move |item| Micro::parse(item, objects).ok())
+        .filter_map(move |item| MicroOp::parse(item, objects).ok())
 }

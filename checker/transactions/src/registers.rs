@@ -8,9 +8,9 @@ use partita_history::{History, OpId, Outcome, Value};
 use rustc_hash::FxHashMap;
 
 use crate::findings::Findings;
-use crate::graph::{Graph, Kind};
-use crate::micro_ops::{Micro, items, micro};
-use crate::version_index::{Act, NONE, Scene, Txn};
+
+use crate::micro_ops::{MicroOp, items, micro};
+use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 use crate::{AnomalyKind, InputError, Objects, Options, display};
 
 /// Who wrote a value.
@@ -25,7 +25,7 @@ struct Write {
 
 /// What a key held before the first transaction.
 #[derive(Clone, Copy)]
-enum Before<'v> {
+enum InitialValue<'v> {
     /// Somebody knows.
     Known(&'v Value),
     /// All reads agree on this value that nobody wrote; on nothing, if there is none.
@@ -34,13 +34,13 @@ enum Before<'v> {
     Contradicted,
 }
 
-impl Before<'_> {
+impl InitialValue<'_> {
     /// Can it have been this value, which nobody wrote?
     fn can_be(self, value: &Value) -> bool {
         match self {
-            Before::Known(held) => held == value,
-            Before::Agreed(_) => true,
-            Before::Contradicted => value.is_null(),
+            InitialValue::Known(held) => held == value,
+            InitialValue::Agreed(_) => true,
+            InitialValue::Contradicted => value.is_null(),
         }
     }
 }
@@ -49,26 +49,22 @@ impl Before<'_> {
 ///
 /// # Errors
 /// If an operation is no such transaction, or a value was written to a key twice.
-pub(crate) fn scan<'a>(history: &'a History, options: &Options) -> Result<Scene<'a>, InputError> {
-    let mut scene = Scene::new(history, Objects::Registers);
+pub(crate) fn scan<'a>(history: &'a History, options: &Options) -> Result<VersionIndex<'a>, InputError> {
+    let mut index = VersionIndex::new(history, Objects::Registers);
     let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
     let mut writes: Vec<FxHashMap<&Value, Write>> = Vec::new();
     // Who wrote each version, and what.
     let mut versions: Vec<Vec<(Txn, &Value)>> = Vec::new();
     for (id, operation) in history.operations().enumerate() {
-        if id >= Graph::TXNS_MAX {
-            let message = format!("more than {id} transactions can't be judged together");
-            return Err(InputError::new(id, &operation, message));
-        }
         for item in items(id, &operation)? {
             let step = micro(id, &operation, item, Objects::Registers)?;
             let key = *numbers.entry(step.key()).or_insert_with(|| {
-                scene.keys.push(step.key());
+                index.keys.push(step.key());
                 writes.push(FxHashMap::default());
                 versions.push(Vec::new());
                 versions.len() as u32 - 1
             });
-            if let Micro::Write(name, value) = step {
+            if let MicroOp::Write(name, value) = step {
                 let written = (&mut writes[key as usize], &mut versions[key as usize]);
                 let is_failed = operation.outcome == Outcome::Fail;
                 if options.initial.of(name) == Some(value) && !value.is_null() {
@@ -92,36 +88,36 @@ pub(crate) fn scan<'a>(history: &'a History, options: &Options) -> Result<Scene<
         before: before(history, &numbers, &writes, options),
         writes: &writes,
         numbers: &numbers,
-        keys: &scene.keys,
+        keys: &index.keys,
         findings: Findings::default(),
         is_seen: &mut is_seen,
     };
     for txn in 0..history.len() as Txn {
-        scene.first_act.push(scene.acts.len() as u32);
-        reader.acts(history, txn, &mut scene.acts);
+        index.first_access.push(index.accesses.len() as u32);
+        reader.accesses(history, txn, &mut index.accesses);
     }
-    scene.first_act.push(scene.acts.len() as u32);
+    index.first_access.push(index.accesses.len() as u32);
     for (key, before) in reader.before.iter().enumerate() {
-        if let Before::Agreed(Some(value)) = before {
-            let name = scene.keys[key];
+        if let InitialValue::Agreed(Some(value)) = before {
+            let name = index.keys[key];
             let note = format!(
                 "{name} is taken to have been {value} before the first transaction: nobody wrote that."
             );
-            scene.notes.push(note);
+            index.notes.push(note);
         }
     }
-    scene.findings = reader.findings;
+    index.findings = reader.findings;
     for versions in versions {
-        scene
+        index
             .writers
             .extend(versions.into_iter().map(|(writer, _)| writer));
-        scene.first_version.push(scene.writers.len() as u32);
-        scene.ordered.push(0);
+        index.first_version.push(index.writers.len() as u32);
+        index.ordered.push(0);
     }
-    scene.forget_unseen(&is_seen);
-    first_updates(&mut scene);
-    assumed_order::add(&mut scene, &options.sources);
-    Ok(scene)
+    index.forget_unseen(&is_seen);
+    first_updates(&mut index);
+    assumed_order::add(&mut index, &options.sources);
+    Ok(index)
 }
 
 /// Notes who wrote a value.
@@ -175,12 +171,12 @@ fn before<'v>(
     numbers: &FxHashMap<&Value, u32>,
     writes: &[FxHashMap<&Value, Write>],
     options: &'v Options,
-) -> Vec<Before<'v>> {
+) -> Vec<InitialValue<'v>> {
     let mut unwritten = vec![None; writes.len()];
     let mut is_contradicted = vec![false; writes.len()];
     for operation in history.operations().filter(|it| it.outcome == Outcome::Ok) {
         for step in crate::micro_ops::micros(&operation, Objects::Registers) {
-            let Micro::Read(name, value) = step else {
+            let MicroOp::Read(name, value) = step else {
                 continue;
             };
             let key = numbers[name] as usize;
@@ -192,24 +188,24 @@ fn before<'v>(
             unwritten[key].get_or_insert(value);
         }
     }
-    let mut before: Vec<Before<'_>> = unwritten
+    let mut before: Vec<InitialValue<'_>> = unwritten
         .into_iter()
         .zip(is_contradicted)
         .map(|(value, is_contradicted)| match is_contradicted {
-            true => Before::Contradicted,
-            false => Before::Agreed(value.flatten()),
+            true => InitialValue::Contradicted,
+            false => InitialValue::Agreed(value.flatten()),
         })
         .collect();
     for (name, &key) in numbers {
         if let Some(value) = options.initial.of(name) {
-            before[key as usize] = Before::Known(value);
+            before[key as usize] = InitialValue::Known(value);
         }
     }
     before
 }
 
 struct Reader<'r, 'a> {
-    before: Vec<Before<'r>>,
+    before: Vec<InitialValue<'r>>,
     numbers: &'r FxHashMap<&'a Value, u32>,
     keys: &'r [&'a Value],
     writes: &'r [FxHashMap<&'a Value, Write>],
@@ -219,7 +215,7 @@ struct Reader<'r, 'a> {
 
 impl<'a> Reader<'_, 'a> {
     /// What a transaction saw and did.
-    fn acts(&mut self, history: &'a History, txn: Txn, acts: &mut Vec<Act>) {
+    fn accesses(&mut self, history: &'a History, txn: Txn, accesses: &mut Vec<Access>) {
         let operation = history.operation(txn as OpId);
         if operation.outcome == Outcome::Fail {
             return;
@@ -231,17 +227,17 @@ impl<'a> Reader<'_, 'a> {
             let (name, key) = (step.key(), self.numbers[step.key()]);
             let before = known.iter().rposition(|(other, ..)| *other == name);
             match step {
-                Micro::Write(_, value) => {
+                MicroOp::Write(_, value) => {
                     let Some(write) = self.writes[key as usize].get(value) else {
                         continue;
                     };
                     known.push((name, value, true));
                     if !write.is_inner {
-                        acts.push(Act::write(key, write.version));
+                        accesses.push(Access::write(key, write.version));
                     }
                 }
-                Micro::Read(..) if operation.outcome != Outcome::Ok => {}
-                Micro::Read(_, value) => {
+                MicroOp::Read(..) if operation.outcome != Outcome::Ok => {}
+                MicroOp::Read(_, value) => {
                     if let Some(before) = before {
                         let (_, expected, is_own) = known[before];
                         if value == expected && is_own {
@@ -258,7 +254,7 @@ impl<'a> Reader<'_, 'a> {
                     } else {
                         known.push((name, value, false));
                     }
-                    self.read(history, txn, key, value, &mut known, acts);
+                    self.read(history, txn, key, value, &mut known, accesses);
                 }
             }
         }
@@ -272,18 +268,18 @@ impl<'a> Reader<'_, 'a> {
         key: u32,
         value: &'a Value,
         known: &mut [(&'a Value, &'a Value, bool)],
-        acts: &mut Vec<Act>,
+        accesses: &mut Vec<Access>,
     ) {
         let name = self.keys[key as usize];
         let who = || display::name_and_client(history, txn);
         let Some(&write) = self.writes[key as usize].get(value) else {
             let before = self.before[key as usize];
             if before.can_be(value) {
-                acts.push(Act::read(key, 0));
+                accesses.push(Access::read(key, 0));
             } else {
                 self.findings.add(AnomalyKind::ReadFromNowhere, name, &[txn], || {
                     let held = match before {
-                        Before::Known(held) => format!(" Before the first transaction it was {held}."),
+                        InitialValue::Known(held) => format!(" Before the first transaction it was {held}."),
                         _ => String::new(),
                     };
                     format!("{} read {name} = {value}, which nobody had written.{held}", who())
@@ -322,20 +318,26 @@ impl<'a> Reader<'_, 'a> {
                 )
             });
         }
-        acts.push(Act::read(key, write.version + 1));
+        accesses.push(Access::read(key, write.version + 1));
     }
 }
 
 /// Looks for several transactions that read one version and changed it. Who changed the first version came before all
 /// other writers.
-fn first_updates(scene: &mut Scene<'_>) {
+fn first_updates(index: &mut VersionIndex<'_>) {
     let mut updates: FxHashMap<(u32, u32), Txn> = FxHashMap::default();
     let mut firsts = Vec::new();
-    for txn in 0..scene.len() as Txn {
-        let acts = scene.acts_of(txn).to_vec();
-        for (at, read) in acts.iter().enumerate().filter(|(_, act)| !act.is_write()) {
-            let is_update = acts.iter().any(|act| act.is_write() && act.key() == read.key());
-            if !is_update || acts[..at].contains(read) {
+    for txn in 0..index.len() as Txn {
+        let accesses = index.accesses_of(txn).to_vec();
+        for (at, read) in accesses
+            .iter()
+            .enumerate()
+            .filter(|(_, access)| !access.is_write())
+        {
+            let is_update = accesses
+                .iter()
+                .any(|access| access.is_write() && access.key() == read.key());
+            if !is_update || accesses[..at].contains(read) {
                 continue;
             }
             let first = *updates.entry((read.key(), read.at)).or_insert(txn);
@@ -345,9 +347,9 @@ fn first_updates(scene: &mut Scene<'_>) {
                 }
                 continue;
             }
-            let (name, history) = (scene.keys[read.key() as usize], scene.history);
-            let found = crate::explain_edge::found(scene, txn, *read);
-            scene.findings.add(AnomalyKind::LostUpdate, name, &[first, txn], || {
+            let (name, history) = (index.keys[read.key() as usize], index.history);
+            let found = crate::explain_edge::found(index, txn, *read);
+            index.findings.add(AnomalyKind::LostUpdate, name, &[first, txn], || {
                 format!(
                     "{} and {} both read {found} and then changed {name}, so one of them did not see the other's change.",
                     display::name_and_client(history, first),
@@ -357,11 +359,13 @@ fn first_updates(scene: &mut Scene<'_>) {
         }
     }
     for (key, first) in firsts {
-        let others: Vec<Txn> = scene
+        let others: Vec<Txn> = index
             .loose_writers(key)
             .filter(|&writer| writer != first)
             .collect();
-        let later = others.into_iter().map(|writer| (first, writer, Kind::CursorWw));
-        scene.extra.extend(later);
+        let later = others
+            .into_iter()
+            .map(|writer| (first, writer, Dependency::CursorWw));
+        index.extra.extend(later);
     }
 }

@@ -4,7 +4,6 @@ use partita_history::{History, OpId, Outcome, Value};
 
 use crate::Objects;
 use crate::findings::Findings;
-use crate::graph::Kind;
 
 /// A transaction, by its number in the history.
 pub(crate) type Txn = u32;
@@ -16,7 +15,7 @@ const WRITE: u32 = 1 << 31;
 
 /// What a transaction did with a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Act {
+pub(crate) struct Access {
     /// The key's number, and whether this is a write.
     key: u32,
     /// Of a write, the number of its version among those of the key. Of a read, the number of the version that it found,
@@ -24,13 +23,13 @@ pub(crate) struct Act {
     pub(crate) at: u32,
 }
 
-impl Act {
-    pub(crate) fn read(key: u32, at: u32) -> Act {
-        Act { key, at }
+impl Access {
+    pub(crate) fn read(key: u32, at: u32) -> Access {
+        Access { key, at }
     }
 
-    pub(crate) fn write(key: u32, at: u32) -> Act {
-        Act { key: key | WRITE, at }
+    pub(crate) fn write(key: u32, at: u32) -> Access {
+        Access { key: key | WRITE, at }
     }
 
     pub(crate) fn key(self) -> u32 {
@@ -42,18 +41,57 @@ impl Act {
     }
 }
 
+/// Why one vertex comes before another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(u8)]
+pub(crate) enum Dependency {
+    /// It overwrote what the other wrote.
+    Ww,
+    /// It read what the other wrote.
+    Wr,
+    /// It overwrote what the other read.
+    Rw,
+    /// The same client did the other one before.
+    Process,
+    /// From a helper: the second part of an `Rw`.
+    Helper,
+    /// As `Ww`, if no update was lost.
+    CursorWw,
+}
+
+impl Dependency {
+    pub(crate) const ALL: [Dependency; 6] = [
+        Dependency::Ww,
+        Dependency::Wr,
+        Dependency::Rw,
+        Dependency::Process,
+        Dependency::Helper,
+        Dependency::CursorWw,
+    ];
+
+    /// Its bit in a set of kinds.
+    pub(crate) const fn bit(self) -> u8 {
+        1 << self as u8
+    }
+
+    /// Does it say that the earlier one read what the later one overwrote?
+    pub(crate) fn is_anti(self) -> bool {
+        self == Dependency::Rw
+    }
+}
+
 /// All transactions, and who wrote which version of which key.
 ///
-/// The versions of a key have numbers. The first [`Scene::ordered`] of them came one after the other in this order; the
+/// The versions of a key have numbers. The first [`VersionIndex::ordered`] of them came one after the other in this order; the
 /// rest came after those, in an order that nobody saw.
-pub(crate) struct Scene<'a> {
+pub(crate) struct VersionIndex<'a> {
     pub(crate) history: &'a History,
     pub(crate) objects: Objects,
     pub(crate) keys: Vec<&'a Value>,
     /// What transactions saw and did, one transaction after the other. Reads of what they wrote themselves are left out.
-    pub(crate) acts: Vec<Act>,
+    pub(crate) accesses: Vec<Access>,
     /// Where the acts of each transaction begin; and where the last ones end.
-    pub(crate) first_act: Vec<u32>,
+    pub(crate) first_access: Vec<u32>,
     /// Who wrote each version, one key after the other. [`NONE`] for versions that should not exist.
     pub(crate) writers: Vec<Txn>,
     /// Where the versions of each key begin; and where the last ones end.
@@ -61,20 +99,20 @@ pub(crate) struct Scene<'a> {
     /// How many versions of each key are in a known order.
     pub(crate) ordered: Vec<u32>,
     /// What else is known of the order of two transactions that wrote one key.
-    pub(crate) extra: Vec<(Txn, Txn, Kind)>,
+    pub(crate) extra: Vec<(Txn, Txn, Dependency)>,
     pub(crate) findings: Findings,
     pub(crate) notes: Vec<String>,
 }
 
-impl<'a> Scene<'a> {
+impl<'a> VersionIndex<'a> {
     /// Nothing happened yet.
-    pub(crate) fn new(history: &'a History, objects: Objects) -> Scene<'a> {
-        Scene {
+    pub(crate) fn new(history: &'a History, objects: Objects) -> VersionIndex<'a> {
+        VersionIndex {
             history,
             objects,
             keys: Vec::new(),
-            acts: Vec::with_capacity(history.len()),
-            first_act: Vec::with_capacity(history.len() + 1),
+            accesses: Vec::with_capacity(history.len()),
+            first_access: Vec::with_capacity(history.len() + 1),
             writers: Vec::new(),
             first_version: vec![0],
             ordered: Vec::new(),
@@ -91,30 +129,31 @@ impl<'a> Scene<'a> {
             if is_seen[txn as usize] || self.history.operation(txn as OpId).outcome != Outcome::Info {
                 continue;
             }
-            for act in self.first_act[txn as usize]..self.first_act[txn as usize + 1] {
-                let act = &mut self.acts[act as usize];
-                if act.is_write() && act.at != NONE {
-                    self.writers[(self.first_version[act.key() as usize] + act.at) as usize] = NONE;
-                    act.at = NONE;
+            for access in self.first_access[txn as usize]..self.first_access[txn as usize + 1] {
+                let access = &mut self.accesses[access as usize];
+                if access.is_write() && access.at != NONE {
+                    self.writers[(self.first_version[access.key() as usize] + access.at) as usize] = NONE;
+                    access.at = NONE;
                 }
             }
         }
-        let is_there = |txn: Txn| is_seen[txn as usize] || history_is_ok(self.history, txn);
+        let is_there =
+            |txn: Txn| is_seen[txn as usize] || self.history.operation(txn as OpId).outcome == Outcome::Ok;
         self.extra
             .retain(|&(first, second, _)| is_there(first) && is_there(second));
     }
 
     /// The same, with all versions in an order, of which `rank` is the lesser the earlier a transaction comes.
-    pub(crate) fn in_order(&self, rank: &dyn Fn(u32, Txn) -> u64) -> Scene<'a> {
-        let mut decided = Scene {
+    pub(crate) fn in_order(&self, rank: &dyn Fn(u32, Txn) -> u64) -> VersionIndex<'a> {
+        let mut decided = VersionIndex {
             keys: self.keys.clone(),
-            acts: self.acts.clone(),
-            first_act: self.first_act.clone(),
+            accesses: self.accesses.clone(),
+            first_access: self.first_access.clone(),
             writers: self.writers.clone(),
             first_version: self.first_version.clone(),
             ordered: self.ordered.clone(),
             extra: self.extra.clone(),
-            ..Scene::new(self.history, self.objects)
+            ..VersionIndex::new(self.history, self.objects)
         };
         // Where each loose version went.
         let mut places: Vec<u32> = (0..self.writers.len() as u32).collect();
@@ -133,21 +172,41 @@ impl<'a> Scene<'a> {
             }
             decided.ordered[key] = self.first_version[key + 1] - self.first_version[key];
         }
-        for act in &mut decided.acts {
-            let first = self.first_version[act.key() as usize];
-            if act.is_write() && act.at != NONE {
-                act.at = places[(first + act.at) as usize] - first;
-            } else if !act.is_write() && act.at > 0 {
-                act.at = places[(first + act.at - 1) as usize] - first + 1;
+        for access in &mut decided.accesses {
+            let first = self.first_version[access.key() as usize];
+            if access.is_write() && access.at != NONE {
+                access.at = places[(first + access.at) as usize] - first;
+            } else if !access.is_write() && access.at > 0 {
+                access.at = places[(first + access.at - 1) as usize] - first + 1;
             }
         }
         decided
     }
 
     /// What a transaction did.
-    pub(crate) fn acts_of(&self, txn: Txn) -> &[Act] {
+    pub(crate) fn accesses_of(&self, txn: Txn) -> &[Access] {
         let txn = txn as usize;
-        &self.acts[self.first_act[txn] as usize..self.first_act[txn + 1] as usize]
+        &self.accesses[self.first_access[txn] as usize..self.first_access[txn + 1] as usize]
+    }
+
+    pub(crate) fn reads(&self, txn: Txn) -> impl Iterator<Item = Access> {
+        self.accesses_of(txn)
+            .iter()
+            .copied()
+            .filter(|access| !access.is_write())
+    }
+
+    pub(crate) fn writes(&self, txn: Txn) -> impl Iterator<Item = Access> {
+        self.accesses_of(txn)
+            .iter()
+            .copied()
+            .filter(|access| access.is_write())
+    }
+
+    /// The transaction that wrote the version that a read found.
+    pub(crate) fn source(&self, read: Access) -> Option<Txn> {
+        let writer = self.writers_of(read.key()).get(read.at.checked_sub(1)? as usize);
+        writer.copied().filter(|&writer| writer != NONE)
     }
 
     /// Who wrote the versions of a key.
@@ -184,8 +243,4 @@ impl<'a> Scene<'a> {
     pub(crate) fn is_failed(&self, txn: Txn) -> bool {
         self.history.operation(txn as OpId).outcome == Outcome::Fail
     }
-}
-
-fn history_is_ok(history: &History, txn: Txn) -> bool {
-    history.operation(txn as OpId).outcome == Outcome::Ok
 }

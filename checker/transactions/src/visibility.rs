@@ -9,17 +9,17 @@ use std::collections::VecDeque;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::version_index::{Act, NONE, Scene, Txn};
+use crate::version_index::{Access, Txn, VersionIndex};
 
 /// Which writes a transaction has to see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Duty {
+pub(crate) enum VisibilityRule {
     /// All of who it has read from, in what it reads from then on.
-    FromThenOn,
+    Monotonic,
     /// All of who it reads from.
-    Whole,
+    Atomic,
     /// All of who it reads from, of who those had read from, and so on.
-    Causes,
+    Causal,
 }
 
 /// A transaction that had to see a write, and read an older version.
@@ -29,11 +29,11 @@ pub(crate) struct Miss {
     /// The one that it saw.
     pub(crate) writer: Txn,
     /// What it read of that one; none if it saw it through others.
-    pub(crate) seen: Option<Act>,
+    pub(crate) seen: Option<Access>,
     /// The read that was too old.
-    pub(crate) old: Act,
+    pub(crate) old: Access,
     /// What it should have seen.
-    pub(crate) write: Act,
+    pub(crate) write: Access,
 }
 
 /// What follows from a duty.
@@ -50,32 +50,28 @@ const FEW: usize = 32;
 
 /// Finds the writes of transactions on a key.
 struct Writes<'s, 'a> {
-    scene: &'s Scene<'a>,
+    index: &'s VersionIndex<'a>,
     /// The first write of long transactions on each key.
-    long: FxHashMap<(Txn, u32), Act>,
+    long: FxHashMap<(Txn, u32), Access>,
 }
 
 impl<'s, 'a> Writes<'s, 'a> {
-    fn new(scene: &'s Scene<'a>) -> Writes<'s, 'a> {
+    fn new(index: &'s VersionIndex<'a>) -> Writes<'s, 'a> {
         let mut long = FxHashMap::default();
-        for txn in 0..scene.len() as Txn {
-            let acts = scene.acts_of(txn);
-            if acts.len() > FEW {
-                for &act in acts.iter().filter(|act| act.is_write()) {
-                    long.entry((txn, act.key())).or_insert(act);
+        for txn in 0..index.len() as Txn {
+            let accesses = index.accesses_of(txn);
+            if accesses.len() > FEW {
+                for &access in accesses.iter().filter(|access| access.is_write()) {
+                    long.entry((txn, access.key())).or_insert(access);
                 }
             }
         }
-        Writes { scene, long }
+        Writes { index, long }
     }
 
-    fn find(&self, txn: Txn, key: u32) -> Option<Act> {
-        let acts = self.scene.acts_of(txn);
-        match acts.len() {
-            0..=FEW => acts
-                .iter()
-                .copied()
-                .find(|act| act.is_write() && act.key() == key),
+    fn find(&self, txn: Txn, key: u32) -> Option<Access> {
+        match self.index.accesses_of(txn).len() {
+            0..=FEW => self.index.writes(txn).find(|access| access.key() == key),
             _ => self.long.get(&(txn, key)).copied(),
         }
     }
@@ -83,31 +79,26 @@ impl<'s, 'a> Writes<'s, 'a> {
 
 /// What a duty says of these transactions. `Err` if it takes more than so many steps.
 pub(crate) fn consequences(
-    scene: &Scene<'_>,
-    duty: Duty,
+    index: &VersionIndex<'_>,
+    rule: VisibilityRule,
     readers: impl Iterator<Item = Txn>,
     steps_max: u64,
 ) -> Result<Consequences, ()> {
-    let writes = Writes::new(scene);
+    let writes = Writes::new(index);
     let mut found = Consequences::default();
     let mut steps = 0;
     for reader in readers {
-        let reads: Vec<Act> = scene
-            .acts_of(reader)
-            .iter()
-            .copied()
-            .filter(|act| !act.is_write())
-            .collect();
-        if reads.len() < 2 && duty != Duty::Causes {
+        let reads: Vec<Access> = index.reads(reader).collect();
+        if reads.len() < 2 && rule != VisibilityRule::Causal {
             continue;
         }
-        let mut check = |writer: Txn, seen: Option<Act>, reads: &[Act]| {
+        let mut check = |writer: Txn, seen: Option<Access>, reads: &[Access]| {
             for &old in reads {
                 steps += 1;
                 let Some(write) = writes.find(writer, old.key()) else {
                     continue;
                 };
-                match compare(scene, old, write) {
+                match compare(index, old, write) {
                     Age::Missed => {
                         found.miss.get_or_insert(Miss {
                             reader,
@@ -125,25 +116,21 @@ pub(crate) fn consequences(
         let mut seen = FxHashSet::default();
         let mut causes = VecDeque::new();
         for (place, &read) in reads.iter().enumerate() {
-            let Some(writer) = source(scene, read).filter(|&writer| writer != reader) else {
+            let Some(writer) = index.source(read).filter(|&writer| writer != reader) else {
                 continue;
             };
-            match duty {
-                Duty::FromThenOn => check(writer, Some(read), &reads[place + 1..]),
-                Duty::Whole => check(writer, Some(read), &reads),
-                Duty::Causes if seen.insert(writer) => causes.push_back((writer, Some(read))),
-                Duty::Causes => {}
+            match rule {
+                VisibilityRule::Monotonic => check(writer, Some(read), &reads[place + 1..]),
+                VisibilityRule::Atomic => check(writer, Some(read), &reads),
+                VisibilityRule::Causal if seen.insert(writer) => causes.push_back((writer, Some(read))),
+                VisibilityRule::Causal => {}
             }
         }
         while let Some((cause, read)) = causes.pop_front() {
             check(cause, read, &reads);
-            let earlier = scene.acts_of(cause).iter().filter(|act| !act.is_write());
-            let earlier = earlier.filter_map(|&read| source(scene, read));
-            causes.extend(
-                earlier
-                    .filter(|&writer| writer != reader && seen.insert(writer))
-                    .map(|writer| (writer, None)),
-            );
+            let earlier = index.reads(cause).filter_map(|read| index.source(read));
+            let new = earlier.filter(|&writer| writer != reader && seen.insert(writer));
+            causes.extend(new.map(|writer| (writer, None)));
         }
         steps += seen.len() as u64;
         if found.miss.is_some() {
@@ -156,13 +143,6 @@ pub(crate) fn consequences(
     Ok(found)
 }
 
-/// Who wrote what was read.
-fn source(scene: &Scene<'_>, read: Act) -> Option<Txn> {
-    let place = read.at.checked_sub(1)?;
-    let writer = scene.writers_of(read.key()).get(place as usize).copied();
-    writer.filter(|&writer| writer != NONE)
-}
-
 /// How old a read is, beside a write of the same key.
 enum Age {
     /// It shows that write or a later one.
@@ -173,14 +153,14 @@ enum Age {
     Unknown(Txn),
 }
 
-fn compare(scene: &Scene<'_>, read: Act, write: Act) -> Age {
-    let ordered = scene.ordered[read.key() as usize];
+fn compare(index: &VersionIndex<'_>, read: Access, write: Access) -> Age {
+    let ordered = index.ordered[read.key() as usize];
     match (read.at, write.at) {
         (0, _) => Age::Missed,
         (read, write) if read == write + 1 => Age::Fine,
         (read, write) if read <= ordered && write < read => Age::Fine,
         (read, _) if read <= ordered => Age::Missed,
         (_, write) if write < ordered => Age::Fine,
-        _ => source(scene, read).map_or(Age::Fine, Age::Unknown),
+        _ => index.source(read).map_or(Age::Fine, Age::Unknown),
     }
 }

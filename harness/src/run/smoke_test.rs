@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use partita_history::{Outcome, Value};
+use partita_history::{Outcome, Value, object};
 use partita_nemesis::Cluster;
 use partita_targets::{ClientOptions, Completion, Reads, Request};
 
@@ -11,82 +11,6 @@ use super::clients::prefixed;
 use super::context::RunContext;
 use super::operator::Launcher;
 use super::{node_status, startup, teardown};
-
-/// What to do to an object of each type that nobody has touched yet: the function, its argument, and the result, or
-/// nothing if it is to be refused.
-type Steps = &'static [(&'static str, &'static str, Option<&'static str>)];
-
-/// It has no result to speak of.
-const ANYTHING: &str = "";
-
-const STEPS: &[(&str, Steps)] = &[
-    (
-        "register",
-        &[
-            ("read", "null", Some("null")),
-            ("write", "1", Some(ANYTHING)),
-            ("read", "null", Some("1")),
-            ("cas", "[1,2]", Some(ANYTHING)),
-            ("cas", "[1,3]", None),
-        ],
-    ),
-    (
-        "write-once-register",
-        &[
-            ("read", "null", Some("null")),
-            ("propose", "1", Some("1")),
-            ("read", "null", Some("1")),
-        ],
-    ),
-    (
-        "list",
-        &[
-            ("read", "null", Some("[]")),
-            ("append", "1", Some(ANYTHING)),
-            ("read", "null", Some("[1]")),
-        ],
-    ),
-    (
-        "set",
-        &[
-            ("add", "1", Some(ANYTHING)),
-            ("read", "null", Some("[1]")),
-            ("remove", "1", Some(ANYTHING)),
-        ],
-    ),
-    (
-        "counter",
-        &[
-            ("read", "null", Some("0")),
-            ("add", "2", Some(ANYTHING)),
-            ("read", "null", Some("2")),
-        ],
-    ),
-    (
-        "queue",
-        &[
-            ("enqueue", "1", Some(ANYTHING)),
-            ("dequeue", "null", Some("1")),
-            ("dequeue", "null", Some("null")),
-        ],
-    ),
-    (
-        "multi-register",
-        &[
-            ("txn", r#"[["w","x",1]]"#, Some(r#"[["w","x",1]]"#)),
-            ("txn", r#"[["r","x",null]]"#, Some(r#"[["r","x",1]]"#)),
-        ],
-    ),
-    (
-        "multi-list",
-        &[
-            ("txn", r#"[["append","l",1]]"#, Some(r#"[["append","l",1]]"#)),
-            ("txn", r#"[["r","l",null]]"#, Some(r#"[["r","l",[1]]]"#)),
-        ],
-    ),
-    ("accounts", &[("read", "null", Some(ANYTHING))]),
-    ("ids", &[("generate", "null", Some(ANYTHING))]),
-];
 
 /// One operation that was tried.
 pub(crate) struct Attempt {
@@ -125,7 +49,7 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &Cluster) -> anyhow::Result
     let Launcher { target, nodes, .. } = &launcher;
     let prefix = run.deployment.key_prefix();
     let mut tried = Vec::new();
-    for &(object, steps) in STEPS {
+    for (object, steps) in object::ALL.iter().map(|object| (object.name, object.example)) {
         let offered = target.functions(object);
         let steps = steps.iter().filter(|(f, ..)| offered.contains(f));
         for (number, &(f, argument, expected)) in steps.enumerate() {
@@ -181,7 +105,7 @@ async fn attempt_one(
     let error = completion.error.as_deref().unwrap_or_default();
     let is_expected = match expected {
         _ if completion.value.as_unreadable().is_some() || error.starts_with(Completion::NO_RESULT) => false,
-        Some(expected) => completion.outcome == Outcome::Ok && (expected == ANYTHING || expected == result),
+        Some(expected) => completion.outcome == Outcome::Ok && (expected.is_empty() || expected == result),
         None => completion.outcome == Outcome::Fail,
     };
     let expected = expected.map_or_else(

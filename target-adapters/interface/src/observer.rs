@@ -38,7 +38,7 @@ pub struct Checksum {
 }
 
 /// What a node reports about itself.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize)]
 pub struct Status {
     /// `leader`, `follower`, `candidate`, ...
     pub role: String,

@@ -5,17 +5,17 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::http_client::{Told, told};
-use super::spec::{self, Question};
-use super::{Defined, spec::Changes};
-use crate::http::{self, NoAnswer};
+use super::DefinedTarget;
+use super::http_client::{ResponseMatcher, describe};
+use super::spec::{self, Query};
+use crate::http;
 use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node};
 
 /// How long to wait before another node is asked.
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) struct DefinedAdministrator {
-    target: Defined,
+    target: DefinedTarget,
     http: reqwest::Client,
     cluster: Vec<Node>,
     timeout: Duration,
@@ -25,7 +25,7 @@ pub(super) struct DefinedAdministrator {
 
 impl DefinedAdministrator {
     pub(super) fn new(
-        target: Defined,
+        target: DefinedTarget,
         cluster: &[Node],
         timeout: Duration,
     ) -> Result<DefinedAdministrator, ClientError> {
@@ -39,18 +39,12 @@ impl DefinedAdministrator {
     }
 
     async fn make(&self, change: Change) -> Changed {
-        let Changes {
-            add,
-            remove,
-            transfer,
-            snapshot,
-            ..
-        } = &self.target.definition.changes;
+        let changes = &self.target.definition.changes;
         let how = match change {
-            Change::Add(_) => add,
-            Change::Remove(_) => remove,
-            Change::Transfer(_) => transfer,
-            Change::Snapshot(_) => snapshot,
+            Change::Add(_) => &changes.add,
+            Change::Remove(_) => &changes.remove,
+            Change::Transfer(_) => &changes.transfer,
+            Change::Snapshot(_) => &changes.snapshot,
         };
         let Some(how) = how else {
             return Changed::Rejected("the definition has no call for it".into());
@@ -85,30 +79,31 @@ impl DefinedAdministrator {
     }
 
     /// Asks one node for a change that is about another, or about itself.
-    async fn ask(&self, at: usize, about: usize, how: &spec::Change) -> Changed {
-        let says = |told: &[Told], status, body: &[u8]| told.iter().any(|told| told.is_in(status, body));
+    async fn ask(&self, at: usize, about: usize, how: &spec::ChangeSpec) -> Changed {
+        let says = |matcher: &[ResponseMatcher], status, body: &[u8]| {
+            matcher.iter().any(|matcher| matcher.is_in(status, body))
+        };
         let node = &self.cluster[about];
-        let (status, body) = match &how.question {
-            Question::Command(command) => {
-                let order = self.target.order(command, &self.cluster, node);
-                match order.run(self.timeout).await {
+        let (status, body) = match &how.query {
+            Query::Command(command) => {
+                let command_spec = self.target.command_spec(command, &self.cluster, node);
+                match command_spec.run(self.timeout).await {
                     Ok(_) => return Changed::Done,
                     Err(why) => (0, why.into_bytes()),
                 }
             }
-            Question::Http(ask) => {
+            Query::Http(ask) => {
                 let to = self.cluster[at].control;
                 let request = self.target.request(&self.http, ask, to, &self.cluster, node);
                 match http::answer(request).await {
                     Ok(answer) => answer,
-                    Err(NoAnswer::NotSent(why)) => return Changed::Rejected(why),
-                    Err(NoAnswer::Unknown(why)) => return Changed::Unknown(why),
+                    Err(error) => return error.into(),
                 }
             }
         };
         let why = match status {
             0 => String::from_utf8_lossy(&body).into_owned(),
-            status => told(status, &body),
+            status => describe(status, &body),
         };
         if (200..300).contains(&status) || says(&how.done, status, &body) {
             Changed::Done

@@ -9,26 +9,27 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use partita_history::Value;
+use partita_history::{Value, object};
 use reqwest::header::{CONTENT_LENGTH, HeaderMap};
 use reqwest::{Method, RequestBuilder};
 use tokio::time::{Instant, sleep};
 
-use super::request_log::Exchanges;
+use super::request_log::RequestLog;
 use super::response::{Condition, Pointer};
-use super::template::{Form, Template};
-use crate::http::{self, NoAnswer};
-use crate::{BoxFuture, Client, Completion, Node, Reads, Request};
+use super::template::{Encoding, Template};
+use crate::client_skeleton::{Driver, OpError, to_json};
+use crate::http;
+use crate::{Completion, Node, Reads, Request};
 
 /// The placeholders of a call.
-pub(super) const WORDS: &[&str] = &["key", "value", "from", "to", "client", "local"];
+pub(super) const PLACEHOLDERS: &[&str] = &["key", "value", "from", "to", "client", "local"];
 
 /// What is called for a compare-and-set of what was never written.
 pub(super) const CREATE: &str = "create";
 
 /// An HTTP request. Its path begins with `/`, so that it can't leave the node.
 #[derive(Clone, Debug)]
-pub(super) struct Ask {
+pub(super) struct HttpRequest {
     pub(super) method: Method,
     pub(super) path: Template,
     pub(super) body: Option<Template>,
@@ -37,23 +38,23 @@ pub(super) struct Ask {
 /// How one function is called, and what its answers mean.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
-    pub(super) ask: Ask,
+    pub(super) ask: HttpRequest,
     /// Where the result stands; it is the whole answer otherwise.
     pub(super) value: Option<Pointer>,
     /// The answers that say that there is nothing.
-    pub(super) null: Vec<Told>,
+    pub(super) null: Vec<ResponseMatcher>,
     /// What must hold for the operation to have happened.
     pub(super) ok: Option<Condition>,
     /// Whether it has not happened if the member of `ok` is missing, as in protobuf's JSON.
     pub(super) missing_is_false: bool,
     /// The answers that say that it has happened, though they look otherwise.
-    pub(super) done: Vec<Told>,
+    pub(super) done: Vec<ResponseMatcher>,
     /// The answers that leave it open, whatever else they say.
-    pub(super) info: Vec<Told>,
+    pub(super) info: Vec<ResponseMatcher>,
     /// The answers that say that it certainly has not.
-    pub(super) fail: Vec<Told>,
+    pub(super) fail: Vec<ResponseMatcher>,
     /// Those by which a node refuses anything: another may do it.
-    pub(super) elsewhere: Vec<Told>,
+    pub(super) elsewhere: Vec<ResponseMatcher>,
     /// What a refused compare-and-set saw.
     pub(super) observed: Option<Pointer>,
     /// Has a value ever stood where it looks for one?
@@ -64,17 +65,17 @@ pub(super) struct Call {
 
 /// A status, or a text in the answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Told {
+pub(super) enum ResponseMatcher {
     Status(u16),
     Text(String),
 }
 
-impl Told {
+impl ResponseMatcher {
     /// Does an answer say so?
     pub(super) fn is_in(&self, status: u16, body: &[u8]) -> bool {
         match self {
-            Told::Status(named) => status == *named,
-            Told::Text(text) => !text.is_empty() && contains(body, text.as_bytes()),
+            ResponseMatcher::Status(named) => status == *named,
+            ResponseMatcher::Text(text) => !text.is_empty() && contains(body, text.as_bytes()),
         }
     }
 }
@@ -85,7 +86,7 @@ pub(super) type Calls = std::collections::BTreeMap<&'static str, Call>;
 /// How long to wait before all nodes are asked once more.
 const PAUSE: Duration = Duration::from_millis(50);
 /// With less time than this left, another try would only end in doubt.
-const LEAST_TIME: Duration = Duration::from_millis(150);
+const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(150);
 
 pub(super) struct HttpClient {
     pub(super) http: reqwest::Client,
@@ -95,22 +96,25 @@ pub(super) struct HttpClient {
     pub(super) home: usize,
     /// The nodes that served it last: for changes, and for reads.
     pub(super) at: [usize; 2],
-    pub(super) timeout: Duration,
+
     pub(super) object: &'static str,
     pub(super) calls: &'static Calls,
     pub(super) name: String,
     pub(super) reads: Reads,
-    pub(super) exchanges: Arc<Exchanges>,
+    pub(super) exchanges: Arc<RequestLog>,
 }
 
-impl Ask {
+impl HttpRequest {
     /// The path and the body, with the placeholders as `value` has them.
-    fn filled<'a>(&self, value: impl Fn(&str, Form, Place) -> Cow<'a, str>) -> (String, Option<String>) {
-        let path = self.path.fill(|name, form| value(name, form, Place::Path));
+    fn filled<'a>(
+        &self,
+        value: impl Fn(&str, Encoding, Location) -> Cow<'a, str>,
+    ) -> (String, Option<String>) {
+        let path = self.path.fill(|name, form| value(name, form, Location::Path));
         let body = self.body.as_ref();
         (
             path,
-            body.map(|body| body.fill(|name, form| value(name, form, Place::Body))),
+            body.map(|body| body.fill(|name, form| value(name, form, Location::Body))),
         )
     }
 }
@@ -137,7 +141,7 @@ pub(super) fn request(
 
 /// Where a value is filled in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum Location {
     /// As text, with what has a meaning in a path written as `%20`.
     Path,
     /// As JSON.
@@ -149,17 +153,17 @@ pub(super) fn base64(text: &str) -> String {
 }
 
 /// A value as it stands there.
-pub(super) fn written(value: &Value, form: Form, place: Place) -> Cow<'static, str> {
+pub(super) fn written(value: &Value, form: Encoding, location: Location) -> Cow<'static, str> {
     let plain = || match value {
         Value::Str(text) => text.clone(),
-        other => serde_json::to_string(other).unwrap_or_default(),
+        other => to_json(other),
     };
-    let text = match (form, place) {
-        (Form::Base64, _) => base64(&plain()),
-        (Form::Plain, Place::Body) => return serde_json::to_string(value).unwrap_or_default().into(),
-        (Form::Plain, Place::Path) => plain(),
+    let text = match (form, location) {
+        (Encoding::Base64, _) => base64(&plain()),
+        (Encoding::Plain, Location::Body) => return to_json(value).into(),
+        (Encoding::Plain, Location::Path) => plain(),
     };
-    if place == Place::Body {
+    if location == Location::Body {
         return text.into();
     }
     let mut path = String::with_capacity(text.len());
@@ -174,11 +178,11 @@ pub(super) fn written(value: &Value, form: Form, place: Place) -> Cow<'static, s
 
 /// Does the function change nothing?
 pub(super) fn only_reads(f: &str) -> bool {
-    matches!(f, "read" | "contains" | "peek")
+    object::signature(f).is_read_only
 }
 
 /// An answer in a line.
-pub(super) fn told(status: u16, body: &[u8]) -> String {
+pub(super) fn describe(status: u16, body: &[u8]) -> String {
     format!("HTTP {status} {}", super::response::shown(body))
         .trim_end()
         .to_owned()
@@ -190,25 +194,25 @@ pub(super) fn contains(body: &[u8], text: &[u8]) -> bool {
 
 /// What came of asking one node.
 #[derive(Debug)]
-pub(super) enum Try {
+pub(super) enum Attempt {
     Done(Completion),
     /// It was not even reached.
-    Gone(Completion),
+    Unreachable(Completion),
     /// It certainly did nothing, and another node may do it. This is what is to be said if none does.
-    Elsewhere(Completion),
+    Redirect(Completion),
 }
 
-impl HttpClient {
-    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
+impl Driver for HttpClient {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
         // Nothing can't be written as a value everywhere; many systems have another call for it.
         let f = match request.value.as_pair() {
             Some((Value::Null, _)) if request.f == "cas" => CREATE,
             _ => request.f,
         };
         let Some(call) = self.calls.get(f) else {
-            return Completion::refused(request, format!("the definition has no `{f}`"));
+            return Err(OpError::Definite(format!("the definition has no `{f}`")));
         };
-        let deadline = Instant::now() + self.timeout;
+
         let stays = only_reads(f) && self.reads == Reads::Local;
         let nodes = self.cluster.len();
         let mut at = self.at[usize::from(only_reads(f))];
@@ -218,17 +222,17 @@ impl HttpClient {
         loop {
             let tried = self.try_at(at, call, request, deadline).await;
             let (completion, serves, is_over) = match tried {
-                Try::Done(completion) => (completion, true, true),
-                Try::Gone(completion) => {
+                Attempt::Done(completion) => (completion, true, true),
+                Attempt::Unreachable(completion) => {
                     returns = true;
                     (completion, false, stays)
                 }
-                Try::Elsewhere(completion) => (completion, false, stays),
+                Attempt::Redirect(completion) => (completion, false, stays),
             };
-            if is_over || Instant::now() + LEAST_TIME >= deadline {
+            if is_over || Instant::now() + MIN_ATTEMPT_TIME >= deadline {
                 let node = (at != self.home).then(|| self.cluster[at].name.clone());
                 self.at[usize::from(only_reads(f))] = if serves && !returns { at } else { self.home };
-                return Completion { node, ..completion };
+                return Ok(Completion { node, ..completion });
             }
             asked += 1;
             if asked % nodes == 0 {
@@ -237,19 +241,21 @@ impl HttpClient {
             at = (at + 1) % nodes;
         }
     }
+}
 
-    async fn try_at(&self, at: usize, call: &Call, request: Request<'_>, deadline: Instant) -> Try {
+impl HttpClient {
+    async fn try_at(&self, at: usize, call: &Call, request: Request<'_>, deadline: Instant) -> Attempt {
         let (from, to) = request.value.as_pair().unzip();
-        let value = |name: &str, form, place| {
+        let value = |name: &str, form, location| {
             let value = match name {
                 "key" => request.key,
                 "from" => from,
                 "to" => to,
-                "client" => return written(&self.name.as_str().into(), form, place),
+                "client" => return written(&self.name.as_str().into(), form, location),
                 "local" => return (self.reads == Reads::Local).to_string().into(),
                 _ => Some(request.value),
             };
-            written(value.unwrap_or(&Value::Null), form, place)
+            written(value.unwrap_or(&Value::Null), form, location)
         };
         let (path, body) = call.ask.filled(value);
         let (http, to) = ((&self.http, self.headers), self.cluster[at].client);
@@ -261,22 +267,16 @@ impl HttpClient {
             let sent = format!("{} {path} {}", call.ask.method, body.unwrap_or_default());
             let sent: Vec<_> = sent.split_whitespace().collect();
             let answer = match &answer {
-                Ok(answer) => told(answer.status, &answer.body),
-                Err(NoAnswer::NotSent(why) | NoAnswer::Unknown(why)) => why.clone(),
+                Ok(answer) => describe(answer.status, &answer.body),
+                Err(error) => error.clone().into(),
             };
             (sent.join(" "), format!("{answer} ({})", self.cluster[at].name))
         });
         match answer {
-            Ok(answer) => call.judge(self.object, request, &answer),
-            Err(NoAnswer::NotSent(why)) => Try::Gone(Completion::refused(request, why)),
-            Err(NoAnswer::Unknown(why)) => Try::Done(Completion::unknown(request, why)),
+            Ok(answer) => call.interpret(self.object, request, &answer),
+            Err(OpError::Definite(why)) => Attempt::Unreachable(Completion::refused(request, why)),
+            Err(error) => Attempt::Done(error.complete(request)),
         }
-    }
-}
-
-impl Client for HttpClient {
-    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
-        Box::pin(self.perform_op(request))
     }
 }
 
@@ -313,9 +313,9 @@ mod tests {
     #[test]
     fn values_stand_in_paths_as_text_and_in_bodies_as_json() {
         let key = Value::from("a b/ä");
-        assert_eq!(written(&key, Form::Plain, Place::Path), "a%20b%2F%C3%A4");
-        assert_eq!(written(&key, Form::Plain, Place::Body), "\"a b/ä\"");
-        assert_eq!(written(&7.into(), Form::Base64, Place::Body), "Nw==");
-        assert_eq!(written(&7.into(), Form::Base64, Place::Path), "Nw%3D%3D");
+        assert_eq!(written(&key, Encoding::Plain, Location::Path), "a%20b%2F%C3%A4");
+        assert_eq!(written(&key, Encoding::Plain, Location::Body), "\"a b/ä\"");
+        assert_eq!(written(&7.into(), Encoding::Base64, Location::Body), "Nw==");
+        assert_eq!(written(&7.into(), Encoding::Base64, Location::Path), "Nw%3D%3D");
     }
 }

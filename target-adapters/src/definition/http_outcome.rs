@@ -8,12 +8,13 @@
 use std::borrow::Cow;
 use std::sync::atomic::Ordering::Relaxed;
 
+use partita_history::object::signature;
 use serde_json::Value as Json;
 
 use super::error_heuristics;
-use super::http_client::{Call, Told, Try, only_reads, told};
+use super::http_client::{Attempt, Call, ResponseMatcher, describe, only_reads};
 use super::response::{self, Pointer};
-use crate::http::Answer;
+use crate::http::HttpResponse;
 use crate::{Completion, Request};
 
 /// "The request has been accepted for processing, but the processing has not been completed" (RFC 9110).
@@ -28,45 +29,47 @@ fn may_find_nothing(f: &str) -> bool {
 
 impl Call {
     /// What an answer says of the operation.
-    pub(super) fn judge(&self, object: &str, request: Request<'_>, answer: &Answer) -> Try {
+    pub(super) fn interpret(&self, object: &str, request: Request<'_>, answer: &HttpResponse) -> Attempt {
         let (status, body) = (answer.status, &answer.body[..]);
-        let says = |list: &[Told]| list.iter().any(|told| told.is_in(status, body));
+        let says = |list: &[ResponseMatcher]| list.iter().any(|matcher| matcher.is_in(status, body));
         // Whatever went wrong, a read has changed nothing.
         let open = |completion| match only_reads(request.f) {
-            true => Try::Elsewhere(completion),
-            false => Try::Done(completion),
+            true => Attempt::Redirect(completion),
+            false => Attempt::Done(completion),
         };
         if says(&self.info) {
-            return open(Completion::unknown(request, told(status, body)));
+            return open(Completion::unknown(request, describe(status, body)));
         }
         if says(&self.fail) {
-            return Try::Done(Completion::refused(request, told(status, body)));
+            return Attempt::Done(Completion::refused(request, describe(status, body)));
         }
         if says(&self.elsewhere) {
-            return Try::Elsewhere(Completion::refused(request, told(status, body)));
+            return Attempt::Redirect(Completion::refused(request, describe(status, body)));
         }
         let json = response::json(body);
         let is_done = says(&self.done);
         let is_success = is_done || ((200..300).contains(&status) && status != ACCEPTED);
         if may_find_nothing(request.f) {
             let is_absence = error_heuristics::is_absence(&json);
-            let is_null = |told: &Told| match told {
-                Told::Status(null) => *null == status,
-                Told::Text(_) if self.finds_a_value(&json) => false,
-                Told::Text(null) if null.is_empty() => is_success && is_absence && json.is_object(),
-                Told::Text(null) => error_heuristics::words(&json).any(|words| words == null),
+            let is_null = |matcher: &ResponseMatcher| match matcher {
+                ResponseMatcher::Status(null) => *null == status,
+                ResponseMatcher::Text(_) if self.finds_a_value(&json) => false,
+                ResponseMatcher::Text(null) if null.is_empty() => {
+                    is_success && is_absence && json.is_object()
+                }
+                ResponseMatcher::Text(null) => error_heuristics::words(&json).any(|words| words == null),
             };
             if self.null.iter().any(is_null) {
-                return Try::Done(response::done(object, request, Some(&Json::Null), body));
+                return Attempt::Done(response::done(object, request, Some(&Json::Null), body));
             }
             if !is_success && self.null.is_empty() && (status == NOT_FOUND || is_absence) {
-                return Try::Done(no_result(request, answer));
+                return Attempt::Done(no_result(request, answer));
             }
         }
         if !is_success {
-            return open(Completion::unknown(request, told(status, body)));
+            return open(Completion::unknown(request, describe(status, body)));
         }
-        Try::Done(self.understand(object, request, answer, &json, is_done))
+        Attempt::Done(self.understand(object, request, answer, &json, is_done))
     }
 
     /// What an answer says whose status tells of success.
@@ -74,11 +77,11 @@ impl Call {
         &self,
         object: &str,
         request: Request<'_>,
-        answer: &Answer,
+        answer: &HttpResponse,
         json: &Json,
         is_done: bool,
     ) -> Completion {
-        let unclear = || Completion::unclear(request, told(answer.status, &answer.body));
+        let unclear = || Completion::unclear(request, describe(answer.status, &answer.body));
         let is_error = error_heuristics::is_error(json);
         if let Some(ok) = &self.ok {
             let is_left_out = self.missing_is_false && json.is_object() && ok.is_missing(json) && !is_error;
@@ -98,7 +101,7 @@ impl Call {
         let is_vouched_for = is_done || self.ok.is_some();
         // These may answer `false`: the item was there already, or was not.
         let is_count = matches!(request.f, "add" | "remove");
-        if !response::has_result(request.f) {
+        if !signature(request.f).has_result {
             if !is_vouched_for && (is_error || (!is_count && error_heuristics::denies(json))) {
                 return unclear();
             }
@@ -129,7 +132,7 @@ impl Call {
             };
         }
         if is_understood && !is_error && self.may_look_past_it(json) {
-            let answer = told(answer.status, &answer.body);
+            let answer = describe(answer.status, &answer.body);
             return Completion::unknown(request, format!("{}: {answer}", Completion::NO_RESULT_YET));
         }
         if is_understood {
@@ -145,10 +148,12 @@ impl Call {
         let is_empty = found.as_str() == Some("") && (self.null.is_empty() || answer.status == NO_CONTENT);
         match &result {
             // It is no JSON any more, so that nothing can be found in it.
-            None if json.is_string() && !is_empty && response::reads(request.f) => {
+            None if json.is_string() && !is_empty && signature(request.f).returns_written => {
                 Completion::unreadable(&answer.body)
             }
-            _ if response::reads(request.f) && (result.is_none() || is_empty) => no_result(request, answer),
+            _ if signature(request.f).returns_written && (result.is_none() || is_empty) => {
+                no_result(request, answer)
+            }
             _ => completion,
         }
     }
@@ -185,7 +190,7 @@ impl Call {
             Some(found) => found.as_str(),
             None => is_left_out().then_some(""),
         };
-        let is_null = |told: &Told| matches!(told, Told::Text(null) if Some(null.as_str()) == text);
+        let is_null = |matcher: &ResponseMatcher| matches!(matcher, ResponseMatcher::Text(null) if Some(null.as_str()) == text);
         if self.null.iter().any(is_null) {
             return Some(Cow::Owned(Json::Null));
         }
@@ -193,12 +198,12 @@ impl Call {
     }
 }
 
-fn no_result(request: Request<'_>, answer: &Answer) -> Completion {
-    response::no_result(request, &told(answer.status, &answer.body))
+fn no_result(request: Request<'_>, answer: &HttpResponse) -> Completion {
+    response::no_result(request, &describe(answer.status, &answer.body))
 }
 
 /// Where the end of the connection is the end of the answer, a server that is killed sends the beginning of one.
-fn may_be_cut_off(answer: &Answer) -> bool {
+fn may_be_cut_off(answer: &HttpResponse) -> bool {
     !answer.is_framed && serde_json::from_slice::<Json>(&answer.body).is_err_and(|error| error.is_eof())
 }
 

@@ -25,35 +25,38 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use self::administrator::DefinedAdministrator;
-use self::http_client::{Ask, HttpClient};
+use self::http_client::{HttpClient, HttpRequest};
 use self::observer::DefinedObserver;
-use self::placeholders::Place;
-use self::program_client::{Habits, ProgramClient, Start as ProgramStart};
-use self::request_log::Exchanges;
-use self::spec::{Clients, Definition, Host};
-use self::subprocess::Order;
+use self::placeholders::NodeContext;
+use self::program_client::{Launch, ProgramClient, ReadBehavior};
+use self::request_log::RequestLog;
+use self::spec::{Clients, Definition, NodeSpec};
+use self::subprocess::CommandSpec;
 use self::template::Template;
+use crate::client_skeleton::Driver;
+use crate::helper_process::process;
 use crate::http;
+use crate::target_facts::facts;
 use crate::{
-    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, CommandFault, DEFAULT_LIMIT,
-    FaultCommands, Node, Observer, Options, ProcessEnv, Program, Reads, Start, Target, executable,
+    Administrator, BoxFuture, Client, ClientError, ClientOptions, CommandFault, DEFAULT_LIMIT, FaultCommands,
+    Node, Observer, Options, ProcessEnv, Program, Reads, Start, Target, executable, lock,
 };
 
 /// A system that a file defines. Clones are the same one.
 #[derive(Clone)]
-pub(crate) struct Defined {
+pub(crate) struct DefinedTarget {
     definition: &'static Definition,
     /// Where the nodes of the run keep their data, by name.
     data: Arc<Mutex<BTreeMap<String, PathBuf>>>,
-    is_founded: Arc<AtomicBool>,
-    exchanges: Arc<Exchanges>,
-    habits: Arc<Habits>,
+    is_set_up: Arc<AtomicBool>,
+    exchanges: Arc<RequestLog>,
+    behavior: Arc<ReadBehavior>,
 }
 
 /// The target that the file defines. It is read once, so that what it says holds for the whole run.
@@ -61,27 +64,27 @@ pub(crate) struct Defined {
 /// # Errors
 /// When it can't be read: why, or what is wrong with it and in which line.
 pub(crate) fn target(path: &Path) -> Result<&'static dyn Target, String> {
-    static READ: Mutex<BTreeMap<PathBuf, &'static Defined>> = Mutex::new(BTreeMap::new());
+    static READ: Mutex<BTreeMap<PathBuf, &'static DefinedTarget>> = Mutex::new(BTreeMap::new());
     let cannot = |error| format!("the definition `{}` can't be read: {error}", path.display());
     let absolute = path.canonicalize().map_err(cannot)?;
-    let mut read = READ.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut read = lock(&READ);
     if let Some(defined) = read.get(&absolute) {
         return Ok(*defined);
     }
     let text = std::fs::read_to_string(&absolute).map_err(cannot)?;
-    let defined: &'static Defined = Box::leak(Box::new(Defined {
+    let defined: &'static DefinedTarget = Box::leak(Box::new(DefinedTarget {
         definition: Box::leak(Box::new(parse::read(&absolute, &text)?)),
         data: Arc::default(),
-        is_founded: Arc::default(),
+        is_set_up: Arc::default(),
         exchanges: Arc::default(),
-        habits: Arc::default(),
+        behavior: Arc::default(),
     }));
     read.insert(absolute, defined);
     Ok(defined)
 }
 
-impl Defined {
-    fn host(&self, cluster: &[Node], node: &Node) -> &Host {
+impl DefinedTarget {
+    fn node_spec(&self, cluster: &[Node], node: &Node) -> &NodeSpec {
         let is_first = cluster.first().is_some_and(|first| first.name == node.name);
         if is_first {
             &self.definition.first
@@ -91,21 +94,16 @@ impl Defined {
     }
 
     fn data(&self, node: &Node) -> PathBuf {
-        let data = self.data.lock().unwrap_or_else(PoisonError::into_inner);
-        data.get(&node.name).cloned().unwrap_or_default()
+        lock(&self.data).get(&node.name).cloned().unwrap_or_default()
     }
 
     /// A command of the definition, as it is run for a node.
-    fn order(&self, command: &[Template], cluster: &[Node], node: &Node) -> Order {
-        let data = self.data(node);
-        let place = Place {
-            cluster,
-            node,
-            data: &data,
-        };
-        Order {
-            words: self.at_home(self.definition.places.words(command, place)),
-            environment: self.environment(place),
+    fn command_spec(&self, command: &[Template], cluster: &[Node], node: &Node) -> CommandSpec {
+        let data = &self.data(node);
+        let context = NodeContext { cluster, node, data };
+        CommandSpec {
+            words: self.resolve_program(self.definition.placeholders.words(command, context)),
+            environment: self.environment(context),
             folder: self.folder(),
         }
     }
@@ -114,93 +112,63 @@ impl Defined {
     fn request(
         &self,
         http: &reqwest::Client,
-        ask: &Ask,
+        ask: &HttpRequest,
         to: SocketAddr,
         cluster: &[Node],
         node: &Node,
     ) -> reqwest::RequestBuilder {
-        let data = self.data(node);
-        let place = Place {
-            cluster,
-            node,
-            data: &data,
-        };
-        let text = |template| self.definition.places.text(template, place);
+        let data = &self.data(node);
+        let context = NodeContext { cluster, node, data };
+        let text = |template| self.definition.placeholders.text(template, context);
         let (path, body) = (text(&ask.path), ask.body.as_ref().map(text));
         http_client::request((http, &self.definition.headers), &ask.method, to, &path, body)
     }
 
     fn folder(&self) -> PathBuf {
-        PathBuf::from(&self.definition.places.folder)
+        PathBuf::from(&self.definition.placeholders.folder)
     }
 
     /// A program that is named by its path lies in the definition's folder.
-    fn at_home(&self, mut words: Vec<String>) -> Vec<String> {
+    fn resolve_program(&self, mut words: Vec<String>) -> Vec<String> {
         if let Some(program) = words.first_mut().filter(|program| program.contains('/')) {
             *program = self.folder().join(&*program).display().to_string();
         }
         words
     }
 
-    fn environment(&self, place: Place<'_>) -> BTreeMap<String, String> {
-        let texts = self.host(place.cluster, place.node).environment.iter();
-        let filled = texts.map(|(name, text)| (name.clone(), self.definition.places.text(text, place)));
+    fn environment(&self, context: NodeContext<'_>) -> BTreeMap<String, String> {
+        let texts = self.node_spec(context.cluster, context.node).environment.iter();
+        let filled =
+            texts.map(|(name, text)| (name.clone(), self.definition.placeholders.text(text, context)));
         filled.collect()
     }
 }
 
-impl Target for Defined {
-    fn name(&self) -> &'static str {
-        self.definition.name
-    }
-
-    fn summary(&self) -> &'static str {
-        self.definition.summary
-    }
-
-    fn has_leader(&self) -> bool {
-        self.definition
-            .status
-            .as_ref()
-            .is_some_and(spec::Status::tells_leader)
-    }
-
-    fn has_one_leader_a_term(&self) -> bool {
-        let status = self.definition.status.as_ref();
-        status.is_some_and(|status| status.one_leader_a_term)
+impl Target for DefinedTarget {
+    facts! { self;
+        name: self.definition.name,
+        summary: self.definition.summary,
+        has_leader: self.definition.status.as_ref().is_some_and(spec::StatusSpec::reports_leader),
+        has_one_leader_a_term: self.definition.status.as_ref().is_some_and(|status| status.one_leader_a_term),
+        reads_locally: self.definition.reads_locally,
+        needs_own_addresses: self.definition.needs_own_addresses,
+        usual_nodes: self.definition.nodes,
+        start_limit: self.definition.limits[0].unwrap_or(DEFAULT_LIMIT),
+        recovery_limit: self.definition.limits[1].unwrap_or(DEFAULT_LIMIT),
+        can_be_attached: true,
+        administers: self.definition.changes.capabilities,
+        ends_when_removed: self.definition.changes.ends_when_removed,
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {
-        let offered = self
-            .definition
-            .functions
-            .iter()
-            .find(|(offered, _)| *offered == object);
-        offered.map_or(&[], |(_, functions)| functions)
-    }
-
-    fn reads_locally(&self) -> bool {
-        self.definition.reads_locally
-    }
-
-    fn needs_own_addresses(&self) -> bool {
-        self.definition.needs_own_addresses
-    }
-
-    fn usual_nodes(&self) -> usize {
-        self.definition.nodes
+        let mut offered = self.definition.functions.iter();
+        offered
+            .find(|(name, _)| *name == object)
+            .map_or(&[], |(_, functions)| functions)
     }
 
     fn run_defaults(&self) -> crate::RunDefaults {
         self.definition.run_defaults
-    }
-
-    fn start_limit(&self) -> Duration {
-        self.definition.limits[0].unwrap_or(DEFAULT_LIMIT)
-    }
-
-    fn recovery_limit(&self) -> Duration {
-        self.definition.limits[1].unwrap_or(DEFAULT_LIMIT)
     }
 
     fn definition(&self) -> Option<&str> {
@@ -213,19 +181,22 @@ impl Target for Defined {
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
         let named = self.definition.plain.command.first().and_then(Template::plain);
-        let own = self.at_home(vec![named.unwrap_or_default().to_owned()]).remove(0);
+        let own = self
+            .resolve_program(vec![named.unwrap_or_default().to_owned()])
+            .remove(0);
         let path = options.binary.clone().unwrap_or_else(|| PathBuf::from(&own));
         // What sets nodes up may also build their program.
-        let hosts = [&self.definition.plain, &self.definition.first];
-        let is_built = own.contains('/') && hosts.iter().any(|host| host.setup.is_some());
+        let specs = [&self.definition.plain, &self.definition.first];
+        let is_built = own.contains('/') && specs.iter().any(|node_spec| node_spec.setup.is_some());
         if options.binary.is_some() || (named.is_some() && !is_built) {
             executable::check(&path)?;
         }
         let version = match &self.definition.version {
             Some(version) => {
                 let words = version.iter();
-                let words = words.map(|word| word.fill(|_, _| self.definition.places.folder.as_str().into()));
-                let mut words = self.at_home(words.collect());
+                let words =
+                    words.map(|word| word.fill(|_, _| self.definition.placeholders.folder.as_str().into()));
+                let mut words = self.resolve_program(words.collect());
                 if words[0] == own {
                     words[0] = path.display().to_string();
                 }
@@ -240,13 +211,8 @@ impl Target for Defined {
         &self.definition.attached
     }
 
-    fn can_be_attached(&self) -> bool {
-        true
-    }
-
     fn attach(&self, node: &Node, data: &Path) {
-        let mut all = self.data.lock().unwrap_or_else(PoisonError::into_inner);
-        all.insert(node.name.clone(), data.to_owned());
+        lock(&self.data).insert(node.name.clone(), data.to_owned());
     }
 
     fn faults(&self) -> &'static [CommandFault] {
@@ -255,8 +221,8 @@ impl Target for Defined {
 
     fn fault_commands(&self, fault: &str, cluster: &[Node], node: &Node) -> Option<FaultCommands> {
         let number = self.faults().iter().position(|known| known.name == fault)?;
-        let orders = self.definition.fault_commands[number].each_ref();
-        let [inject, heal, probe] = orders.map(|command| self.order(command, cluster, node));
+        let commands = self.definition.fault_commands[number].each_ref();
+        let [inject, heal, probe] = commands.map(|command| self.command_spec(command, cluster, node));
         Some(FaultCommands {
             inject: inject.words,
             heal: heal.words,
@@ -271,17 +237,17 @@ impl Target for Defined {
 
     fn prepare(&self, cluster: &[Node], node: &Node, data: &Path) -> io::Result<()> {
         self.attach(node, data);
-        let place = Place { cluster, node, data };
-        let host = self.host(cluster, node);
-        for (name, text) in &host.files {
+        let context = NodeContext { cluster, node, data };
+        let node_spec = self.node_spec(cluster, node);
+        for (name, text) in &node_spec.files {
             let path = data.join(name);
             if let Some(folder) = path.parent() {
                 std::fs::create_dir_all(folder)?;
             }
-            std::fs::write(path, self.definition.places.text(text, place))?;
+            std::fs::write(path, self.definition.placeholders.text(text, context))?;
         }
-        match &host.setup {
-            Some(setup) => set_up(&self.order(setup, cluster, node), self.start_limit()),
+        match &node_spec.setup {
+            Some(setup) => set_up(&self.command_spec(setup, cluster, node), self.start_limit()),
             None => Ok(()),
         }
     }
@@ -295,14 +261,11 @@ impl Target for Defined {
         data: &Path,
         start: Start,
     ) -> Vec<String> {
-        let joining = self
-            .definition
-            .joining
-            .as_ref()
-            .filter(|_| start == Start::Joining);
-        let command = &joining.unwrap_or_else(|| self.host(cluster, node)).command;
-        let place = Place { cluster, node, data };
-        let mut words = self.at_home(self.definition.places.words(command, place));
+        let joining = self.definition.joining.as_ref();
+        let joining = joining.filter(|_| start == Start::Joining);
+        let command = &joining.unwrap_or_else(|| self.node_spec(cluster, node)).command;
+        let context = NodeContext { cluster, node, data };
+        let mut words = self.resolve_program(self.definition.placeholders.words(command, context));
         if options.binary.is_some() {
             words[0] = program.path.display().to_string();
         }
@@ -312,7 +275,7 @@ impl Target for Defined {
     fn surroundings(&self, cluster: &[Node], node: &Node, data: &Path) -> ProcessEnv {
         ProcessEnv {
             directory: Some(self.folder()),
-            environment: self.environment(Place { cluster, node, data }),
+            environment: self.environment(NodeContext { cluster, node, data }),
             stop_signal: self.definition.stop_signal,
             answer_limit: self.definition.limits[0],
         }
@@ -325,12 +288,8 @@ impl Target for Defined {
         timeout: Duration,
     ) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            let Some(found) = self
-                .definition
-                .found
-                .as_ref()
-                .filter(|_| !self.is_founded.load(Relaxed))
-            else {
+            let found = self.definition.found.as_ref();
+            let Some(found) = found.filter(|_| !self.is_set_up.load(Relaxed)) else {
                 return Ok(());
             };
             // It is for nodes that answer.
@@ -340,10 +299,10 @@ impl Target for Defined {
             for node in 0..cluster.len() {
                 observer.status(node).await?;
             }
-            self.order(found, cluster, &cluster[0])
+            self.command_spec(found, cluster, &cluster[0])
                 .run(self.start_limit())
                 .await?;
-            self.is_founded.store(true, Relaxed);
+            self.is_set_up.store(true, Relaxed);
             Ok(())
         })
     }
@@ -359,19 +318,19 @@ impl Target for Defined {
         let command = match &self.definition.clients {
             Clients::Program(command) => command,
             Clients::Http(calls) => {
-                return Ok(Box::new(HttpClient {
+                let client = HttpClient {
                     http: http::client(options.timeout, None)?,
                     headers: &self.definition.headers,
                     cluster: cluster.to_vec(),
                     home: node,
                     at: [node; 2],
-                    timeout: options.timeout,
                     object: options.object,
                     calls: calls.get(options.object).ok_or("there are no such objects")?,
                     name: name.to_owned(),
                     reads: options.reads,
                     exchanges,
-                }));
+                };
+                return Ok(client.into_client(options.timeout));
             }
         };
         // To clients a node is where it is reached, and not where it listens.
@@ -380,7 +339,7 @@ impl Target for Defined {
             peer_listen: cluster[node].peer,
             ..cluster[node].clone()
         };
-        let mut order = self.order(command, cluster, &home);
+        let mut command_spec = self.command_spec(command, cluster, &home);
         let all = cluster
             .iter()
             .map(|node| format!("{}={}", node.name, node.client));
@@ -388,7 +347,7 @@ impl Target for Defined {
             Reads::Linearizable => "linearizable",
             Reads::Local => "local",
         };
-        let told = [
+        let variables = [
             ("PARTITA_NODE", home.name.clone()),
             ("PARTITA_ADDRESS", home.client.to_string()),
             ("PARTITA_NODES", all.collect::<Vec<_>>().join(",")),
@@ -396,23 +355,18 @@ impl Target for Defined {
             ("PARTITA_READS", reads.to_owned()),
             ("PARTITA_TIMEOUT_MS", options.timeout.as_millis().to_string()),
         ];
-        order
+        command_spec
             .environment
-            .extend(told.map(|(name, value)| (name.to_owned(), value)));
+            .extend(variables.map(|(name, value)| (name.to_owned(), value)));
         let log = self.data(&home).parent().map(|folder| folder.join("clients.log"));
-        let start = ProgramStart {
-            order,
+        let start = Launch {
+            command_spec,
             log,
             limit: self.start_limit(),
-            habits: Arc::clone(&self.habits),
+            behavior: Arc::clone(&self.behavior),
         };
-        Ok(Box::new(ProgramClient::new(
-            options.object,
-            options.timeout,
-            cluster,
-            start,
-            exchanges,
-        )?))
+        let client = ProgramClient::new(options.object, options.timeout, cluster, start, exchanges)?;
+        Ok(Box::new(client))
     }
 
     fn observer(
@@ -421,20 +375,8 @@ impl Target for Defined {
         source: Option<IpAddr>,
         timeout: Duration,
     ) -> Result<Box<dyn Observer>, ClientError> {
-        Ok(Box::new(DefinedObserver::new(
-            self.clone(),
-            cluster,
-            source,
-            timeout,
-        )?))
-    }
-
-    fn administers(&self) -> &'static [Capability] {
-        self.definition.changes.matters
-    }
-
-    fn ends_when_removed(&self) -> bool {
-        self.definition.changes.ends_when_removed
+        let observer = DefinedObserver::new(self.clone(), cluster, source, timeout)?;
+        Ok(Box::new(observer))
     }
 
     fn administrator(
@@ -450,33 +392,31 @@ impl Target for Defined {
 /// The first line that the command prints.
 fn ask_version(words: &[String], folder: &Path) -> Result<String, String> {
     let name = words.join(" ");
-    let output = Command::new(&words[0])
-        .args(&words[1..])
+    let output = process(words)
         .current_dir(folder)
         .stdin(Stdio::null())
         .output()
         .map_err(|error| format!("`{name}`, which is to tell the version, can't be run: {error}"))?;
-    let told = [output.stdout, output.stderr].concat();
-    let told = String::from_utf8_lossy(&told);
-    let line = told.lines().map(str::trim).find(|line| !line.is_empty());
+    let printed = [output.stdout, output.stderr].concat();
+    let printed = String::from_utf8_lossy(&printed);
+    let line = printed.lines().map(str::trim).find(|line| !line.is_empty());
     match line {
         Some(line) if output.status.success() => Ok(line.to_owned()),
         _ => Err(format!(
             "`{name}`, which is to tell the version, ended with {}: {}",
             output.status,
-            told.trim()
+            printed.trim()
         )),
     }
 }
 
 /// Runs what a node needs before its first start.
-fn set_up(order: &Order, limit: Duration) -> io::Result<()> {
-    let name = order.words.join(" ");
+fn set_up(command_spec: &CommandSpec, limit: Duration) -> io::Result<()> {
+    let name = command_spec.words.join(" ");
     let wrong = |what: String| io::Error::other(format!("`{name}` {what}"));
-    let mut child = Command::new(&order.words[0])
-        .args(&order.words[1..])
-        .envs(&order.environment)
-        .current_dir(&order.folder)
+    let mut child = process(&command_spec.words)
+        .envs(&command_spec.environment)
+        .current_dir(&command_spec.folder)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()

@@ -1,20 +1,19 @@
 //! How nodes are, as far as a definition says how to ask.
 
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use super::http_client::Ask;
 use super::response::{self, Pointer};
-use super::spec::{Question, Ready, Status as Told};
-use super::{Defined, http_client, placeholders};
-use crate::http::{self, NoAnswer};
-use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Status, tcp};
+use super::spec::{Query, Ready, StatusSpec};
+use super::{DefinedTarget, http_client, placeholders};
+use crate::http;
+use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Status, lock, tcp};
 
 pub(super) struct DefinedObserver {
-    target: Defined,
+    target: DefinedTarget,
     http: reqwest::Client,
     cluster: Vec<Node>,
     source: Option<IpAddr>,
@@ -25,7 +24,7 @@ pub(super) struct DefinedObserver {
 
 impl DefinedObserver {
     pub(super) fn new(
-        target: Defined,
+        target: DefinedTarget,
         cluster: &[Node],
         source: Option<IpAddr>,
         timeout: Duration,
@@ -40,25 +39,21 @@ impl DefinedObserver {
         })
     }
 
-    async fn ask_http(&self, node: usize, ask: &Ask) -> Result<(u16, Vec<u8>), String> {
-        let node = &self.cluster[node];
-        let request = self
-            .target
-            .request(&self.http, ask, node.control, &self.cluster, node);
-        http::answer(request).await.map_err(|error| match error {
-            NoAnswer::NotSent(why) | NoAnswer::Unknown(why) => why,
-        })
-    }
-
-    async fn ask(&self, node: usize, question: &Question) -> Result<Json, String> {
-        let bytes = match question {
-            Question::Http(ask) => match self.ask_http(node, ask).await? {
-                (200..300, body) => body,
-                (status, body) => return Err(http_client::told(status, &body)),
-            },
-            Question::Command(command) => {
-                let order = self.target.order(command, &self.cluster, &self.cluster[node]);
-                order.run(self.timeout).await?
+    async fn ask(&self, node: usize, query: &Query) -> Result<Json, String> {
+        let (cluster, node) = (&self.cluster, &self.cluster[node]);
+        let bytes = match query {
+            Query::Http(ask) => {
+                let request = self.target.request(&self.http, ask, node.control, cluster, node);
+                match http::answer(request).await? {
+                    (200..300, body) => body,
+                    (status, body) => return Err(http_client::describe(status, &body)),
+                }
+            }
+            Query::Command(command) => {
+                self.target
+                    .command_spec(command, cluster, node)
+                    .run(self.timeout)
+                    .await?
             }
         };
         Ok(response::status(&bytes))
@@ -75,7 +70,7 @@ impl DefinedObserver {
                 }
                 self.listens(node).await
             }
-            Ready::Answer(question) => self.ask(node, question).await.map(drop),
+            Ready::Answer(query) => self.ask(node, query).await.map(drop),
         }
     }
 
@@ -92,27 +87,27 @@ impl DefinedObserver {
         if let Some(ready) = &definition.ready {
             self.is_ready(node, ready).await?;
         }
-        let Some(told) = &definition.status else {
+        let Some(spec) = &definition.status else {
             return Ok(Status::default());
         };
-        let answer = self.ask(node, &told.question).await?;
-        Ok(self.understand(node, told, &answer))
+        let answer = self.ask(node, &spec.query).await?;
+        Ok(self.to_status(node, spec, &answer))
     }
 
     /// A node's word in our terms.
-    fn understand(&self, node: usize, told: &Told, answer: &Json) -> Status {
+    fn to_status(&self, node: usize, spec: &StatusSpec, answer: &Json) -> Status {
         let number = |pointer: &Option<Pointer>| {
             let found = pointer.as_ref().and_then(|pointer| pointer.find(answer));
             found.and_then(|found| response::number(&found)).unwrap_or(0)
         };
-        let term = number(&told.term);
-        let named = told.leader.as_ref().and_then(|leader| leader.find(answer));
+        let term = number(&spec.term);
+        let named = spec.leader.as_ref().and_then(|leader| leader.find(answer));
         let named = named.and_then(|leader| self.named(&response::text(&leader)));
-        let leads = match &told.leads {
+        let leads = match &spec.leads {
             Some(leads) => leads.holds(answer),
             None => named == Some(node),
         };
-        let mut leading = self.leading.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut leading = lock(&self.leading);
         leading[node] = leads.then_some(term);
         // Where nodes don't say whom they follow, it is the one that says it leads, in the highest term.
         let known = || {
@@ -120,20 +115,20 @@ impl DefinedObserver {
                 .filter(|&node| leading[node].is_some())
                 .max_by_key(|&node| leading[node])
         };
-        let leader = match (leads, &told.leader) {
+        let leader = match (leads, &spec.leader) {
             (true, _) => Some(node),
             (false, Some(_)) => named,
             (false, None) => known(),
         };
-        let position = number(&told.position);
+        let position = number(&spec.position);
         Status {
             role: if leads { "leader" } else { "follower" }.into(),
             term,
             leader: leader.map(|leader| self.cluster[leader].name.clone()),
             commit: position,
             applied: position,
-            members: told.members.as_ref().map(|members| self.members(members, answer)),
-            snapshot_index: told.snapshot.as_ref().map(|_| number(&told.snapshot)),
+            members: spec.members.as_ref().map(|members| self.members(members, answer)),
+            snapshot_index: spec.snapshot.as_ref().map(|_| number(&spec.snapshot)),
             ..Status::default()
         }
     }
@@ -158,7 +153,7 @@ impl Observer for DefinedObserver {
         Box::pin(async move {
             let status = self.status_of(node).await;
             if status.is_err() {
-                self.leading.lock().unwrap_or_else(PoisonError::into_inner)[node] = None;
+                lock(&self.leading)[node] = None;
             }
             status
         })
@@ -169,16 +164,16 @@ impl Observer for DefinedObserver {
             let Some(sum) = &self.target.definition.sum else {
                 return Ok(None);
             };
-            let answer = self.ask(node, &sum.question).await?;
+            let answer = self.ask(node, &sum.query).await?;
             let position = sum
                 .position
                 .find(&answer)
                 .and_then(|found| response::number(&found));
-            let told = match &sum.sum {
+            let text = match &sum.sum {
                 Some(pointer) => pointer.find(&answer).map(|found| response::text(&found)),
                 None => Some(answer.to_string()),
             };
-            match (position, told) {
+            match (position, text) {
                 (Some(position), Some(sum)) => Ok(Some(Checksum { position, sum })),
                 _ => Err(format!("an answer without a position and a sum: {answer}")),
             }

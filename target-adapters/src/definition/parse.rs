@@ -7,17 +7,19 @@ mod run_defaults;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use partita_history::{duration, object};
 use reqwest::Method;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use toml::Spanned;
 
-use super::http_client::Ask;
-use super::placeholders::{OF_NODE, OF_PEER, Places};
+use super::http_client::HttpRequest;
+use super::placeholders::{OF_NODE, OF_PEER, Placeholders};
 use super::response::{Condition, Pointer};
-use super::spec::{Change, Changes, Clients, Definition, Host, Question, Ready, Status, Sum};
+use super::spec::{
+    ChangeSpec, Changes, ChecksumSpec, Clients, Definition, NodeSpec, Query, Ready, StatusSpec,
+};
 use super::template::Template;
 use super::toml_schema::{self, Command, Text};
 use crate::Capability;
@@ -31,8 +33,14 @@ const SEPARATOR: &str = ",";
 /// What is wrong with it: `mykv.toml:3: unknown field ...`.
 pub(super) fn read(path: &Path, text: &str) -> Result<Definition, String> {
     let source = Source { path, text };
-    let tables: toml_schema::Definition = toml::from_str(text)
-        .map_err(|error| source.wrong(error.span().unwrap_or_default(), error.message().trim_end()))?;
+    let tables = toml_schema::Definition::parse(text).map_err(|error| {
+        let mut message = error.message().trim_end().to_owned();
+        // Serde's list of the top-level tables lacks those of objects.
+        if message.contains("expected one of `format`") {
+            message.extend(object::ALL.iter().map(|object| format!(", `{}`", object.name)));
+        }
+        source.wrong(error.span().unwrap_or_default(), &message)
+    })?;
     source.definition(tables)
 }
 
@@ -57,31 +65,34 @@ impl Source<'_> {
         parse(what.get_ref()).map_err(|wrong| self.wrong(what.span(), &wrong))
     }
 
+    /// The same for a text that may be left out.
+    fn optional<R>(
+        &self,
+        text: &Option<Text>,
+        parse: fn(&str) -> Result<R, String>,
+    ) -> Result<Option<R>, String> {
+        text.as_ref()
+            .map(|text| self.parse(text, |text| parse(text)))
+            .transpose()
+    }
+
     fn definition(&self, tables: toml_schema::Definition) -> Result<Definition, String> {
         let stem = self.path.file_stem().unwrap_or_default().to_string_lossy();
         let (name, at) = match &tables.name {
             Some(name) => (name.get_ref().clone(), name.span()),
             None => (stem.to_lowercase().replace(['_', ' ', '.'], "-"), 0..0),
         };
-        crate::check_name(&name).map_err(|wrong| {
-            self.wrong(
-                at,
-                &format!("{wrong}. Write it as name = \"...\" above all tables"),
-            )
-        })?;
+        let advice = "Write it as name = \"...\" above all tables";
+        crate::check_name(&name).map_err(|wrong| self.wrong(at, &format!("{wrong}. {advice}")))?;
         // Where the file is, or where the file was that this one is a copy of.
         let home = self.path.parent().unwrap_or(Path::new("."));
         let own = tables.folder.as_ref().map(|folder| folder.get_ref().as_path());
         let folder = own.map_or_else(|| home.to_owned(), |own| home.join(own));
 
-        let ports: Vec<String> = tables
-            .node
-            .ports
-            .iter()
-            .map(|port| port.get_ref().clone())
-            .collect();
+        let node = &tables.node;
+        let ports: Vec<String> = node.ports.iter().map(|port| port.get_ref().clone()).collect();
         let port_words: Vec<String> = ports.iter().map(|port| format!("{port}_port")).collect();
-        for port in &tables.node.ports {
+        for port in &node.ports {
             let name = port.get_ref();
             let is_word = !name.is_empty() && name.bytes().all(|b| b.is_ascii_lowercase() || b == b'_');
             if !is_word || name == "peer" {
@@ -95,40 +106,35 @@ impl Source<'_> {
         let of_peer: Vec<&str> = OF_PEER.iter().copied().chain(further).collect();
         let of_node = [of_peer.as_slice(), OF_NODE].concat();
 
-        let peer = match &tables.node.peers {
+        let peer = match &node.peers {
             Some(peer) => self.template(peer, &of_peer)?,
             None => Template::parse("{peer_address}", &of_peer)?,
         };
         // Such nodes talk over the port for clients. Only where each has an address of its own is it known who does.
         let is_shared = peer.has("address") || peer.has("port");
-        let places = Places {
+        let placeholders = Placeholders {
             peer,
-            separator: tables
-                .node
-                .separator
-                .clone()
-                .unwrap_or_else(|| SEPARATOR.to_owned()),
+            separator: node.separator.as_deref().unwrap_or(SEPARATOR).to_owned(),
             ports,
             folder: folder.display().to_string(),
         };
 
-        if tables.node.command.is_none() && tables.attach.is_empty() {
-            let told = "say how a node is started, as in [node] command = \"./server --port {port}\", or where the nodes of a \
+        if node.command.is_none() && tables.attach.is_empty() {
+            let message = "say how a node is started, as in [node] command = \"./server --port {port}\", or where the nodes of a \
                         cluster are that already runs, as in [attach] n1 = \"127.0.0.1:8000\"";
-            return Err(self.wrong(0..0, told));
+            return Err(self.wrong(0..0, message));
         }
         let (faults, fault_commands) = self.faults(&tables.fault, &of_node)?;
-        let plain = Host {
-            command: self
-                .perhaps(tables.node.command.as_ref(), &of_node)?
-                .unwrap_or_default(),
-            environment: self.environment(&tables.node.environment, &of_node)?,
-            files: self.files(&tables.node.files, &of_node)?,
-            setup: self.perhaps(tables.node.setup.as_ref(), &of_node)?,
+        let command = self.optional_command(node.command.as_ref(), &of_node)?;
+        let plain = NodeSpec {
+            command: command.unwrap_or_default(),
+            environment: self.environment(&node.environment, &of_node)?,
+            files: self.files(&node.files, &of_node)?,
+            setup: self.optional_command(node.setup.as_ref(), &of_node)?,
         };
-        let first = self.differing(&plain, &tables.first, &of_node)?;
+        let first = self.overridden(&plain, &tables.first, &of_node)?;
         let joining = tables.joining.as_ref();
-        let joining = joining.map(|joining| self.differing(&plain, joining, &of_node));
+        let joining = joining.map(|joining| self.overridden(&plain, joining, &of_node));
 
         let (clients, functions) = self.clients(&tables, &of_node)?;
         let reads_locally = match &clients {
@@ -154,43 +160,34 @@ impl Source<'_> {
             name: name.leak(),
             summary: tables
                 .summary
-                .unwrap_or_else(|| "a system of your own".to_owned())
-                .leak(),
-            needs_own_addresses: is_shared || !places.ports.is_empty(),
-            places,
+                .map_or("a system of your own", |summary| summary.leak()),
+            needs_own_addresses: is_shared || !placeholders.ports.is_empty(),
+            placeholders,
             attached: self.attached(&tables.attach)?,
             faults,
             fault_commands,
             plain,
             first,
             joining: joining.transpose()?,
-            found: self.perhaps(tables.cluster.setup.as_ref(), &of_node)?,
+            found: self.optional_command(tables.cluster.setup.as_ref(), &of_node)?,
             limits: [
-                self.limit(tables.cluster.start_limit.as_ref())?,
-                self.limit(tables.cluster.recovery_limit.as_ref())?,
+                self.optional(&tables.cluster.start_limit, duration)?,
+                self.optional(&tables.cluster.recovery_limit, duration)?,
             ],
             nodes: self.nodes(&tables.run)?,
             run_defaults: self.run_defaults(&tables.run)?,
-            stop_signal: tables
-                .node
-                .stop
-                .as_ref()
-                .map(|stop| self.parse(stop, |stop| signal(stop)))
-                .transpose()?,
-            version: self.perhaps(tables.node.version.as_ref(), &["folder"])?,
+            stop_signal: self.optional(&node.stop, signal)?,
+            version: self.optional_command(node.version.as_ref(), &["folder"])?,
             headers: self.headers(&tables.client.headers)?,
             clients,
             functions,
             reads_locally,
             ready,
-            status: match &tables.status {
-                Some(status) => Some(self.status(status, &of_node)?),
-                None => None,
-            },
-            sum: match &tables.checksum {
-                Some(sum) => Some(self.sum(sum, &of_node)?),
-                None => None,
-            },
+            status: tables
+                .status
+                .map(|status| self.status(&status, &of_node))
+                .transpose()?,
+            sum: tables.checksum.map(|sum| self.sum(&sum, &of_node)).transpose()?,
             changes: self.changes(&tables.change, tables.joining.is_some(), &of_node)?,
         })
     }
@@ -211,15 +208,15 @@ impl Source<'_> {
     }
 
     /// How some nodes are started, where that differs from how most are.
-    fn differing(
+    fn overridden(
         &self,
-        plain: &Host,
-        table: &toml_schema::Differing,
+        plain: &NodeSpec,
+        table: &toml_schema::NodeOverride,
         words: &[&str],
-    ) -> Result<Host, String> {
-        let command = self.perhaps(table.command.as_ref(), words)?;
-        let setup = self.perhaps(table.setup.as_ref(), words)?;
-        Ok(Host {
+    ) -> Result<NodeSpec, String> {
+        let command = self.optional_command(table.command.as_ref(), words)?;
+        let setup = self.optional_command(table.setup.as_ref(), words)?;
+        Ok(NodeSpec {
             command: command.unwrap_or_else(|| plain.command.clone()),
             environment: merged(&plain.environment, self.environment(&table.environment, words)?),
             files: merged(&plain.files, self.files(&table.files, words)?),
@@ -227,27 +224,20 @@ impl Source<'_> {
         })
     }
 
-    fn limit(&self, text: Option<&Text>) -> Result<Option<Duration>, String> {
-        text.map(|text| self.parse(text, |text| partita_history::duration(text)))
-            .transpose()
-    }
-
     fn template(&self, text: &Text, words: &[&str]) -> Result<Template, String> {
         self.parse(text, |text| Template::parse(text, words))
     }
 
     fn command(&self, command: &Command, words: &[&str]) -> Result<Vec<Template>, String> {
-        let parse = |command: &toml_schema::Words| {
-            command
-                .0
-                .iter()
-                .map(|word| Template::parse(word, words))
-                .collect()
-        };
-        self.parse(command, parse)
+        let parse = |word: &String| Template::parse(word, words);
+        self.parse(command, |command| command.0.iter().map(parse).collect())
     }
 
-    fn perhaps(&self, command: Option<&Command>, words: &[&str]) -> Result<Option<Vec<Template>>, String> {
+    fn optional_command(
+        &self,
+        command: Option<&Command>,
+        words: &[&str],
+    ) -> Result<Option<Vec<Template>>, String> {
         command.map(|command| self.command(command, words)).transpose()
     }
 
@@ -295,16 +285,6 @@ impl Source<'_> {
         Ok(headers)
     }
 
-    fn pointer(&self, text: Option<&Spanned<String>>) -> Result<Option<Pointer>, String> {
-        text.map(|text| self.parse(text, |text| Pointer::parse(text)))
-            .transpose()
-    }
-
-    fn condition(&self, text: Option<&Spanned<String>>) -> Result<Option<Condition>, String> {
-        text.map(|text| self.parse(text, |text| Condition::parse(text)))
-            .transpose()
-    }
-
     fn path(&self, path: &Text, words: &[&str]) -> Result<Template, String> {
         if !path.get_ref().starts_with('/') {
             return Err(self.wrong(
@@ -328,21 +308,21 @@ impl Source<'_> {
             }
         }
         let asked = [get.as_ref(), None, None];
-        self.question(table.span(), asked, command.as_ref(), words)
+        self.query(table.span(), asked, command.as_ref(), words)
             .map(Ready::Answer)
     }
 
-    fn question(
+    fn query(
         &self,
         at: Range<usize>,
         [get, post, body]: [Option<&Text>; 3],
         command: Option<&Command>,
         words: &[&str],
-    ) -> Result<Question, String> {
+    ) -> Result<Query, String> {
         let (method, path) = match (get, post, command) {
             (Some(path), None, None) => (Method::GET, path),
             (None, Some(path), None) => (Method::POST, path),
-            (None, None, Some(command)) => return Ok(Question::Command(self.command(command, words)?)),
+            (None, None, Some(command)) => return Ok(Query::Command(self.command(command, words)?)),
             _ => {
                 return Err(self.wrong(
                     at,
@@ -350,14 +330,14 @@ impl Source<'_> {
                 ));
             }
         };
-        Ok(Question::Http(Ask {
+        Ok(Query::Http(HttpRequest {
             method,
             path: self.path(path, words)?,
             body: body.map(|body| self.template(body, words)).transpose()?,
         }))
     }
 
-    fn status(&self, table: &Spanned<toml_schema::Status>, words: &[&str]) -> Result<Status, String> {
+    fn status(&self, table: &Spanned<toml_schema::Status>, words: &[&str]) -> Result<StatusSpec, String> {
         let status = table.get_ref();
         let asked = [status.get.as_ref(), status.post.as_ref(), status.body.as_ref()];
         if status.leads.is_none() && status.leader.is_none() && status.position.is_none() {
@@ -372,15 +352,15 @@ impl Source<'_> {
                 "one_leader_a_term needs to know the term, as in term = \"/term\"",
             ));
         }
-        Ok(Status {
-            question: self.question(table.span(), asked, status.command.as_ref(), words)?,
-            leads: self.condition(status.leads.as_ref())?,
-            leader: self.pointer(status.leader.as_ref())?,
-            term: self.pointer(status.term.as_ref())?,
-            position: self.pointer(status.position.as_ref())?,
+        Ok(StatusSpec {
+            query: self.query(table.span(), asked, status.command.as_ref(), words)?,
+            leads: self.optional(&status.leads, Condition::parse)?,
+            leader: self.optional(&status.leader, Pointer::parse)?,
+            term: self.optional(&status.term, Pointer::parse)?,
+            position: self.optional(&status.position, Pointer::parse)?,
             one_leader_a_term: status.one_leader_a_term,
-            members: self.pointer(status.members.as_ref())?,
-            snapshot: self.pointer(status.snapshot.as_ref())?,
+            members: self.optional(&status.members, Pointer::parse)?,
+            snapshot: self.optional(&status.snapshot, Pointer::parse)?,
         })
     }
 
@@ -398,9 +378,11 @@ impl Source<'_> {
             (Capability::Leadership, table.transfer.is_some()),
             (Capability::Snapshots, table.snapshot.is_some()),
         ];
-        let matters = has.into_iter().filter_map(|(matter, has)| has.then_some(matter));
+        let capabilities = has
+            .into_iter()
+            .filter_map(|(capability, has)| has.then_some(capability));
         Ok(Changes {
-            matters: matters.collect::<Vec<_>>().leak(),
+            capabilities: capabilities.collect::<Vec<_>>().leak(),
             add: self.change(table.add.as_ref(), words)?,
             remove: self.change(table.remove.as_ref(), words)?,
             transfer: self.change(table.transfer.as_ref(), words)?,
@@ -413,24 +395,24 @@ impl Source<'_> {
         &self,
         table: Option<&Spanned<toml_schema::Change>>,
         words: &[&str],
-    ) -> Result<Option<Change>, String> {
+    ) -> Result<Option<ChangeSpec>, String> {
         let Some(table) = table else { return Ok(None) };
         let change = table.get_ref();
         let asked = [change.get.as_ref(), change.post.as_ref(), change.body.as_ref()];
-        Ok(Some(Change {
-            question: self.question(table.span(), asked, change.command.as_ref(), words)?,
+        Ok(Some(ChangeSpec {
+            query: self.query(table.span(), asked, change.command.as_ref(), words)?,
             fail: change.fail.0.clone(),
             done: change.done.0.clone(),
         }))
     }
 
-    fn sum(&self, table: &Spanned<toml_schema::Checksum>, words: &[&str]) -> Result<Sum, String> {
+    fn sum(&self, table: &Spanned<toml_schema::Checksum>, words: &[&str]) -> Result<ChecksumSpec, String> {
         let sum = table.get_ref();
         let asked = [sum.get.as_ref(), sum.post.as_ref(), sum.body.as_ref()];
-        Ok(Sum {
-            question: self.question(table.span(), asked, sum.command.as_ref(), words)?,
+        Ok(ChecksumSpec {
+            query: self.query(table.span(), asked, sum.command.as_ref(), words)?,
             position: self.parse(&sum.position, |text| Pointer::parse(text))?,
-            sum: self.pointer(sum.sum.as_ref())?,
+            sum: self.optional(&sum.sum, Pointer::parse)?,
         })
     }
 }
@@ -517,7 +499,7 @@ write = { put = "/{key}", body = "{value}" }
             let original = definition(&text).unwrap();
             let copy = read(Path::new("/runs/1/definition.toml"), &original.copy).unwrap();
             assert_eq!(copy.name, "my-kv");
-            assert_eq!(copy.places.folder, original.places.folder);
+            assert_eq!(copy.placeholders.folder, original.placeholders.folder);
             assert_eq!(copy.copy, original.copy, "and so does a copy of the copy");
         }
     }
@@ -534,7 +516,7 @@ write = { put = "/{key}", body = "{value}" }
 
     #[test]
     fn mistakes_are_told_with_their_line_and_what_was_expected() {
-        for (right, wrong, line, told) in [
+        for (right, wrong, line, message) in [
             ("command =", "comand =", 3, "unknown field `comand`"),
             (
                 "{port}",
@@ -596,10 +578,17 @@ write = { put = "/{key}", body = "{value}" }
             let expected = format!("/home/me/My_kv.toml:{line}: ");
             let wrong = definition(&text).err().unwrap_or_default();
             assert!(
-                wrong.starts_with(&expected) && wrong.contains(told),
-                "{wrong:?}, not {expected}{told}"
+                wrong.starts_with(&expected) && wrong.contains(message),
+                "{wrong:?}, not {expected}{message}"
             );
         }
+        let unknown = definition(&SMALLEST.replace("[register]", "[registr]"))
+            .err()
+            .unwrap();
+        assert!(
+            unknown.contains("`change`, `register`, `write-once-register`"),
+            "{unknown}"
+        );
         let of_ours = read(Path::new("raft.toml"), SMALLEST).err().unwrap();
         assert!(
             of_ours.contains("such as my-raft. Write it as name = "),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use super::template::{self, Form, Template};
+use super::template::{self, Encoding, Template};
 use crate::Node;
 
 /// The placeholders for one of the peers.
@@ -32,7 +32,7 @@ const FIRST_PORT: u16 = 9_000;
 
 /// How nodes are written.
 #[derive(Clone, Debug)]
-pub(super) struct Places {
+pub(super) struct Placeholders {
     /// One of the peers, and what stands between two.
     pub(super) peer: Template,
     pub(super) separator: String,
@@ -44,18 +44,18 @@ pub(super) struct Places {
 
 /// A node, as it is written for itself.
 #[derive(Clone, Copy)]
-pub(super) struct Place<'a> {
+pub(super) struct NodeContext<'a> {
     pub(super) cluster: &'a [Node],
     pub(super) node: &'a Node,
     pub(super) data: &'a Path,
 }
 
-impl Places {
+impl Placeholders {
     /// The words of a command, with its placeholders filled in. `{peers}` by itself becomes as many words as it has.
-    pub(super) fn words(&self, command: &[Template], place: Place<'_>) -> Vec<String> {
+    pub(super) fn words(&self, command: &[Template], context: NodeContext<'_>) -> Vec<String> {
         let mut words = Vec::new();
         for word in command {
-            let text = self.text(word, place);
+            let text = self.text(word, context);
             let is_list = word.is_only("peers") || word.is_only("cluster");
             if is_list && self.separator.trim().is_empty() {
                 words.extend(template::words(&text).unwrap_or_else(|_| vec![text]));
@@ -66,8 +66,8 @@ impl Places {
         words
     }
 
-    pub(super) fn text(&self, template: &Template, place: Place<'_>) -> String {
-        let Place { cluster, node, data } = place;
+    pub(super) fn text(&self, template: &Template, context: NodeContext<'_>) -> String {
+        let NodeContext { cluster, node, data } = context;
         template.fill(|name, form| {
             let text = match name {
                 "data" => data.display().to_string(),
@@ -116,10 +116,10 @@ impl Places {
     }
 }
 
-fn formed(text: String, form: Form) -> Cow<'static, str> {
+fn formed(text: String, form: Encoding) -> Cow<'static, str> {
     match form {
-        Form::Plain => text.into(),
-        Form::Base64 => super::http_client::base64(&text).into(),
+        Encoding::Plain => text.into(),
+        Encoding::Base64 => super::http_client::base64(&text).into(),
     }
 }
 
@@ -150,7 +150,7 @@ mod tests {
         let cluster = crate::tests::cluster();
         let text = |peer: &str, separator: &str, command: &str| {
             let names = [OF_PEER, OF_NODE, &["gossip_port"]].concat();
-            let places = Places {
+            let placeholders = Placeholders {
                 peer: Template::parse(peer, &names).unwrap(),
                 separator: separator.into(),
                 ports: vec!["gossip".into()],
@@ -161,12 +161,12 @@ mod tests {
                 .iter()
                 .map(|word| Template::parse(word, &names).unwrap())
                 .collect();
-            let place = Place {
+            let context = NodeContext {
                 cluster: &cluster,
                 node: &cluster[1],
                 data: Path::new("/runs/1/n2"),
             };
-            places.words(&words, place).join("|")
+            placeholders.words(&words, context).join("|")
         };
         assert_eq!(
             text(

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use partita_history::Value;
+use partita_history::{Outcome, Value, object};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -26,32 +26,33 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::http_client::contains;
 use super::placeholders;
-use super::request_log::Exchanges;
+use super::request_log::RequestLog;
 use super::response;
-use super::subprocess::{self, Order};
+use super::subprocess::{self, CommandSpec};
+use crate::client_skeleton::OpError;
 use crate::{BoxFuture, Client, Completion, Node, Request};
 
-const LOOK_EVERY: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// Longer answers than this are none.
 const LINE_BYTES_MAX: u64 = 1 << 20;
 /// How much of what a node's clients complain of is kept, in bytes.
-const COMPLAINTS_BYTES_MAX: u64 = 10 << 20;
+const STDERR_BYTES_MAX: u64 = 10 << 20;
 /// How long to wait after a program broke, so that one that always does leaves time for others.
-const BREATH: Duration = Duration::from_millis(100);
+const RESTART_PAUSE: Duration = Duration::from_millis(100);
 
 /// How to start a client's program.
-pub(super) struct Start {
-    pub(super) order: Order,
+pub(super) struct Launch {
+    pub(super) command_spec: CommandSpec,
     /// Where its standard error goes.
     pub(super) log: Option<PathBuf>,
     /// How long it may take to begin to read: some drivers load slowly.
     pub(super) limit: Duration,
-    pub(super) habits: Arc<Habits>,
+    pub(super) behavior: Arc<ReadBehavior>,
 }
 
 /// What the programs of a definition have shown of themselves.
 #[derive(Debug, Default)]
-pub(super) struct Habits {
+pub(super) struct ReadBehavior {
     /// One has answered an operation whose first byte was sent ahead.
     waits_for_the_rest: AtomicBool,
     /// One has not. It may take whatever one `read` gives it for a whole line.
@@ -60,7 +61,7 @@ pub(super) struct Habits {
     has_observed: AtomicBool,
 }
 
-impl Habits {
+impl ReadBehavior {
     fn bears_a_byte_ahead(&self) -> bool {
         self.waits_for_the_rest.load(Relaxed) || !self.stumbled.load(Relaxed)
     }
@@ -70,9 +71,9 @@ pub(super) struct ProgramClient {
     object: &'static str,
     timeout: Duration,
     cluster: Vec<Node>,
-    start: Start,
+    start: Launch,
     running: Option<Running>,
-    exchanges: Arc<Exchanges>,
+    exchanges: Arc<RequestLog>,
 }
 
 struct Running {
@@ -88,7 +89,7 @@ struct Running {
 }
 
 #[derive(Serialize)]
-struct Asked<'a> {
+struct ProgramRequest<'a> {
     id: u64,
     object: &'a str,
     f: &'a str,
@@ -97,37 +98,17 @@ struct Asked<'a> {
 }
 
 #[derive(Deserialize)]
-struct Answered {
+struct ProgramResponse {
     id: u64,
     #[serde(rename = "type")]
     outcome: Outcome,
-    #[serde(default, deserialize_with = "present")]
+    #[serde(default, deserialize_with = "crate::http::present")]
     value: Option<Json>,
-    #[serde(default, deserialize_with = "present")]
+    #[serde(default, deserialize_with = "crate::http::present")]
     observed: Option<Json>,
     error: Option<Json>,
     /// The node that answered it.
     node: Option<Json>,
-}
-
-/// A null that is there is not the same as nothing: it is what a register holds that was never written.
-fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Json>, D::Error> {
-    Json::deserialize(deserializer).map(Some)
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Outcome {
-    Ok,
-    Fail,
-    Info,
-}
-
-/// Why there is no answer.
-enum Broken {
-    /// The program has not read the operation.
-    NotRead(String),
-    Unknown(String),
 }
 
 impl ProgramClient {
@@ -137,8 +118,8 @@ impl ProgramClient {
         object: &'static str,
         timeout: Duration,
         cluster: &[Node],
-        start: Start,
-        exchanges: Arc<Exchanges>,
+        start: Launch,
+        exchanges: Arc<RequestLog>,
     ) -> io::Result<ProgramClient> {
         let running = Some(start.run()?);
         Ok(ProgramClient {
@@ -158,9 +139,9 @@ impl ProgramClient {
         }
         if let Some(running) = &mut self.running
             && let Some(deadline) = running.starts_until
-            && self.start.habits.bears_a_byte_ahead()
+            && self.start.behavior.bears_a_byte_ahead()
         {
-            running.is_ahead = running.is_ahead || running.write(b"{", BREATH).await.is_ok();
+            running.is_ahead = running.is_ahead || running.write(b"{", RESTART_PAUSE).await.is_ok();
             // What keeps it from reading is found again, and told, with the operation.
             let _ = running.wait_until_read(deadline).await;
         }
@@ -169,7 +150,7 @@ impl ProgramClient {
     async fn perform_op(&mut self, request: Request<'_>) -> Completion {
         // It has not been told of any operation, so another program can take this one.
         if self.running.take_if(Running::has_stumbled).is_some() {
-            self.start.habits.stumbled.store(true, Relaxed);
+            self.start.behavior.stumbled.store(true, Relaxed);
         }
         let running = match self.running.take() {
             Some(running) => Ok(running),
@@ -182,7 +163,7 @@ impl ProgramClient {
             }
         };
         running.id += 1;
-        let asked = Asked {
+        let asked = ProgramRequest {
             id: running.id,
             object: self.object,
             f: request.f,
@@ -196,27 +177,24 @@ impl ProgramClient {
         self.exchanges.note(|| {
             let answer = match &answer {
                 Ok(answer) => String::from_utf8_lossy(answer).trim().to_owned(),
-                Err(Broken::NotRead(why) | Broken::Unknown(why)) => why.clone(),
+                Err(error) => error.clone().into(),
             };
             (String::from_utf8_lossy(&line).trim().to_owned(), answer)
         });
-        let judged = answer.and_then(|answer| self.judge(running.id, request, &answer));
+        let judged = answer.and_then(|answer| self.interpret(running.id, request, &answer));
         match &judged {
-            Ok(_) if was_ahead => self.start.habits.waits_for_the_rest.store(true, Relaxed),
-            Err(Broken::Unknown(_)) if was_ahead => self.start.habits.stumbled.store(true, Relaxed),
+            Ok(_) if was_ahead => self.start.behavior.waits_for_the_rest.store(true, Relaxed),
+            Err(OpError::Indefinite(_)) if was_ahead => self.start.behavior.stumbled.store(true, Relaxed),
             _ => {}
         }
         let completion = match judged {
             // Whoever says `info` may yet be told what became of it, and take that for the next answer.
-            Ok(completion) if completion.outcome == partita_history::Outcome::Info => return completion,
+            Ok(completion) if completion.outcome == Outcome::Info => return completion,
             Ok(completion) => completion,
-            Err(broken) => {
+            Err(error) => {
                 drop(running);
-                sleep(BREATH).await;
-                return match broken {
-                    Broken::NotRead(why) => Completion::refused(request, why),
-                    Broken::Unknown(why) => Completion::unknown(request, why),
-                };
+                sleep(RESTART_PAUSE).await;
+                return error.complete(request);
             }
         };
         self.running = Some(running);
@@ -224,11 +202,11 @@ impl ProgramClient {
     }
 
     /// What an answer says of the operation with this number.
-    fn judge(&self, id: u64, request: Request<'_>, line: &[u8]) -> Result<Completion, Broken> {
+    fn interpret(&self, id: u64, request: Request<'_>, line: &[u8]) -> Result<Completion, OpError> {
         let shown = || response::shown(line);
-        let answered: Answered = serde_json::from_slice(line).map_err(|error| {
+        let answered: ProgramResponse = serde_json::from_slice(line).map_err(|error| {
             // A program that puts what it has read into the line as it is breaks the line with a damaged value.
-            let has_read = response::reads(request.f)
+            let has_read = object::signature(request.f).returns_written
                 && contains(line, id.to_string().as_bytes())
                 && contains(line, b"\"ok\"");
             let kind = if has_read {
@@ -236,11 +214,11 @@ impl ProgramClient {
             } else {
                 Completion::UNCLEAR
             };
-            Broken::Unknown(format!("{kind}: the client answered `{}`: {error}", shown()))
+            OpError::Indefinite(format!("{kind}: the client answered `{}`: {error}", shown()))
         })?;
         if answered.id != id {
             let told = format!("the client answered `{}`, and was asked {id}", shown());
-            return Err(Broken::Unknown(told));
+            return Err(OpError::Indefinite(told));
         }
         let error = answered.error.as_ref().map(response::text);
         let error = error.unwrap_or_else(|| "the client does not say why".into());
@@ -252,7 +230,7 @@ impl ProgramClient {
                 response::done(self.object, request, answered.value.as_ref(), line.trim_ascii())
             }
             (Outcome::Fail, Some(observed)) => {
-                response::refused(request, Some(&observed), &self.start.habits.has_observed)
+                response::refused(request, Some(&observed), &self.start.behavior.has_observed)
             }
             (Outcome::Fail, None) => Completion::refused(request, error),
             (Outcome::Info, _) => Completion::unknown(request, error),
@@ -278,12 +256,12 @@ impl Client for ProgramClient {
 
 impl Running {
     /// Sends a line, and gives the line that comes back.
-    async fn ask(&mut self, line: &[u8], patience: Duration) -> Result<Vec<u8>, Broken> {
+    async fn ask(&mut self, line: &[u8], patience: Duration) -> Result<Vec<u8>, OpError> {
         let starts_until = self.starts_until.take();
         if let Err(error) = self.write(line, patience).await {
             return Err(match self.ended(&error).await {
-                Broken::Unknown(why) if starts_until.is_some() => Broken::NotRead(why),
-                broken => broken,
+                OpError::Indefinite(why) if starts_until.is_some() => OpError::Definite(why),
+                error => error,
             });
         }
         // The time of the first operation begins when the program is there to read it.
@@ -294,10 +272,10 @@ impl Running {
         let mut answer = Vec::new();
         let mut limited = (&mut self.stdout).take(LINE_BYTES_MAX);
         match timeout(patience, limited.read_until(b'\n', &mut answer)).await {
-            Err(_) => Err(Broken::Unknown("the client did not answer in time".into())),
+            Err(_) => Err(OpError::Indefinite("the client did not answer in time".into())),
             Ok(Err(error)) => Err(self.ended(&error).await),
             Ok(Ok(_)) if answer.last() == Some(&b'\n') => Ok(answer),
-            Ok(Ok(read)) if read as u64 == LINE_BYTES_MAX => Err(Broken::Unknown(format!(
+            Ok(Ok(read)) if read as u64 == LINE_BYTES_MAX => Err(OpError::Indefinite(format!(
                 "the client's answer is longer than {LINE_BYTES_MAX} bytes"
             ))),
             Ok(Ok(_)) => Err(self.ended(&io::ErrorKind::UnexpectedEof.into()).await),
@@ -317,24 +295,26 @@ impl Running {
     }
 
     /// Waits until it has read what it was sent.
-    async fn wait_until_read(&mut self, deadline: Instant) -> Result<(), Broken> {
+    async fn wait_until_read(&mut self, deadline: Instant) -> Result<(), OpError> {
         // Whatever it says before it has read is to be looked at, too.
         while waits(&self.stdin) && !waits(self.stdout.get_ref()) {
             if let Ok(Some(status)) = self.child.try_wait() {
-                return Err(Broken::NotRead(format!("the client ended by itself ({status})")));
+                return Err(OpError::Definite(format!(
+                    "the client ended by itself ({status})"
+                )));
             }
             if Instant::now() > deadline {
                 let why = "the client did not begin to read in time; [cluster] start_limit gives it more";
-                return Err(Broken::NotRead(why.into()));
+                return Err(OpError::Definite(why.into()));
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
     /// What to say of a program that neither reads nor writes any more.
-    async fn ended(&mut self, error: &io::Error) -> Broken {
-        Broken::Unknown(match timeout(BREATH, self.child.wait()).await {
+    async fn ended(&mut self, error: &io::Error) -> OpError {
+        OpError::Indefinite(match timeout(RESTART_PAUSE, self.child.wait()).await {
             Ok(Ok(status)) => format!("the client ended by itself ({status})"),
             _ => format!("the client broke off: {error}"),
         })
@@ -352,9 +332,9 @@ impl Drop for Running {
     }
 }
 
-impl Start {
+impl Launch {
     fn run(&self) -> io::Result<Running> {
-        let mut command = self.order.command();
+        let mut command = self.command_spec.command();
         command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -364,7 +344,7 @@ impl Start {
         let stdin = child.stdin.take().ok_or_else(missing)?;
         let stdout = child.stdout.take().ok_or_else(missing)?;
         let stderr = child.stderr.take().ok_or_else(missing)?;
-        tokio::spawn(keep(stderr, self.log.clone()));
+        tokio::spawn(copy_stderr(stderr, self.log.clone()));
         Ok(Running {
             child,
             stdin,
@@ -378,7 +358,7 @@ impl Start {
 }
 
 /// Keeps what a program complains of, up to a limit, and reads on beyond it, so that no program waits for us.
-async fn keep(stderr: ChildStderr, log: Option<PathBuf>) {
+async fn copy_stderr(stderr: ChildStderr, log: Option<PathBuf>) {
     let open = |path: &Path| File::options().create(true).append(true).open(path).ok();
     let log = log.as_deref().and_then(open);
     let mut stderr = BufReader::new(stderr);
@@ -389,7 +369,7 @@ async fn keep(stderr: ChildStderr, log: Option<PathBuf>) {
         .await
     {
         if let Some(mut log) = log.as_ref()
-            && log.metadata().is_ok_and(|log| log.len() < COMPLAINTS_BYTES_MAX)
+            && log.metadata().is_ok_and(|log| log.len() < STDERR_BYTES_MAX)
         {
             // What can't be kept is lost: it is no reason to end a run.
             let _ = log.write_all(&line);
@@ -410,15 +390,15 @@ mod tests {
     /// A client whose program is this script. `$id` is the number of the operation that it has read.
     fn client(script: &str) -> ProgramClient {
         let read = "ask() { read line && id=${line#*:} && id=${id%%,*}; }\n";
-        let start = Start {
-            order: Order {
+        let start = Launch {
+            command_spec: CommandSpec {
                 words: ["sh", "-c", &format!("{read}{script}")].map(str::to_owned).into(),
                 environment: [].into(),
                 folder: std::env::temp_dir(),
             },
             log: None,
             limit: Duration::from_secs(30),
-            habits: Arc::default(),
+            behavior: Arc::default(),
         };
         let node = |name: &str, address: &str| Node {
             name: name.into(),
@@ -574,7 +554,7 @@ mod tests {
         // Who was killed may wait for the first process to take note of it.
         while !state().is_empty() && !state().contains(") Z") {
             assert!(Instant::now() < deadline, "{}", state());
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

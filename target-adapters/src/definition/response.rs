@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use partita_history::Value;
+use partita_history::object::{self, Contents};
 use serde::Deserialize as _;
 use serde_json::Value as Json;
 
@@ -156,16 +157,6 @@ pub(super) fn number(value: &Json) -> Option<u64> {
     value.as_u64().or_else(|| text(value).trim().parse().ok())
 }
 
-/// Does the function give something that the history needs?
-pub(super) fn has_result(f: &str) -> bool {
-    reads(f) || matches!(f, "acquire" | "generate")
-}
-
-/// Does it give back what clients wrote?
-pub(super) fn reads(f: &str) -> bool {
-    matches!(f, "read" | "contains" | "peek" | "dequeue" | "propose" | "txn")
-}
-
 /// Can it be what `add` or `remove` tell: whether the item was new, the count after it, or nothing?
 pub(super) fn is_count(result: &Json) -> bool {
     matches!(value(result), Value::Int(_) | Value::Bool(_) | Value::Null)
@@ -189,7 +180,7 @@ pub(super) fn no_result(request: Request<'_>, answer: &str) -> Completion {
 pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, raw: &[u8]) -> Completion {
     let argument = request.value.clone();
     let result = result.map(value);
-    if !has_result(request.f) {
+    if !object::signature(request.f).has_result {
         // What it says beyond the argument: whether that was new, or the count after it.
         return Completion::ok(match (request.f, result) {
             ("add" | "remove", Some(Value::Int(result))) => Value::pair(argument, result.into()),
@@ -197,6 +188,7 @@ pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, ra
             _ => argument,
         });
     }
+    let contents = object::find(object).map_or(Contents::Item, |object| object.contents);
     let result = match (request.f, result) {
         ("acquire", Some(token @ Value::Int(_))) => token,
         ("generate", Some(id @ (Value::Int(_) | Value::Number(_)))) => id,
@@ -208,12 +200,12 @@ pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, ra
             None => return no_result(request, &shown(raw)),
         },
         ("contains", Some(Value::Null)) => Value::Bool(false),
-        (_, Some(Value::Null)) if matches!(object, "list" | "set") => Value::List(Vec::new()),
-        (_, Some(Value::Null)) if object == "counter" => Value::Int(0),
-        (_, Some(Value::Null)) if object == "accounts" => return no_result(request, &shown(raw)),
+        (_, Some(Value::Null)) if contents == Contents::Items => Value::List(Vec::new()),
+        (_, Some(Value::Null)) if contents == Contents::Count => Value::Int(0),
+        (_, Some(Value::Null)) if contents == Contents::Balances => return no_result(request, &shown(raw)),
         (_, Some(result)) => result,
     };
-    match foreign(object, request.f, &result) {
+    match undecodable(contents, request.f, &result) {
         None => Completion::ok(result),
         Some(_) if raw.len() <= SHOWN_BYTES => Completion::unreadable(raw),
         // The beginning of a long answer would not show it.
@@ -229,22 +221,22 @@ fn unreadable(part: &Value) -> Completion {
 }
 
 /// The first part of a result that no client could have written.
-fn foreign<'a>(object: &str, f: &str, result: &'a Value) -> Option<&'a Value> {
+fn undecodable<'a>(contents: Contents, f: &str, result: &'a Value) -> Option<&'a Value> {
     let no_int = |value: &&Value| !matches!(value, Value::Int(_));
-    match (object, f, result) {
+    match (contents, f, result) {
         (_, "generate", _) | (_, "contains", Value::Bool(_) | Value::Int(_)) | (_, _, Value::Null) => None,
         (_, "txn", _) => micro_ops::of(result).find_map(|part| match part {
-            [Value::Str(f), _, read] if f == "r" => {
-                foreign(object.trim_start_matches("multi-"), "read", read)
-            }
+            [Value::Str(f), _, read] if f == "r" => undecodable(contents, "read", read),
             _ => None,
         }),
-        ("list" | "set", "read", Value::List(items)) => items.iter().find(no_int),
-        ("accounts", _, Value::Map(map)) => map.entries().iter().map(|(_, balance)| balance).find(no_int),
-        ("accounts", _, Value::List(pairs)) => pairs
+        (Contents::Items, "read", Value::List(items)) => items.iter().find(no_int),
+        (Contents::Balances, _, Value::Map(map)) => {
+            map.entries().iter().map(|(_, balance)| balance).find(no_int)
+        }
+        (Contents::Balances, _, Value::List(pairs)) => pairs
             .iter()
             .find(|pair| !matches!(pair.as_pair(), Some((_, Value::Int(_))))),
-        ("list" | "set" | "accounts", ..) => Some(result),
+        (Contents::Items | Contents::Balances, ..) => Some(result),
         _ => Some(result).filter(no_int),
     }
 }

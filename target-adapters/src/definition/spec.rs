@@ -6,29 +6,32 @@ use std::time::Duration;
 
 use reqwest::header::HeaderMap;
 
-use super::http_client::{Ask, Calls, Told};
-use super::placeholders::Places;
+use super::http_client::{Calls, HttpRequest, ResponseMatcher};
+use super::placeholders::Placeholders;
 use super::response::{Condition, Pointer};
 use super::template::Template;
-use crate::partita_servers::Functions;
+
 use crate::{Capability, CommandFault, RunDefaults};
+
+/// The functions that each type of object offers.
+pub(super) type Functions = Vec<(&'static str, &'static [&'static str])>;
 
 pub(super) struct Definition {
     /// Its text, as it can be read anywhere else.
     pub(super) copy: String,
     pub(super) name: &'static str,
     pub(super) summary: &'static str,
-    pub(super) places: Places,
+    pub(super) placeholders: Placeholders,
     /// The nodes of a cluster that already runs.
     pub(super) attached: Vec<(String, SocketAddr)>,
     pub(super) faults: &'static [CommandFault],
     /// What injects each of them, what heals it, and what probes it.
     pub(super) fault_commands: Vec<[Vec<Template>; 3]>,
-    pub(super) plain: Host,
+    pub(super) plain: NodeSpec,
     /// How the first node is started.
-    pub(super) first: Host,
+    pub(super) first: NodeSpec,
     /// How one is started that is to become a member.
-    pub(super) joining: Option<Host>,
+    pub(super) joining: Option<NodeSpec>,
     /// What is run once, when the nodes have been started.
     pub(super) found: Option<Vec<Template>>,
     /// How long the cluster may take to start, and to recover.
@@ -48,14 +51,14 @@ pub(super) struct Definition {
     pub(super) needs_own_addresses: bool,
     /// When a node counts as one that answers; if nothing is said, when it tells its status.
     pub(super) ready: Option<Ready>,
-    pub(super) status: Option<Status>,
-    pub(super) sum: Option<Sum>,
+    pub(super) status: Option<StatusSpec>,
+    pub(super) sum: Option<ChecksumSpec>,
     pub(super) changes: Changes,
 }
 
 /// How a node is started.
 #[derive(Clone, Debug)]
-pub(super) struct Host {
+pub(super) struct NodeSpec {
     pub(super) command: Vec<Template>,
     pub(super) environment: BTreeMap<String, Template>,
     /// What is written into its folder first.
@@ -77,18 +80,18 @@ pub(super) enum Ready {
     /// This stands in its log, and somebody listens.
     Log(String),
     /// It has an answer to this.
-    Answer(Question),
+    Answer(Query),
 }
 
 /// How a node is asked for something.
-pub(super) enum Question {
-    Http(Ask),
+pub(super) enum Query {
+    Http(HttpRequest),
     Command(Vec<Template>),
 }
 
 /// What a node says of itself.
-pub(super) struct Status {
-    pub(super) question: Question,
+pub(super) struct StatusSpec {
+    pub(super) query: Query,
     pub(super) leads: Option<Condition>,
     pub(super) leader: Option<Pointer>,
     pub(super) term: Option<Pointer>,
@@ -102,34 +105,34 @@ pub(super) struct Status {
 
 /// What an operator can do.
 pub(super) struct Changes {
-    pub(super) add: Option<Change>,
-    pub(super) remove: Option<Change>,
-    pub(super) transfer: Option<Change>,
-    pub(super) snapshot: Option<Change>,
+    pub(super) add: Option<ChangeSpec>,
+    pub(super) remove: Option<ChangeSpec>,
+    pub(super) transfer: Option<ChangeSpec>,
+    pub(super) snapshot: Option<ChangeSpec>,
     pub(super) ends_when_removed: bool,
     /// What all that amounts to.
-    pub(super) matters: &'static [Capability],
+    pub(super) capabilities: &'static [Capability],
 }
 
 /// How a change is asked for, and what answers mean other than that it is done.
-pub(super) struct Change {
-    pub(super) question: Question,
+pub(super) struct ChangeSpec {
+    pub(super) query: Query,
     /// It had no effect; another node may do it.
-    pub(super) fail: Vec<Told>,
+    pub(super) fail: Vec<ResponseMatcher>,
     /// It was so before.
-    pub(super) done: Vec<Told>,
+    pub(super) done: Vec<ResponseMatcher>,
 }
 
-impl Status {
+impl StatusSpec {
     /// Does it say who leads?
-    pub(super) fn tells_leader(&self) -> bool {
+    pub(super) fn reports_leader(&self) -> bool {
         self.leads.is_some() || self.leader.is_some()
     }
 }
 
 /// All that a node holds, summed up.
-pub(super) struct Sum {
-    pub(super) question: Question,
+pub(super) struct ChecksumSpec {
+    pub(super) query: Query,
     pub(super) position: Pointer,
     /// The whole answer otherwise.
     pub(super) sum: Option<Pointer>,

@@ -17,23 +17,21 @@ use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
 
 /// Some commands need seconds only to start.
-const LEAST_PATIENCE: Duration = Duration::from_secs(5);
+const MIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A command, ready to be run.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Order {
+pub(super) struct CommandSpec {
     pub(super) words: Vec<String>,
     pub(super) environment: BTreeMap<String, String>,
     pub(super) folder: PathBuf,
 }
 
-impl Order {
+impl CommandSpec {
     /// In a process group of its own, so that it ends with all that it has started.
     pub(super) fn command(&self) -> Command {
-        let program = self.words.first().map_or("", String::as_str);
-        let mut command = Command::new(program);
+        let mut command = Command::from(crate::helper_process::process(&self.words));
         command
-            .args(self.words.iter().skip(1))
             .envs(&self.environment)
             .current_dir(&self.folder)
             .stdin(Stdio::null())
@@ -47,7 +45,7 @@ impl Order {
     /// # Errors
     /// When it can't be run, takes too long, or does not end with 0.
     pub(super) async fn run(&self, patience: Duration) -> Result<Vec<u8>, String> {
-        let patience = patience.max(LEAST_PATIENCE);
+        let patience = patience.max(MIN_TIMEOUT);
         let name = self.words.join(" ");
         let mut command = self.command();
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -62,10 +60,10 @@ impl Order {
         if status.success() {
             return Ok(stdout);
         }
-        let told = [stdout, stderr].concat();
-        let told = String::from_utf8_lossy(&told);
-        let told = told.trim().lines().last().unwrap_or_default();
-        Err(format!("`{name}` ended with {status}: {told}"))
+        let output = [stdout, stderr].concat();
+        let output = String::from_utf8_lossy(&output);
+        let output = output.trim().lines().last().unwrap_or_default();
+        Err(format!("`{name}` ended with {status}: {output}"))
     }
 }
 

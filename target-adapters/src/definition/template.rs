@@ -14,12 +14,12 @@ pub(super) struct Template {
 #[derive(Clone, Debug, PartialEq)]
 enum Part {
     Text(String),
-    Hole { name: String, form: Form },
+    Placeholder { name: String, form: Encoding },
 }
 
 /// How a value is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum Encoding {
     Plain,
     Base64,
 }
@@ -43,8 +43,8 @@ impl Template {
                 rest = &rest[word.len() + 4..];
             } else if let Some(word) = hole(rest) {
                 let (name, form) = match word.split_once(':') {
-                    None => (word, Form::Plain),
-                    Some((name, "base64")) => (name, Form::Base64),
+                    None => (word, Encoding::Plain),
+                    Some((name, "base64")) => (name, Encoding::Base64),
                     Some((_, form)) => {
                         return Err(format!("unknown form `{form}` in `{{{word}}}`; there is: base64"));
                     }
@@ -59,7 +59,7 @@ impl Template {
                 if !plain.is_empty() {
                     parts.push(Part::Text(std::mem::take(&mut plain)));
                 }
-                parts.push(Part::Hole {
+                parts.push(Part::Placeholder {
                     name: name.to_owned(),
                     form,
                 });
@@ -77,12 +77,12 @@ impl Template {
     }
 
     /// The text, with each placeholder as `value` has it.
-    pub(super) fn fill<'a>(&self, value: impl Fn(&str, Form) -> Cow<'a, str>) -> String {
+    pub(super) fn fill<'a>(&self, value: impl Fn(&str, Encoding) -> Cow<'a, str>) -> String {
         let mut text = String::new();
         for part in &self.parts {
             match part {
                 Part::Text(plain) => text.push_str(plain),
-                Part::Hole { name, form } => text.push_str(&value(name, *form)),
+                Part::Placeholder { name, form } => text.push_str(&value(name, *form)),
             }
         }
         text
@@ -99,7 +99,7 @@ impl Template {
 
     /// Does it have this placeholder?
     pub(super) fn has(&self, wanted: &str) -> bool {
-        let is_wanted = |part: &Part| matches!(part, Part::Hole { name, .. } if name == wanted);
+        let is_wanted = |part: &Part| matches!(part, Part::Placeholder { name, .. } if name == wanted);
         self.parts.iter().any(is_wanted)
     }
 

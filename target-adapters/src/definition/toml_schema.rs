@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 
+use partita_history::object::{self, ObjectType};
 use serde::Deserialize;
-use serde::de::{Deserializer, Error, SeqAccess, Visitor};
+use serde::de::{Deserializer, Error, IntoDeserializer, SeqAccess, Visitor};
 use toml::Spanned;
 
-use super::http_client::Told;
+use super::http_client::ResponseMatcher;
 use super::template;
 
 /// A text with placeholders, and where it stands.
@@ -50,8 +51,8 @@ pub(super) struct Definition {
     #[serde(default)]
     pub(super) fault: BTreeMap<Spanned<String>, Fault>,
     #[serde(default)]
-    pub(super) first: Differing,
-    pub(super) joining: Option<Differing>,
+    pub(super) first: NodeOverride,
+    pub(super) joining: Option<NodeOverride>,
     #[serde(default)]
     pub(super) cluster: Cluster,
     #[serde(default)]
@@ -63,20 +64,24 @@ pub(super) struct Definition {
     pub(super) checksum: Option<Spanned<Checksum>>,
     #[serde(default)]
     pub(super) change: Changes,
-    pub(super) register: Option<Calls>,
-    #[serde(rename = "write-once-register")]
-    pub(super) write_once_register: Option<Calls>,
-    pub(super) list: Option<Calls>,
-    pub(super) set: Option<Calls>,
-    pub(super) counter: Option<Calls>,
-    pub(super) queue: Option<Calls>,
-    pub(super) lock: Option<Calls>,
-    #[serde(rename = "multi-register")]
-    pub(super) multi_register: Option<Calls>,
-    #[serde(rename = "multi-list")]
-    pub(super) multi_list: Option<Calls>,
-    pub(super) accounts: Option<Calls>,
-    pub(super) ids: Option<Calls>,
+    /// The table of calls of each type of object that has one.
+    #[serde(skip)]
+    pub(super) objects: Vec<(&'static ObjectType, Calls)>,
+}
+
+impl Definition {
+    /// Parses a file. The tables of objects are taken out first, because their names are not known to serde.
+    pub(super) fn parse(text: &str) -> Result<Definition, toml::de::Error> {
+        let mut root = toml::de::DeTable::parse(text)?;
+        let mut objects = Vec::new();
+        for object in object::ALL {
+            if let Some(table) = root.get_mut().remove(object.name) {
+                objects.push((object, Calls::deserialize(table.into_deserializer())?));
+            }
+        }
+        let rest = Definition::deserialize(root.into_deserializer())?;
+        Ok(Definition { objects, ..rest })
+    }
 }
 
 /// How a node is started.
@@ -107,7 +112,7 @@ pub(super) struct Fault {
 /// What differs at some nodes.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(super) struct Differing {
+pub(super) struct NodeOverride {
     pub(super) command: Option<Command>,
     pub(super) environment: BTreeMap<String, Text>,
     pub(super) files: BTreeMap<Spanned<String>, Text>,
@@ -145,8 +150,8 @@ pub(super) struct Client {
     pub(super) functions: Option<BTreeMap<Spanned<String>, Vec<Spanned<String>>>>,
     pub(super) local_reads: bool,
     pub(super) headers: BTreeMap<Spanned<String>, Spanned<String>>,
-    pub(super) info: Answers,
-    pub(super) fail: Answers,
+    pub(super) info: Matchers,
+    pub(super) fail: Matchers,
 }
 
 #[derive(Deserialize)]
@@ -204,9 +209,9 @@ pub(super) struct Change {
     pub(super) body: Option<Text>,
     pub(super) command: Option<Command>,
     #[serde(default)]
-    pub(super) fail: Answers,
+    pub(super) fail: Matchers,
     #[serde(default)]
-    pub(super) done: Answers,
+    pub(super) done: Matchers,
 }
 
 /// The functions of a type of object.
@@ -223,16 +228,16 @@ pub(super) struct Call {
     pub(super) body: Option<Text>,
     pub(super) value: Option<Spanned<String>>,
     #[serde(default)]
-    pub(super) null: Answers,
+    pub(super) null: Matchers,
     pub(super) ok: Option<Spanned<String>>,
     #[serde(default)]
     pub(super) missing_is_false: bool,
     #[serde(default)]
-    pub(super) done: Answers,
+    pub(super) done: Matchers,
     #[serde(default)]
-    pub(super) info: Answers,
+    pub(super) info: Matchers,
     #[serde(default)]
-    pub(super) fail: Answers,
+    pub(super) fail: Matchers,
     pub(super) observed: Option<Spanned<String>>,
 }
 
@@ -276,39 +281,39 @@ fn some<E: Error>(words: Vec<String>) -> Result<Words, E> {
 
 /// Statuses, and texts in answers: one, or a list.
 #[derive(Default)]
-pub(super) struct Answers(pub(super) Vec<Told>);
+pub(super) struct Matchers(pub(super) Vec<ResponseMatcher>);
 
-impl<'de> Deserialize<'de> for Answers {
+impl<'de> Deserialize<'de> for Matchers {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(AnswersVisitor)
+        deserializer.deserialize_any(MatchersVisitor)
     }
 }
 
-struct AnswersVisitor;
+struct MatchersVisitor;
 
-impl<'de> Visitor<'de> for AnswersVisitor {
-    type Value = Answers;
+impl<'de> Visitor<'de> for MatchersVisitor {
+    type Value = Matchers;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an HTTP status or a text, or several, as in [409, \"not the leader\"]")
     }
 
-    fn visit_i64<E: Error>(self, status: i64) -> Result<Answers, E> {
+    fn visit_i64<E: Error>(self, status: i64) -> Result<Matchers, E> {
         match u16::try_from(status) {
-            Ok(status @ 100..=599) => Ok(Answers(vec![Told::Status(status)])),
+            Ok(status @ 100..=599) => Ok(Matchers(vec![ResponseMatcher::Status(status)])),
             _ => Err(E::custom(format!("{status} is no HTTP status"))),
         }
     }
 
-    fn visit_str<E: Error>(self, text: &str) -> Result<Answers, E> {
-        Ok(Answers(vec![Told::Text(text.to_owned())]))
+    fn visit_str<E: Error>(self, text: &str) -> Result<Matchers, E> {
+        Ok(Matchers(vec![ResponseMatcher::Text(text.to_owned())]))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut answers: A) -> Result<Answers, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut answers: A) -> Result<Matchers, A::Error> {
         let mut all = Vec::new();
-        while let Some(Answers(answers)) = answers.next_element()? {
+        while let Some(Matchers(answers)) = answers.next_element()? {
             all.extend(answers);
         }
-        Ok(Answers(all))
+        Ok(Matchers(all))
     }
 }

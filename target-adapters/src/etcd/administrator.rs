@@ -9,49 +9,50 @@ use tokio::time::{Instant, timeout_at};
 
 use super::members::{Member, member_at, peer_url};
 use super::observer::{self, Header, StatusBody, number};
-use super::{Answer, COMPACTED, upgrades};
-use crate::http::{self, NoAnswer};
+use super::{COMPACTED, GatewayResponse, errors, upgrades};
+use crate::error_table::{KnownError, definite};
+use crate::http;
 use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node, Program};
 
 /// What etcd says when it refuses a change before it has any effect, why, and where that was read. After anything else
 /// it may yet happen.
-const REFUSALS: &[(&str, &str, &str)] = &[
-    (
+const REFUSALS: &[KnownError<&str>] = &[
+    definite(
         "etcdserver: unhealthy cluster",
         "the node asked was not connected to enough members for the last 5 s",
         "3.4.23 etcdserver/server.go, mayAddMember and mayRemoveMember",
     ),
-    (
+    definite(
         "etcdserver: re-configuration failed due to not enough started members",
         "a member that was added has not started yet",
         "3.4.23 etcdserver/server.go, mayAddMember and mayRemoveMember",
     ),
-    (
+    definite(
         "etcdserver: too many requests",
         "it was not proposed",
         "3.4.23 etcdserver/v3_server.go, processInternalRaftRequestOnce",
     ),
-    (
+    definite(
         "raft proposal dropped",
         "Raft dropped the proposal",
         "3.4.23 raft/raft.go, stepLeader",
     ),
-    (
+    definite(
         "etcdserver: not leader",
         "only the leader can transfer leadership",
         "3.4.23 etcdserver/api/v3rpc/maintenance.go, MoveLeader",
     ),
-    (
+    definite(
         "etcdserver: bad leader transferee",
         "it is not a voting member",
         "3.4.23 etcdserver/server.go, MoveLeader",
     ),
-    (
+    definite(
         "etcdserver: not capable",
         "it was not proposed",
         "3.4.23 etcdserver/api/v3rpc/interceptor.go, newUnaryInterceptor",
     ),
-    (
+    definite(
         "etcdserver: mvcc: required revision is a future revision",
         "there is no such revision yet",
         "3.4.23 mvcc/kvstore.go, updateCompactRev",
@@ -63,7 +64,7 @@ const NO_MEMBER: &str = "etcdserver: member not found";
 const MEMBER_ALREADY: &str = "etcdserver: Peer URLs already exists";
 
 /// How long all nodes have to say who leads: half of an election.
-const LOOK: Duration = Duration::from_millis(250);
+const STATUS_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// For how long etcd wants members to be connected before it changes them (its HealthInterval), and a little more.
 const SETTLING: Duration = Duration::from_millis(5_500);
@@ -75,7 +76,7 @@ pub(super) struct EtcdAdministrator {
 }
 
 /// How a change ended that was not seen to be done.
-type NotDone = Changed;
+type ChangeError = Changed;
 
 impl EtcdAdministrator {
     pub(super) fn new(cluster: &[Node], timeout: Duration) -> Result<EtcdAdministrator, ClientError> {
@@ -86,50 +87,35 @@ impl EtcdAdministrator {
         })
     }
 
-    async fn make(&self, change: Change) -> Changed {
-        let deadline = Instant::now() + self.timeout;
-        let made = match change {
-            Change::Add(node) => self.add(node, deadline).await,
-            Change::Remove(node) => self.remove(node, deadline).await,
-            Change::Transfer(to) => self.transfer(to, deadline).await,
-            Change::Snapshot(node) => self.compact(node, deadline).await,
-        };
-        made.map_or_else(|not_done| not_done, |()| Changed::Done)
-    }
-
-    async fn add(&self, node: usize, deadline: Instant) -> Result<(), NotDone> {
+    async fn add(&self, node: usize, deadline: Instant) -> Result<(), ChangeError> {
         let url = peer_url(&self.cluster[node]);
         let (leader, members) = self.members(deadline).await?;
         if member_at(&members, &url).is_some() {
             return Ok(());
         }
         let body = json!({ "peerURLs": [url] });
-        let answer = self
-            .request(leader, "/v3/cluster/member/add", &body, deadline)
-            .await;
-        unless(MEMBER_ALREADY, answer)
+        let answer = self.request(leader, "/v3/cluster/member/add", &body, deadline);
+        unless_already(MEMBER_ALREADY, answer.await)
     }
 
-    async fn remove(&self, node: usize, deadline: Instant) -> Result<(), NotDone> {
+    async fn remove(&self, node: usize, deadline: Instant) -> Result<(), ChangeError> {
         let (leader, members) = self.members(deadline).await?;
         let Some(member) = member_at(&members, &peer_url(&self.cluster[node])) else {
             return Ok(());
         };
         // By its number, which nobody has again: what comes late removes no other one.
         let body = json!({ "ID": member.id });
-        let answer = self
-            .request(leader, "/v3/cluster/member/remove", &body, deadline)
-            .await;
-        unless(NO_MEMBER, answer)
+        let answer = self.request(leader, "/v3/cluster/member/remove", &body, deadline);
+        unless_already(NO_MEMBER, answer.await)
     }
 
-    async fn transfer(&self, to: Option<usize>, deadline: Instant) -> Result<(), NotDone> {
-        let told = self.statuses(deadline).await;
-        let (leader, _) = leader(&told).ok_or_else(nobody_leads)?;
+    async fn transfer(&self, to: Option<usize>, deadline: Instant) -> Result<(), ChangeError> {
+        let replies = self.statuses(deadline).await;
+        let (leader, _) = leader(&replies).ok_or_else(no_leader)?;
         let target = match to {
-            Some(to) => told.iter().find(|(node, _)| *node == to),
+            Some(to) => replies.iter().find(|(node, _)| *node == to),
             // etcd leaves it to who asks; the one that has the most of the log is the soonest ready.
-            None => successor(&told, leader),
+            None => successor(&replies, leader),
         };
         let silent = || Changed::Rejected("the node that should take over does not answer".into());
         let (_, target) = target.ok_or_else(silent)?;
@@ -141,19 +127,15 @@ impl EtcdAdministrator {
 
     /// Drops the history of all that this node has, which each node does when it applies that, and has this one write
     /// its database anew. The log itself etcd cuts when it sees fit.
-    async fn compact(&self, node: usize, deadline: Instant) -> Result<(), NotDone> {
+    async fn compact(&self, node: usize, deadline: Instant) -> Result<(), ChangeError> {
         let at = self.cluster[node].control;
         let asked = async {
             let body = json!({ "key": "AA==", "serializable": true });
-            let request = self
-                .http
-                .post(format!("http://{at}/v3/kv/range"))
-                .body(body.to_string());
-            let told: Reading = http::ask(request).await?;
+            let replies: RangeResponse = http::query(&self.http, at, "/v3/kv/range", body).await?;
             let before = observer::compact_revision(&self.http, at).await?;
-            Ok::<_, String>((number(&told.header.revision), before))
+            Ok::<_, String>((number(&replies.header.revision), before))
         };
-        let (revision, before) = in_time(deadline, asked).await?;
+        let (revision, before) = read_only_step(deadline, asked).await?;
         if revision == before {
             return Err(Changed::Rejected(format!(
                 "nothing was written since history was compacted at revision {before}"
@@ -162,7 +144,7 @@ impl EtcdAdministrator {
         let body = json!({ "revision": revision.to_string(), "physical": true });
         // Another node may just have been told the same, and have had more.
         let answer = self.request(at, "/v3/kv/compaction", &body, deadline).await;
-        unless(COMPACTED, answer)?;
+        unless_already(COMPACTED, answer)?;
         let answer = self
             .request(at, "/v3/maintenance/defragment", &json!({}), deadline)
             .await;
@@ -174,21 +156,18 @@ impl EtcdAdministrator {
     }
 
     /// The leader, and who the members are: with all changes that anybody was told of before this was asked.
-    async fn members(&self, deadline: Instant) -> Result<(SocketAddr, Vec<Member>), NotDone> {
-        let told = self.statuses(deadline).await;
-        let (leader, _) = leader(&told).ok_or_else(nobody_leads)?;
+    async fn members(&self, deadline: Instant) -> Result<(SocketAddr, Vec<Member>), ChangeError> {
+        let replies = self.statuses(deadline).await;
+        let (leader, _) = leader(&replies).ok_or_else(no_leader)?;
         let at = self.cluster[leader].control;
         let asked = async {
             // A linearizable read: when it is answered, the node has applied all that was committed before. Of the
             // list of members etcd 3.4 gives what the node has, which may have been deposed without knowing it.
-            let request = self
-                .http
-                .post(format!("http://{at}/v3/kv/range"))
-                .body(json!({ "key": "AA==" }).to_string());
-            let Reading { .. } = http::ask(request).await?;
+            let RangeResponse { .. } =
+                http::query(&self.http, at, "/v3/kv/range", json!({ "key": "AA==" })).await?;
             observer::members(&self.http, at).await
         };
-        Ok((at, in_time(deadline, asked).await?.members))
+        Ok((at, read_only_step(deadline, asked).await?.members))
     }
 
     /// What those nodes say that answer soon.
@@ -198,15 +177,15 @@ impl EtcdAdministrator {
             let (http, control) = (self.http.clone(), *control);
             asked.spawn(async move { (node, observer::status(&http, control).await) });
         }
-        let soon = deadline.min(Instant::now() + LOOK);
-        let mut told = Vec::new();
+        let soon = deadline.min(Instant::now() + STATUS_TIMEOUT);
+        let mut replies = Vec::new();
         while let Ok(Some(answer)) = timeout_at(soon, asked.join_next()).await {
             if let Ok((node, Ok(status))) = answer {
-                told.push((node, status));
+                replies.push((node, status));
             }
         }
-        told.sort_by_key(|(node, _)| *node);
-        told
+        replies.sort_by_key(|(node, _)| *node);
+        replies
     }
 
     /// Asks a node for a change.
@@ -216,13 +195,12 @@ impl EtcdAdministrator {
         path: &str,
         body: &Value,
         deadline: Instant,
-    ) -> Result<(), NotDone> {
+    ) -> Result<(), ChangeError> {
         let answer = timeout_at(deadline, http::post(&self.http, at, path, body)).await;
         match answer {
             Ok(Ok((200, _))) => Ok(()),
             Ok(Ok((status, bytes))) => Err(refused(status, &bytes)),
-            Ok(Err(NoAnswer::NotSent(why))) => Err(Changed::Rejected(why)),
-            Ok(Err(NoAnswer::Unknown(why))) => Err(Changed::Unknown(why)),
+            Ok(Err(error)) => Err(error.into()),
             Err(_) => Err(Changed::Unknown("timed out".into())),
         }
     }
@@ -230,12 +208,15 @@ impl EtcdAdministrator {
 
 /// The answer to a read, of which only matters that it came, and from which revision.
 #[derive(serde::Deserialize)]
-struct Reading {
+struct RangeResponse {
     header: Header,
 }
 
 /// Asks for something that changes nothing: without an answer it is certain that nothing happened.
-async fn in_time<T>(deadline: Instant, asked: impl Future<Output = Result<T, String>>) -> Result<T, NotDone> {
+async fn read_only_step<T>(
+    deadline: Instant,
+    asked: impl Future<Output = Result<T, String>>,
+) -> Result<T, ChangeError> {
     let answer = timeout_at(deadline, asked).await;
     answer
         .unwrap_or_else(|_| Err("timed out before anything was changed".into()))
@@ -243,33 +224,28 @@ async fn in_time<T>(deadline: Instant, asked: impl Future<Output = Result<T, Str
 }
 
 /// Of those who say that they lead, the one of the highest term.
-fn leader(told: &[(usize, StatusBody)]) -> Option<(usize, &StatusBody)> {
-    let leading = told.iter().filter(|(_, status)| status.leads());
+fn leader(replies: &[(usize, StatusBody)]) -> Option<(usize, &StatusBody)> {
+    let leading = replies.iter().filter(|(_, status)| status.leads());
     let latest = leading.max_by_key(|(_, status)| number(&status.raft_term));
     latest.map(|(node, status)| (*node, status))
 }
 
 /// Of the others, the one that has the most of the log.
-fn successor(told: &[(usize, StatusBody)], leader: usize) -> Option<&(usize, StatusBody)> {
-    let others = told.iter().filter(|(node, _)| *node != leader);
+fn successor(replies: &[(usize, StatusBody)], leader: usize) -> Option<&(usize, StatusBody)> {
+    let others = replies.iter().filter(|(node, _)| *node != leader);
     others.max_by_key(|(_, status)| number(&status.raft_index))
 }
 
-fn nobody_leads() -> NotDone {
+fn no_leader() -> ChangeError {
     Changed::Rejected("no node that answered is the leader".into())
 }
 
-fn refused(status: u16, bytes: &[u8]) -> NotDone {
-    let answer: Answer = serde_json::from_slice(bytes).unwrap_or_default();
-    let text = answer.refusal();
-    match REFUSALS.iter().find(|(refusal, ..)| text.contains(refusal)) {
-        Some((_, why, _)) => Changed::Rejected(format!("{text} ({why})")),
-        None => Changed::Unknown(format!("HTTP {status} {text}")),
-    }
+fn refused(status: u16, bytes: &[u8]) -> ChangeError {
+    errors::classify(REFUSALS, status, &GatewayResponse::parse(bytes)).into()
 }
 
 /// Being refused because it is so already is as good as done.
-fn unless(so_already: &str, answer: Result<(), NotDone>) -> Result<(), NotDone> {
+fn unless_already(so_already: &str, answer: Result<(), ChangeError>) -> Result<(), ChangeError> {
     match answer {
         Err(Changed::Unknown(why)) if why.contains(so_already) => Ok(()),
         other => other,
@@ -278,7 +254,16 @@ fn unless(so_already: &str, answer: Result<(), NotDone>) -> Result<(), NotDone> 
 
 impl Administrator for EtcdAdministrator {
     fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
-        Box::pin(self.make(change))
+        Box::pin(async move {
+            let deadline = Instant::now() + self.timeout;
+            let made = match change {
+                Change::Add(node) => self.add(node, deadline).await,
+                Change::Remove(node) => self.remove(node, deadline).await,
+                Change::Transfer(to) => self.transfer(to, deadline).await,
+                Change::Snapshot(node) => self.compact(node, deadline).await,
+            };
+            made.err().unwrap_or(Changed::Done)
+        })
     }
 
     fn settling(&self) -> Duration {
@@ -324,11 +309,11 @@ mod tests {
     #[test]
     fn what_is_so_already_is_done() {
         let answer = |text: &str| Err(refused(404, format!(r#"{{"message":"{text}"}}"#).as_bytes()));
-        assert_eq!(unless(NO_MEMBER, answer(NO_MEMBER)), Ok(()));
-        assert_eq!(unless(MEMBER_ALREADY, answer(MEMBER_ALREADY)), Ok(()));
-        assert!(unless(NO_MEMBER, answer(MEMBER_ALREADY)).is_err());
-        assert!(unless(NO_MEMBER, answer("etcdserver: unhealthy cluster")).is_err());
-        assert!(unless(NO_MEMBER, answer("")).is_err());
+        assert_eq!(unless_already(NO_MEMBER, answer(NO_MEMBER)), Ok(()));
+        assert_eq!(unless_already(MEMBER_ALREADY, answer(MEMBER_ALREADY)), Ok(()));
+        assert!(unless_already(NO_MEMBER, answer(MEMBER_ALREADY)).is_err());
+        assert!(unless_already(NO_MEMBER, answer("etcdserver: unhealthy cluster")).is_err());
+        assert!(unless_already(NO_MEMBER, answer("")).is_err());
     }
 
     fn says(member: u64, leader: u64, term: u64, index: u64) -> StatusBody {
@@ -343,19 +328,19 @@ mod tests {
 
     #[test]
     fn of_several_leaders_the_latest_is_asked_and_the_most_advanced_other_is_to_follow() {
-        let told = vec![
+        let replies = vec![
             (0, says(11, 11, 4, 90)),
             (1, says(12, 12, 5, 100)),
             (2, says(13, 12, 5, 95)),
         ];
-        let (leader, _) = leader(&told).unwrap();
+        let (leader, _) = leader(&replies).unwrap();
         assert_eq!(leader, 1);
-        assert_eq!(successor(&told, leader).map(|(node, _)| *node), Some(2));
+        assert_eq!(successor(&replies, leader).map(|(node, _)| *node), Some(2));
         assert!(
-            super::leader(&told[2..]).is_none(),
+            super::leader(&replies[2..]).is_none(),
             "the one that it names is silent"
         );
-        assert!(successor(&told[..1], 0).is_none());
+        assert!(successor(&replies[..1], 0).is_none());
     }
 
     #[tokio::test]

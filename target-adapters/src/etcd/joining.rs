@@ -5,21 +5,23 @@
 //! does not trust a single node, because one that lags may still list the previous member at this address. etcd would then
 //! start as that member, with an empty disk. The previous member has a name, while one that was just added has none yet.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::PathBuf;
-use std::process::{Command, ExitStatus};
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, raise};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::members::{Member, member_at};
+use crate::helper_process::{Arguments, exit_code, invalid, log, not_started, process};
 use crate::{Options, http};
 
+const LOG_PREFIX: &str = "partita join-etcd";
 /// How often the others are asked, and how long each may take to answer.
-const ASK_EVERY: Duration = Duration::from_millis(100);
-const PATIENCE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A node of etcd, and the cluster that it belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,43 +36,23 @@ pub struct Joining {
 
 /// Parses the arguments of the helper process: the reverse of [`Joining::command`]. The rest is etcd's own command.
 pub(super) fn parse(arguments: &[String]) -> io::Result<(Joining, Vec<String>)> {
-    let wrong = |why: String| io::Error::new(io::ErrorKind::InvalidInput, why);
-    let (mut nodes, mut name, mut data) = (Vec::new(), None, None);
-    let mut words = arguments.iter().peekable();
-    while let Some(option) = words.next_if(|word| word.starts_with("--")) {
-        let (option, value) = match option.split_once('=') {
-            Some((option, value)) => (option, Some(value.to_owned())),
-            None if option == "--" => break,
-            None => (option.as_str(), words.next().cloned()),
-        };
-        let value = value.ok_or_else(|| wrong(format!("{option} needs a value")))?;
-        match option {
-            "--name" => name = Some(value),
-            "--data" => data = Some(PathBuf::from(value)),
-            "--node" => {
-                let node = value.split_once('=');
-                let (name, url) = node.ok_or_else(|| wrong(format!("--node {value}: expected NAME=URL")))?;
-                nodes.push((name.to_owned(), url.to_owned()));
-            }
-            _ => return Err(wrong(format!("unknown option {option}"))),
-        }
+    let usage = "--name NAME --data DIRECTORY --node NAME=URL... -- <ETCD>...";
+    let arguments = Arguments::parse(arguments, usage)?;
+    let joining = Joining {
+        nodes: arguments.nodes("URL")?,
+        name: arguments.one("--name")?.into(),
+        data: arguments.one("--data")?.into(),
+    };
+    if joining.nodes.is_empty() {
+        return Err(invalid(format!("expected {usage}")));
     }
-    let etcd: Vec<String> = words.cloned().collect();
-    match (name, data) {
-        (Some(name), Some(data)) if !nodes.is_empty() && !etcd.is_empty() => {
-            Ok((Joining { nodes, name, data }, etcd))
-        }
-        _ => Err(wrong(
-            "expected --name NAME --data DIRECTORY --node NAME=URL... -- <ETCD>...".into(),
-        )),
-    }
+    Ok((joining, arguments.command))
 }
 
 impl Joining {
     /// The command of a member of the initial cluster.
-    pub(super) fn found(&self, command: Vec<String>) -> Vec<String> {
-        let all = self.nodes.iter();
-        with_members(command, all, "new")
+    pub(super) fn bootstrap(&self, command: Vec<String>) -> Vec<String> {
+        with_members(command, self.nodes.iter(), "new")
     }
 
     /// The command of the helper process, which will start etcd with the command given.
@@ -98,17 +80,20 @@ impl Joining {
             let command = with_members(command, self.nodes.iter(), "existing");
             return Err(not_started(&command, &process(&command).exec()));
         }
-        let http = http::client(PATIENCE, None).map_err(io::Error::other)?;
+        let http = http::client(REQUEST_TIMEOUT, None).map_err(io::Error::other)?;
         // While etcd runs, a request to end is ignored here: etcd gets it too, and its end is the node's.
         let mut asked_to_end = signal(SignalKind::terminate())?;
         loop {
-            say("waiting to be added");
+            log(LOG_PREFIX, "waiting to be added");
             let members = tokio::select! {
                 members = self.wait(&http) => members,
-                _ = asked_to_end.recv() => return Ok(code(ExitStatus::from_raw(Signal::SIGTERM as i32))),
+                _ = asked_to_end.recv() => return Ok(exit_code(ExitStatus::from_raw(Signal::SIGTERM as i32))),
             };
             let names: Vec<&str> = members.iter().map(|(name, _)| name.as_str()).collect();
-            say(&format!("was added; the members are {}", names.join(", ")));
+            log(
+                LOG_PREFIX,
+                &format!("was added; the members are {}", names.join(", ")),
+            );
             let command = with_members(command.clone(), members.into_iter(), "existing");
             let ended = process(&command).status();
             let ended = ended.map_err(|error| not_started(&command, &error))?;
@@ -118,11 +103,11 @@ impl Joining {
                     // Rust's runtime catches the first of some signals.
                     let _ = (raise(signal), raise(signal));
                 }
-                return Ok(code(ended));
+                return Ok(exit_code(ended));
             }
             // etcd asks the others too, and they may have been cut off meanwhile.
-            say(&format!("etcd did not become a member: {ended}"));
-            tokio::time::sleep(ASK_EVERY).await;
+            log(LOG_PREFIX, &format!("etcd did not become a member: {ended}"));
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -132,36 +117,32 @@ impl Joining {
             if let Some(members) = self.members(&self.ask(http).await) {
                 return members;
             }
-            tokio::time::sleep(ASK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Did it get so far that it has a log?
     fn is_member(&self) -> bool {
         let files = std::fs::read_dir(self.data.join("member/wal"));
-        files.is_ok_and(|files| {
-            let names = files.flatten().map(|file| file.path());
-            names
-                .into_iter()
-                .any(|path| path.extension().is_some_and(|kind| kind == "wal"))
-        })
+        let mut files = files.into_iter().flatten().flatten();
+        files.any(|file| file.path().extension().is_some_and(|kind| kind == "wal"))
     }
 
     /// What the other nodes take for the members, where they answer.
     async fn ask(&self, http: &reqwest::Client) -> Vec<(&str, Vec<Member>)> {
-        let mut told = Vec::new();
+        let mut replies = Vec::new();
         for (_, url) in self.nodes.iter().filter(|(name, _)| *name != self.name) {
             if let Ok(members) = http::ask(http.get(format!("{url}/members"))).await {
-                told.push((url.as_str(), members));
+                replies.push((url.as_str(), members));
             }
         }
-        told
+        replies
     }
 
     /// The members, if this node was added to them, and they all say so.
-    fn members(&self, told: &[(&str, Vec<Member>)]) -> Option<Vec<&(String, String)>> {
+    fn members(&self, replies: &[(&str, Vec<Member>)]) -> Option<Vec<&(String, String)>> {
         let own = self.nodes.iter().find(|(name, _)| *name == self.name)?;
-        let (_, list) = told.iter().find(|(_, list)| {
+        let (_, list) = replies.iter().find(|(_, list)| {
             let listed = member_at(list, &own.1);
             listed.is_some_and(|member| member.name.is_empty())
         })?;
@@ -169,8 +150,9 @@ impl Joining {
         let members: Vec<_> = self.nodes.iter().filter(is_member).collect();
         let says_so = |node: &(String, String)| {
             let list = sorted(list);
-            told.iter()
-                .any(|(url, told)| *url == node.1 && sorted(told) == list)
+            replies
+                .iter()
+                .any(|(url, replies)| *url == node.1 && sorted(replies) == list)
         };
         let all_say_so = members.iter().all(|node| **node == *own || says_so(node));
         all_say_so.then_some(members)
@@ -194,34 +176,6 @@ fn with_members<'a>(
     command.extend(["--initial-cluster".into(), members.join(",")]);
     command.extend(["--initial-cluster-state".into(), state.into()]);
     command
-}
-
-fn process(command: &[String]) -> Command {
-    let (program, arguments) = command
-        .split_first()
-        .map_or(("", &[][..]), |(program, arguments)| {
-            (program.as_str(), arguments)
-        });
-    let mut process = Command::new(program);
-    process.args(arguments);
-    process
-}
-
-fn not_started(command: &[String], error: &io::Error) -> io::Error {
-    let program = command.first().map_or("", String::as_str);
-    io::Error::other(format!("`{program}` can't be started: {error}"))
-}
-
-/// The exit code, in a shell's notation if a signal ended the process.
-fn code(ended: ExitStatus) -> u8 {
-    let code = ended.code().or_else(|| Some(128 + ended.signal()?));
-    code.and_then(|code| code.try_into().ok()).unwrap_or(u8::MAX)
-}
-
-/// Into the node's log.
-fn say(text: &str) {
-    // Nobody can be told if that fails.
-    let _ = writeln!(io::stderr().lock(), "partita join-etcd: {text}");
 }
 
 #[cfg(test)]
@@ -248,8 +202,8 @@ mod tests {
     fn all_other_members_must_say_that_it_was_added() {
         let joining = joining(Path::new("d"));
         let [n1, n2] = ["http://10.0.0.1:7000", "http://10.0.0.2:7000"];
-        let members = |told: &[(&str, Vec<Member>)]| {
-            let members = joining.members(told)?;
+        let members = |replies: &[(&str, Vec<Member>)]| {
+            let members = joining.members(replies)?;
             Some(members.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>())
         };
         let mut turned = list();
@@ -289,7 +243,7 @@ mod tests {
     fn who_founds_names_all_and_who_joins_waits() {
         let joining = joining(Path::new("d"));
         let etcd = || vec!["etcd".to_owned(), "--name".into(), "n3".into()];
-        let founds = joining.found(etcd()).join(" ");
+        let founds = joining.bootstrap(etcd()).join(" ");
         assert_eq!(
             founds,
             "etcd --name n3 --initial-cluster n1=http://10.0.0.1:7000,n2=http://10.0.0.2:7000,n3=http://10.0.0.3:7000 \
@@ -348,12 +302,12 @@ mod tests {
         );
         let command = ["sh", "-c", &script, "etcd"].map(str::to_owned);
         assert_eq!(joining.run(command.into()).await.unwrap(), 7);
-        let told = std::fs::read_to_string(folder.path().join("told")).unwrap();
+        let replies = std::fs::read_to_string(folder.path().join("told")).unwrap();
         let expected = format!(
             "--initial-cluster n1={},n2=http://127.0.0.1:1 --initial-cluster-state existing",
             joining.nodes[0].1
         );
-        assert_eq!(told.lines().collect::<Vec<_>>(), [&expected; 2]);
+        assert_eq!(replies.lines().collect::<Vec<_>>(), [&expected; 2]);
 
         let nothing = vec!["/there/is/no/etcd".to_owned()];
         assert!(joining.run(nothing).await.is_err(), "a member is started at once");

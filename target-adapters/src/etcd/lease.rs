@@ -12,10 +12,10 @@
 //!
 //! Keepalives are the controller's own business, which no fault of the network touches. When they go unanswered for too
 //! long, etcd may soon be right to end the lease: what a key then says proves nothing, and clients say so
-//! ([`Kept::vouches`]). A later answer proves that the lease never ended, as nobody grants it a second time.
+//! ([`Keepalives::is_proven_alive`]). A later answer proves that the lease never ended, as nobody grants it a second time.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use serde::Deserialize;
@@ -23,75 +23,79 @@ use serde_json::json;
 use tokio::sync::OnceCell;
 
 use crate::Node;
-use crate::http::{self, NoAnswer};
+use crate::http;
+use crate::lock;
 
 /// The lease has a number that everybody knows.
 pub(super) const LEASE: u32 = 1;
 /// What is granted to it: longer than an election takes by far, and so short that it matters in a test.
 const TIME_TO_LIVE: Duration = Duration::from_secs(4);
 /// For so long after a keepalive was sent that counts, the lease is beyond doubt.
-const BEYOND_DOUBT: Duration = Duration::from_secs(3);
+const PROVEN_FOR: Duration = Duration::from_secs(3);
 /// How often each node is asked to keep it alive, and how long it may take to answer.
 const PERIOD: Duration = Duration::from_millis(300);
-const PATIENCE: Duration = Duration::from_millis(500);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How often to look whether the lease is beyond doubt, when it is new.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The lease of one cluster, granted when it is first needed.
 #[derive(Debug, Default)]
-pub(super) struct Lease(OnceCell<Arc<Kept>>);
+pub(super) struct Lease(OnceCell<Arc<Keepalives>>);
 
 impl Lease {
     /// Grants the lease at the first call. It is kept alive for as long as this exists.
-    pub(super) async fn kept(
+    pub(super) async fn keepalives(
         &self,
         cluster: &[Node],
         source: Option<IpAddr>,
         timeout: Duration,
-    ) -> Result<&Kept, String> {
+    ) -> Result<&Keepalives, String> {
         let grant = async || {
             let nodes: Vec<_> = cluster.iter().map(|node| node.control).collect();
-            found(&nodes, source, timeout).await
+            bootstrap(&nodes, source, timeout).await
         };
-        self.0.get_or_try_init(grant).await.map(|kept| &**kept)
+        self.0
+            .get_or_try_init(grant)
+            .await
+            .map(|keepalives| &**keepalives)
     }
 }
 
 /// What is known of the lease.
 #[derive(Debug)]
-pub(super) struct Kept {
+pub(super) struct Keepalives {
     /// For each node, when the last keepalives were sent that it answered.
-    answered: Mutex<Vec<Answered>>,
+    acked: Mutex<Vec<LastAcks>>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Answered {
+struct LastAcks {
     last: Option<Instant>,
     last_but_one: Option<Instant>,
 }
 
-impl Kept {
-    fn new(nodes: usize) -> Kept {
-        Kept {
-            answered: Mutex::new(vec![Answered::default(); nodes]),
+impl Keepalives {
+    fn new(nodes: usize) -> Keepalives {
+        Keepalives {
+            acked: Mutex::new(vec![LastAcks::default(); nodes]),
         }
     }
 
     /// Was the lease beyond doubt all the time until `now`?
-    pub(super) fn vouches(&self, now: Instant) -> bool {
-        let answered = self.answered.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut proven: Vec<_> = answered.iter().map(|node| node.last_but_one).collect();
+    pub(super) fn is_proven_alive(&self, now: Instant) -> bool {
+        let acked = lock(&self.acked);
+        let mut proven: Vec<_> = acked.iter().map(|node| node.last_but_one).collect();
         proven.sort_by(|a, b| b.cmp(a));
         // As many as make a majority have answered one that was sent then, or later.
-        let by_majority = proven.get(answered.len() / 2).copied().flatten();
-        by_majority.is_some_and(|sent| now < sent + BEYOND_DOUBT)
+        let by_majority = proven.get(acked.len() / 2).copied().flatten();
+        by_majority.is_some_and(|sent| now < sent + PROVEN_FOR)
     }
 
-    fn answered(&self, node: usize, sent: Instant) {
-        let mut answered = self.answered.lock().unwrap_or_else(PoisonError::into_inner);
-        answered[node] = Answered {
+    fn acked(&self, node: usize, sent: Instant) {
+        let mut acked = lock(&self.acked);
+        acked[node] = LastAcks {
             last: Some(sent),
-            last_but_one: answered[node].last,
+            last_but_one: acked[node].last,
         };
     }
 }
@@ -99,7 +103,7 @@ impl Kept {
 /// An answer to a grant or, in the gateway's `result`, to a keepalive.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Answer {
+struct LeaseResponse {
     result: Granted,
     error: serde_json::Value,
 }
@@ -113,21 +117,25 @@ struct Granted {
 }
 
 /// Grants the lease, unless it is granted already, and keeps it alive for as long as anybody has what is returned.
-async fn found(nodes: &[SocketAddr], source: Option<IpAddr>, timeout: Duration) -> Result<Arc<Kept>, String> {
+async fn bootstrap(
+    nodes: &[SocketAddr],
+    source: Option<IpAddr>,
+    timeout: Duration,
+) -> Result<Arc<Keepalives>, String> {
     grant(nodes, source, timeout).await?;
-    let kept = Arc::new(Kept::new(nodes.len()));
-    let http = http::client(PATIENCE, source).map_err(|error| error.to_string())?;
+    let keepalives = Arc::new(Keepalives::new(nodes.len()));
+    let http = http::client(KEEPALIVE_TIMEOUT, source).map_err(|error| error.to_string())?;
     for (node, &at) in nodes.iter().enumerate() {
-        tokio::spawn(keep(node, at, http.clone(), Arc::downgrade(&kept)));
+        tokio::spawn(keep_alive(node, at, http.clone(), Arc::downgrade(&keepalives)));
     }
     let vouched = async {
-        while !kept.vouches(Instant::now()) {
-            tokio::time::sleep(LOOK_EVERY).await;
+        while !keepalives.is_proven_alive(Instant::now()) {
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    let in_time = tokio::time::timeout(timeout, vouched).await;
-    in_time.map_err(|_| "no majority keeps the lease alive")?;
-    Ok(kept)
+    let read_only_step = tokio::time::timeout(timeout, vouched).await;
+    read_only_step.map_err(|_| "no majority keeps the lease alive")?;
+    Ok(keepalives)
 }
 
 async fn grant(nodes: &[SocketAddr], source: Option<IpAddr>, timeout: Duration) -> Result<(), String> {
@@ -143,27 +151,27 @@ async fn grant(nodes: &[SocketAddr], source: Option<IpAddr>, timeout: Duration) 
                 false => Err(format!("no lease was granted: HTTP {status} {text}")),
             }
         }
-        Err(NoAnswer::NotSent(why) | NoAnswer::Unknown(why)) => Err(format!("no lease was granted: {why}")),
+        Err(error) => Err(format!("no lease was granted: {}", String::from(error))),
     }
 }
 
 /// Has one node keep the lease alive, for as long as anybody wants to know of it.
-async fn keep(node: usize, at: SocketAddr, http: reqwest::Client, kept: Weak<Kept>) {
+async fn keep_alive(node: usize, at: SocketAddr, http: reqwest::Client, keepalives: Weak<Keepalives>) {
     let body = json!({ "ID": LEASE.to_string() });
-    while kept.strong_count() > 0 {
+    while keepalives.strong_count() > 0 {
         let sent = Instant::now();
         let answer = http::post(&http, at, "/v3/lease/keepalive", &body).await;
-        if let (Ok((200, text)), Some(kept)) = (answer, kept.upgrade())
+        if let (Ok((200, text)), Some(keepalives)) = (answer, keepalives.upgrade())
             && is_alive(&text)
         {
-            kept.answered(node, sent);
+            keepalives.acked(node, sent);
         }
         tokio::time::sleep(PERIOD.saturating_sub(sent.elapsed()).max(PERIOD / 10)).await;
     }
 }
 
 fn is_alive(text: &[u8]) -> bool {
-    let answer: Answer = serde_json::from_slice(text).unwrap_or_default();
+    let answer: LeaseResponse = serde_json::from_slice(text).unwrap_or_default();
     let seconds: i64 = answer.result.time_to_live.parse().unwrap_or(0);
     answer.error.is_null() && seconds > 0
 }
@@ -209,7 +217,7 @@ mod tests {
             let deadline = Instant::now() + STARTING;
             while let Err(why) = target.found(&cluster, None, Duration::from_secs(2)).await {
                 assert!(Instant::now() < deadline, "{why}");
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             OneNode {
                 target,
@@ -244,27 +252,33 @@ mod tests {
             assert_eq!(written, Completion::ok(value.into()));
         }
         other.process = None;
-        tokio::time::sleep(BEYOND_DOUBT).await;
+        tokio::time::sleep(PROVEN_FOR).await;
         assert_eq!(one.perform("read", Value::Null).await, Completion::ok(1.into()));
         assert!(other.perform("read", Value::Null).await.error.is_some());
     }
 
     #[test]
     fn a_lease_is_beyond_doubt_while_a_majority_has_answered_twice() {
-        let (kept, start) = (Kept::new(3), Instant::now());
+        let (keepalives, start) = (Keepalives::new(3), Instant::now());
         let at = |ms| start + Duration::from_millis(ms);
-        assert!(!kept.vouches(start), "nothing was answered yet");
-        kept.answered(0, at(0));
-        kept.answered(0, at(300));
-        kept.answered(0, at(600));
-        assert!(!kept.vouches(at(600)), "it may be a leader that was deposed");
-        kept.answered(1, at(100));
-        assert!(!kept.vouches(at(600)), "the lease may have ended meanwhile");
-        kept.answered(1, at(400));
-        assert!(kept.vouches(at(600)) && kept.vouches(at(100) + BEYOND_DOUBT / 2));
-        assert!(!kept.vouches(at(100) + BEYOND_DOUBT));
+        assert!(!keepalives.is_proven_alive(start), "nothing was answered yet");
+        keepalives.acked(0, at(0));
+        keepalives.acked(0, at(300));
+        keepalives.acked(0, at(600));
         assert!(
-            BEYOND_DOUBT < TIME_TO_LIVE,
+            !keepalives.is_proven_alive(at(600)),
+            "it may be a leader that was deposed"
+        );
+        keepalives.acked(1, at(100));
+        assert!(
+            !keepalives.is_proven_alive(at(600)),
+            "the lease may have ended meanwhile"
+        );
+        keepalives.acked(1, at(400));
+        assert!(keepalives.is_proven_alive(at(600)) && keepalives.is_proven_alive(at(100) + PROVEN_FOR / 2));
+        assert!(!keepalives.is_proven_alive(at(100) + PROVEN_FOR));
+        assert!(
+            PROVEN_FOR < TIME_TO_LIVE,
             "doubt comes before etcd may end the lease"
         );
     }

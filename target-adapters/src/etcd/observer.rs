@@ -2,16 +2,17 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::net::SocketAddr;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::json;
 
-use super::Answer;
+use super::GatewayResponse;
 use super::members::{Members, member_at, peer_url};
-use crate::http::{self, NoAnswer};
-use crate::{BoxFuture, Checksum, Node, Observer, Status};
+use crate::client_skeleton::within;
+use crate::http;
+use crate::{BoxFuture, Checksum, Node, Observer, Status, lock};
 
 pub(super) struct EtcdObserver {
     http: reqwest::Client,
@@ -57,7 +58,7 @@ pub(super) struct Header {
 
 /// All keys, with their revisions.
 #[derive(Deserialize)]
-struct Everything {
+struct AllKeys {
     header: Header,
     #[serde(default)]
     kvs: Vec<serde_json::Value>,
@@ -70,14 +71,12 @@ pub(super) fn number(text: &str) -> u64 {
 
 /// Asks a node for its status.
 pub(super) async fn status(http: &reqwest::Client, at: SocketAddr) -> Result<StatusBody, String> {
-    let request = http.post(format!("http://{at}/v3/maintenance/status"));
-    http::ask(request.body("{}")).await
+    http::query(http, at, "/v3/maintenance/status", json!({})).await
 }
 
 /// Asks a node who the members are, as far as it has applied what changed them.
 pub(super) async fn members(http: &reqwest::Client, at: SocketAddr) -> Result<Members, String> {
-    let request = http.post(format!("http://{at}/v3/cluster/member/list"));
-    http::ask(request.body("{}")).await
+    http::query(http, at, "/v3/cluster/member/list", json!({})).await
 }
 
 /// The revision up to which a node has compacted history, as its metrics tell; 0 if it never did.
@@ -118,28 +117,24 @@ impl EtcdObserver {
         let status = status(&self.http, at).await?;
         let members = members(&self.http, at).await?;
         // A read, which a disk that stands still may hold up, as nothing else of this.
-        let compacted = tokio::time::timeout(self.timeout / 5, self.compacted(node)).await;
-        let compacted = compacted.ok().and_then(Result::ok);
-        let mut ids = self.ids.lock().unwrap_or_else(PoisonError::into_inner);
+        let compacted = within(self.timeout / 5, self.compacted(node)).await.ok();
+        let mut ids = lock(&self.ids);
         ids[node].clone_from(&status.header.member_id);
-        Ok(tell(&self.cluster, &ids, &status, &members, compacted))
+        Ok(to_status(&self.cluster, &ids, &status, &members, compacted))
     }
 
     /// The revision up to which a node has compacted history. Its metrics are long, and are read only when a read at
     /// that revision is refused, as it then is no more the one that it was.
     async fn compacted(&self, node: usize) -> Result<u64, String> {
         let at = self.cluster[node].control;
-        let known = self.known()[node];
+        let known = lock(&self.compacted)[node];
         let body = json!({
             "key": "AA==",
             "revision": known.max(1).to_string(),
             "serializable": true,
         });
-        let (status, bytes) = match http::post(&self.http, at, "/v3/kv/range", &body).await {
-            Ok(answer) => answer,
-            Err(NoAnswer::NotSent(why) | NoAnswer::Unknown(why)) => return Err(why),
-        };
-        let answer: Answer = serde_json::from_slice(&bytes).unwrap_or_default();
+        let (status, bytes) = http::post(&self.http, at, "/v3/kv/range", &body).await?;
+        let answer = GatewayResponse::parse(&bytes);
         let now = match answer.refusal() {
             _ if status == 200 => known,
             refusal if refusal.contains(super::COMPACTED) => compact_revision(&self.http, at).await?,
@@ -147,12 +142,8 @@ impl EtcdObserver {
             refusal if refusal.contains(super::FUTURE) => 0,
             refusal => return Err(format!("HTTP {status} {refusal}")),
         };
-        self.known()[node] = now;
+        lock(&self.compacted)[node] = now;
         Ok(now)
-    }
-
-    fn known(&self) -> std::sync::MutexGuard<'_, Vec<u64>> {
-        self.compacted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// From what a read of all keys at this one node gives: the gateway of etcd 3.4 offers a sum of the whole
@@ -160,27 +151,21 @@ impl EtcdObserver {
     async fn sum_of(&self, node: usize) -> Result<Checksum, String> {
         let address = self.cluster[node].control;
         let all = json!({ "key": "AA==", "range_end": "AA==", "serializable": true });
-        let request = self
-            .http
-            .post(format!("http://{address}/v3/kv/range"))
-            .body(all.to_string());
-        let Everything { header, kvs } = http::ask(request).await?;
+        let AllKeys { header, kvs } = http::query(&self.http, address, "/v3/kv/range", all).await?;
         let mut hasher = DefaultHasher::new();
         for key in &kvs {
             key.to_string().hash(&mut hasher);
         }
+        let revision = header.revision.parse();
         Ok(Checksum {
-            position: header
-                .revision
-                .parse()
-                .map_err(|_| "an answer without a revision".to_owned())?,
+            position: revision.map_err(|_| "an answer without a revision")?,
             sum: format!("{:016x}", hasher.finish()),
         })
     }
 }
 
 /// A node's word in our terms.
-fn tell(
+fn to_status(
     cluster: &[Node],
     ids: &[String],
     status: &StatusBody,
@@ -211,8 +196,7 @@ fn tell(
         log_bytes: number(&status.db_size),
         members: Some(cluster.iter().filter(has_started).map(names).collect()),
         snapshot_index: compacted,
-        snapshots_installed: None,
-        leader_silence_us: None,
+        ..Status::default()
     }
 }
 
@@ -222,10 +206,7 @@ impl Observer for EtcdObserver {
     }
 
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
-        Box::pin(async move {
-            let told = tokio::time::timeout(self.timeout, self.status_of(node)).await;
-            told.unwrap_or_else(|_| Err("timed out".into()))
-        })
+        Box::pin(within(self.timeout, self.status_of(node)))
     }
 }
 
@@ -244,7 +225,7 @@ mod tests {
         let members = serde_json::from_str(super::super::members::tests::LIST).unwrap();
         let cluster = crate::tests::cluster();
         let nobody = [const { String::new() }; 3];
-        let told = tell(&cluster, &nobody, &status, &members, Some(5));
+        let replies = to_status(&cluster, &nobody, &status, &members, Some(5));
         let expected = Status {
             role: "follower".into(),
             term: 2,
@@ -256,7 +237,7 @@ mod tests {
             snapshot_index: Some(5),
             ..Status::default()
         };
-        assert_eq!(told, expected);
+        assert_eq!(replies, expected);
 
         // Addresses for clients say nothing of where peers are.
         let attached = cluster.map(|node| Node {
@@ -264,7 +245,7 @@ mod tests {
             ..node
         });
         let ids = ["5196493097583935852", "10523257317450872127", ""].map(str::to_owned);
-        assert_eq!(tell(&attached, &ids, &status, &members, Some(5)), expected);
+        assert_eq!(to_status(&attached, &ids, &status, &members, Some(5)), expected);
     }
 
     #[test]

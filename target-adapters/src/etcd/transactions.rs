@@ -12,7 +12,8 @@ use partita_history::Value;
 use serde_json::{Value as Json, json};
 use tokio::time::{Instant, timeout_at};
 
-use super::{Answer, EtcdClient, Foreign, KeyValue, decode, encode};
+use super::{EtcdClient, GatewayResponse, KeyValue, Undecodable, decode, encode};
+use crate::client_skeleton::OpError::{self, Definite, Indefinite};
 use crate::{Completion, Reads, Request, micro_ops};
 
 /// How often a transaction is tried if others come between.
@@ -20,7 +21,7 @@ const TRIES: u32 = 5;
 
 /// A key as it was read.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Held {
+struct KeyState {
     value: Value,
     /// The revision of its last change; 0 if it is not there.
     revision: String,
@@ -28,7 +29,7 @@ struct Held {
 
 /// What a transaction comes to.
 #[derive(Debug, PartialEq)]
-enum Outcome {
+enum Evaluation {
     /// The parts, with what was read.
     Done {
         parts: Value,
@@ -38,7 +39,7 @@ enum Outcome {
         seen: Vec<Value>,
     },
     /// A condition does not hold: this is there instead.
-    Not(Value),
+    ConditionFailed(Value),
     /// This is there in the place of a list to append to.
     NoList(Value),
 }
@@ -47,7 +48,7 @@ enum Outcome {
 ///
 /// # Errors
 /// When there is something that can't be done, in words.
-fn follow(transaction: &Value, held: &BTreeMap<Value, Held>) -> Result<Outcome, String> {
+fn evaluate(transaction: &Value, held: &BTreeMap<Value, KeyState>) -> Result<Evaluation, String> {
     let before = |key: &Value| held.get(key).map(|held| held.value.clone()).unwrap_or_default();
     let mut writes: BTreeMap<Value, Value> = BTreeMap::new();
     let mut seen = Vec::new();
@@ -63,7 +64,7 @@ fn follow(transaction: &Value, held: &BTreeMap<Value, Held>) -> Result<Outcome, 
         let now = writes.get(key).cloned().unwrap_or_else(|| before(key));
         let result = match (f.as_str(), now) {
             ("r", now) => now,
-            ("if", _) if before(key) != *argument => return Ok(Outcome::Not(before(key))),
+            ("if", _) if before(key) != *argument => return Ok(Evaluation::ConditionFailed(before(key))),
             ("if", _) => argument.clone(),
             ("w", _) => {
                 writes.insert(key.clone(), argument.clone());
@@ -78,12 +79,12 @@ fn follow(transaction: &Value, held: &BTreeMap<Value, Held>) -> Result<Outcome, 
                 writes.insert(key.clone(), Value::List(items));
                 argument.clone()
             }
-            ("append", other) => return Ok(Outcome::NoList(other)),
+            ("append", other) => return Ok(Evaluation::NoList(other)),
             _ => return Err(format!("etcd has no `{f}` in a transaction")),
         };
         done.push(Value::List(vec![f.as_str().into(), key.clone(), result]));
     }
-    Ok(Outcome::Done {
+    Ok(Evaluation::Done {
         parts: Value::List(done),
         writes,
         seen,
@@ -113,7 +114,7 @@ fn reading(keys: &[Value], reads: Reads) -> Json {
 }
 
 /// A request to write, if the keys that were seen are still as they were.
-fn writing(writes: &BTreeMap<Value, Value>, seen: &[Value], held: &BTreeMap<Value, Held>) -> Json {
+fn writing(writes: &BTreeMap<Value, Value>, seen: &[Value], held: &BTreeMap<Value, KeyState>) -> Json {
     let compare = seen.iter().map(|key| {
         let revision = held.get(key).map_or("0", |held| &held.revision);
         json!({ "key": encode(key), "target": "MOD", "result": "EQUAL", "mod_revision": revision })
@@ -126,14 +127,14 @@ fn writing(writes: &BTreeMap<Value, Value>, seen: &[Value], held: &BTreeMap<Valu
 }
 
 /// What an answer with a range for each of the keys says that they hold.
-fn held(keys: &[Value], answer: &Answer) -> Result<BTreeMap<Value, Held>, Foreign> {
-    let held = |(key, response): (&Value, &super::Response)| {
+fn held(keys: &[Value], answer: &GatewayResponse) -> Result<BTreeMap<Value, KeyState>, Undecodable> {
+    let held = |(key, response): (&Value, &super::TxnOpResponse)| {
         let held = match response.response_range.kvs.first() {
-            None => Held {
+            None => KeyState {
                 revision: "0".into(),
-                ..Held::default()
+                ..KeyState::default()
             },
-            Some(KeyValue { value, mod_revision }) => Held {
+            Some(KeyValue { value, mod_revision }) => KeyState {
                 value: decode(value)?,
                 revision: mod_revision.clone(),
             },
@@ -144,58 +145,49 @@ fn held(keys: &[Value], answer: &Answer) -> Result<BTreeMap<Value, Held>, Foreig
 }
 
 /// Performs a `txn`.
-pub(super) async fn perform(client: &EtcdClient, request: Request<'_>) -> Completion {
-    let deadline = Instant::now() + client.options.timeout;
+pub(super) async fn perform(
+    client: &EtcdClient,
+    request: Request<'_>,
+    deadline: Instant,
+) -> Result<Completion, OpError> {
     let transaction = micro_ops::in_group(request);
     let keys = to_read(&transaction);
     for _ in 0..TRIES {
         let mut before = BTreeMap::new();
         if !keys.is_empty() {
             let reading = reading(&keys, client.options.reads);
-            let read = timeout_at(deadline, client.post(request, "/v3/kv/txn", &reading)).await;
-            // Whatever became of it, nothing was written.
-            let refused = |why: Option<String>| Completion::refused(request, why.unwrap_or_default());
-            before = match read {
-                Ok(Ok(answer)) if answer.responses.len() != keys.len() => {
-                    return refused(Some(format!(
-                        "{}: not one range for each key",
-                        Completion::UNCLEAR
-                    )));
-                }
-                Ok(Ok(answer)) => match held(&keys, &answer) {
-                    Ok(held) => held,
-                    Err(foreign) => return Completion::unreadable(foreign),
-                },
-                Ok(Err(completion)) => return refused(completion.error),
-                Err(_) => return refused(Some("timed out before anything was written".into())),
+            // However this ends, nothing was written.
+            let answer = timeout_at(deadline, client.post("/v3/kv/txn", &reading))
+                .await
+                .map_err(|_| Definite("timed out before anything was written".into()))?
+                .map_err(|error| Definite(error.into()))?;
+            if answer.responses.len() != keys.len() {
+                return Err(Definite(OpError::unclear("not one range for each key").into()));
+            }
+            before = match held(&keys, &answer) {
+                Ok(held) => held,
+                Err(undecodable) => return Ok(Completion::unreadable(undecodable)),
             };
         }
-        let (done, writes, seen) = match follow(&transaction, &before) {
-            Ok(Outcome::Done { parts, writes, seen }) => (parts, writes, seen),
-            Ok(Outcome::Not(observed)) => return Completion::not_applied(request, observed),
-            Ok(Outcome::NoList(held)) => return Completion::unreadable(held.to_string()),
-            Err(why) => return Completion::refused(request, why),
+        let (done, writes, seen) = match evaluate(&transaction, &before).map_err(Definite)? {
+            Evaluation::Done { parts, writes, seen } => (parts, writes, seen),
+            Evaluation::ConditionFailed(observed) => return Ok(Completion::not_applied(request, observed)),
+            Evaluation::NoList(held) => return Ok(Completion::unreadable(held.to_string())),
         };
-        let done = || match micro_ops::with_reads(request, &done) {
-            Some(parts) => Completion::ok(parts),
-            None => Completion::unknown(request, "a transaction with other parts"),
-        };
-        if writes.is_empty() {
-            return done();
+        if !writes.is_empty() {
+            let writing = writing(&writes, &seen, &before);
+            let answer = timeout_at(deadline, client.post("/v3/kv/txn", &writing)).await;
+            if !answer.map_err(|_| Indefinite("timed out".into()))??.succeeded {
+                // Another transaction came between, and nothing was written.
+                continue;
+            }
         }
-        let writing = writing(&writes, &seen, &before);
-        match timeout_at(deadline, client.post(request, "/v3/kv/txn", &writing)).await {
-            Ok(Ok(answer)) if answer.succeeded => return done(),
-            // Another transaction came between, and nothing was written.
-            Ok(Ok(_)) => {}
-            Ok(Err(completion)) => return completion,
-            Err(_) => return Completion::unknown(request, "timed out"),
-        }
+        let done = micro_ops::with_reads(request, &done).map(Completion::ok);
+        return done.ok_or_else(|| Indefinite("a transaction with other parts".into()));
     }
-    Completion::refused(
-        request,
-        "a key had changed since it was read, so nothing was written",
-    )
+    Err(Definite(
+        "a key had changed since it was read, so nothing was written".into(),
+    ))
 }
 
 #[cfg(test)]
@@ -207,22 +199,22 @@ mod tests {
     }
 
     /// What a transaction comes to if `x` holds `[1]` and `y` 5: its parts, what it writes, and what it has seen.
-    fn followed(transaction: &str) -> Result<(String, String, String), String> {
+    fn evaluated(transaction: &str) -> Result<(String, String, String), String> {
         let held = [("x", "[1]"), ("y", "5")].map(|(key, held)| {
-            let held = Held {
+            let held = KeyState {
                 value: value(held),
                 revision: "7".into(),
             };
             (key.into(), held)
         });
-        Ok(match follow(&value(transaction), &BTreeMap::from(held))? {
-            Outcome::Done { parts, writes, seen } => (
+        Ok(match evaluate(&value(transaction), &BTreeMap::from(held))? {
+            Evaluation::Done { parts, writes, seen } => (
                 serde_json::to_string(&parts).unwrap(),
                 Value::map(writes).to_string(),
                 Value::List(seen).to_string(),
             ),
-            Outcome::Not(observed) => (observed.to_string(), String::new(), String::new()),
-            Outcome::NoList(held) => return Err(format!("{held} is no list")),
+            Evaluation::ConditionFailed(observed) => (observed.to_string(), String::new(), String::new()),
+            Evaluation::NoList(held) => return Err(format!("{held} is no list")),
         })
     }
 
@@ -230,7 +222,7 @@ mod tests {
     fn a_transaction_sees_what_was_there_and_what_it_did_itself() {
         let done = |parts: &str, writes: &str, seen: &str| Ok((parts.into(), writes.into(), seen.into()));
         assert_eq!(
-            followed(r#"[["r","x",null],["append","x",2],["append","x",3],["r","x",null],["r","z",null]]"#),
+            evaluated(r#"[["r","x",null],["append","x",2],["append","x",3],["r","x",null],["r","z",null]]"#),
             done(
                 r#"[["r","x",[1]],["append","x",2],["append","x",3],["r","x",[1,2,3]],["r","z",null]]"#,
                 "{x: [1, 2, 3]}",
@@ -239,16 +231,20 @@ mod tests {
         );
         // What is overwritten need not be as it was.
         assert_eq!(
-            followed(r#"[["w","y",6],["r","y",null]]"#),
+            evaluated(r#"[["w","y",6],["r","y",null]]"#),
             done(r#"[["w","y",6],["r","y",6]]"#, "{y: 6}", "[]")
         );
         assert_eq!(
-            followed(r#"[["w","y",6],["if","y",5]]"#),
+            evaluated(r#"[["w","y",6],["if","y",5]]"#),
             done(r#"[["w","y",6],["if","y",5]]"#, "{y: 6}", "[y]")
         );
-        assert_eq!(followed(r#"[["w","z",6],["if","y",4]]"#), done("5", "", ""));
-        assert!(followed(r#"[["append","y",6]]"#).unwrap_err().contains("no list"));
-        assert!(followed(r#"[["cas","y",6]]"#).unwrap_err().contains("`cas`"));
+        assert_eq!(evaluated(r#"[["w","z",6],["if","y",4]]"#), done("5", "", ""));
+        assert!(
+            evaluated(r#"[["append","y",6]]"#)
+                .unwrap_err()
+                .contains("no list")
+        );
+        assert!(evaluated(r#"[["cas","y",6]]"#).unwrap_err().contains("`cas`"));
     }
 
     #[test]
@@ -265,7 +261,7 @@ mod tests {
             { "response_range": { "kvs": [{ "value": encode(&3.into()), "mod_revision": "17" }] } },
             { "response_range": {} },
         ]});
-        let answer: Answer = serde_json::from_value(answer).unwrap();
+        let answer: GatewayResponse = serde_json::from_value(answer).unwrap();
         let before = held(&keys[..2], &answer).unwrap();
         let writes = BTreeMap::from([("l".into(), value("[2]"))]);
         let request = writing(&writes, &keys[..2], &before);

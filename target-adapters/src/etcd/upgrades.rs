@@ -11,8 +11,8 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::Answer;
-use crate::http::{self, NoAnswer};
+use super::GatewayResponse;
+use crate::http;
 use crate::{Compatibility, Downgrade, Program};
 
 /// A minor release, as 3.5.
@@ -71,7 +71,7 @@ pub(super) fn compatibility(from: &Program, to: &Program) -> Compatibility {
 /// How long a cluster may take until it lets nodes go back. It looks at its versions every 4 s, and may have to raise
 /// its own first.
 const READY: Duration = Duration::from_secs(15);
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// What a node tells of the versions (`/version`). Storage has one since 3.6.
 #[derive(Debug, Deserialize)]
@@ -86,7 +86,7 @@ struct Versions {
 
 /// What stands between a cluster and nodes of an earlier release.
 #[derive(Debug, PartialEq, Eq)]
-enum Obstacle {
+enum DowngradeStep {
     /// Nothing: one of them is still a member, and so the cluster's version has not risen.
     None,
     /// It has to be told, by the downgrade call.
@@ -95,22 +95,22 @@ enum Obstacle {
     NoCall,
 }
 
-fn obstacle(told: &[Versions], to: Minor) -> Obstacle {
-    let releases = told.iter().filter_map(|told| Minor::of(&told.server));
+fn downgrade_step(replies: &[Versions], to: Minor) -> DowngradeStep {
+    let releases = replies.iter().filter_map(|replies| Minor::of(&replies.server));
     match releases.min() {
-        Some(oldest) if oldest <= to => Obstacle::None,
-        Some(oldest) if oldest < FIRST_WITH_DOWNGRADE => Obstacle::NoCall,
-        _ => Obstacle::Call,
+        Some(oldest) if oldest <= to => DowngradeStep::None,
+        Some(oldest) if oldest < FIRST_WITH_DOWNGRADE => DowngradeStep::NoCall,
+        _ => DowngradeStep::Call,
     }
 }
 
 /// Have the cluster and the data of all nodes gone back?
-fn has_gone_back(told: &[Versions], nodes: usize, to: Minor) -> bool {
+fn is_downgraded(replies: &[Versions], nodes: usize, to: Minor) -> bool {
     let is_it = |version: &str| Minor::of(version) == Some(to);
-    told.len() == nodes
-        && told
+    replies.len() == nodes
+        && replies
             .iter()
-            .all(|told| is_it(&told.cluster) && is_it(&told.storage))
+            .all(|replies| is_it(&replies.cluster) && is_it(&replies.storage))
 }
 
 /// Has the cluster take nodes of an earlier release. Says what was done for it; the error says what is in the way.
@@ -124,30 +124,30 @@ pub(super) async fn allow_downgrade(
     let mut called = false;
     let mut why = "no node says which version it has".to_owned();
     while Instant::now() < deadline {
-        let told = versions(http, nodes).await;
+        let replies = versions(http, nodes).await;
         if called {
-            if has_gone_back(&told, nodes.len(), to) {
+            if is_downgraded(&replies, nodes.len(), to) {
                 return Ok(format!(
                     "the cluster was told to go back to version {to} (/v3/maintenance/downgrade)"
                 ));
             }
-        } else if !told.is_empty() {
-            match obstacle(&told, to) {
-                Obstacle::None => return Ok(format!("the cluster's version is still {to}")),
-                Obstacle::NoCall => {
+        } else if !replies.is_empty() {
+            match downgrade_step(&replies, to) {
+                DowngradeStep::None => return Ok(format!("the cluster's version is still {to}")),
+                DowngradeStep::NoCall => {
                     return Err(format!(
                         "all members have a newer release than {to}, and etcd before 3.6 supports no downgrade"
                     ));
                 }
                 // It may still be told so from the last time, and then refuses to be told again.
-                Obstacle::Call if was_told(http, nodes, to).await => called = true,
-                Obstacle::Call => match downgrade(http, nodes, "ENABLE", to).await {
+                DowngradeStep::Call if is_downgrade_enabled(http, nodes, to).await => called = true,
+                DowngradeStep::Call => match downgrade(http, nodes, "ENABLE", to).await {
                     Ok(()) => called = true,
                     Err(refusal) => why = refusal,
                 },
             }
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
     if called {
         why = "not all nodes were ready for it".to_owned();
@@ -162,17 +162,17 @@ pub(super) async fn allow_downgrade(
 
 /// What those nodes tell that answer.
 async fn versions(http: &reqwest::Client, nodes: &[SocketAddr]) -> Vec<Versions> {
-    let mut told = Vec::new();
+    let mut replies = Vec::new();
     for node in nodes {
-        told.extend(http::ask(http.get(format!("http://{node}/version"))).await);
+        replies.extend(http::ask(http.get(format!("http://{node}/version"))).await);
     }
-    told
+    replies
 }
 
 /// The part of a node's status that says whether the cluster was told to go back. It is there since 3.6.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Status {
+struct DowngradeStatus {
     #[serde(rename = "downgradeInfo")]
     downgrade: DowngradeInfo,
 }
@@ -185,18 +185,19 @@ struct DowngradeInfo {
     target: String,
 }
 
-impl Status {
-    fn goes_back(&self, to: Minor) -> bool {
+impl DowngradeStatus {
+    fn is_downgrading_to(&self, to: Minor) -> bool {
         self.downgrade.enabled && Minor::of(&self.downgrade.target) == Some(to)
     }
 }
 
 /// Does a node say that the cluster was told to go back?
-async fn was_told(http: &reqwest::Client, nodes: &[SocketAddr], to: Minor) -> bool {
+async fn is_downgrade_enabled(http: &reqwest::Client, nodes: &[SocketAddr], to: Minor) -> bool {
     for node in nodes {
-        let request = http.post(format!("http://{node}/v3/maintenance/status"));
-        if let Ok(status) = http::ask::<Status>(request.body("{}")).await {
-            return status.goes_back(to);
+        if let Ok(status) =
+            http::query::<DowngradeStatus>(http, *node, "/v3/maintenance/status", json!({})).await
+        {
+            return status.is_downgrading_to(to);
         }
     }
     false
@@ -215,14 +216,14 @@ async fn downgrade(
         why = match http::post(http, *node, "/v3/maintenance/downgrade", &body).await {
             Ok((200, _)) => return Ok(()),
             Ok((status, bytes)) => {
-                let answer: Answer = serde_json::from_slice(&bytes).unwrap_or_default();
+                let answer = GatewayResponse::parse(&bytes);
                 let refusal = answer.refusal();
                 if refusal.contains(IN_PROGRESS) {
                     return Ok(());
                 }
                 format!("HTTP {status} {refusal}")
             }
-            Err(NoAnswer::NotSent(why) | NoAnswer::Unknown(why)) => why,
+            Err(error) => error.into(),
         };
     }
     Err(why)
@@ -274,9 +275,9 @@ mod tests {
     #[test]
     fn a_cluster_says_whether_it_was_told_to_go_back() {
         let says = |text: &str| {
-            serde_json::from_str::<Status>(text)
+            serde_json::from_str::<DowngradeStatus>(text)
                 .unwrap()
-                .goes_back(Minor(3, 6))
+                .is_downgrading_to(Minor(3, 6))
         };
         assert!(says(
             r#"{"downgradeInfo":{"enabled":true,"targetVersion":"3.6.0"}}"#
@@ -296,19 +297,22 @@ mod tests {
     fn a_cluster_takes_older_nodes_as_long_as_it_has_one_or_when_it_was_told_to() {
         let new = || tells("3.7.2", "3.6.0", "3.6.0");
         let old = tells("3.6.15", "3.6.0", "3.6.0");
-        assert_eq!(obstacle(&[new(), old, new()], Minor(3, 6)), Obstacle::None);
-        assert_eq!(obstacle(&[new(), new()], Minor(3, 6)), Obstacle::Call);
+        assert_eq!(
+            downgrade_step(&[new(), old, new()], Minor(3, 6)),
+            DowngradeStep::None
+        );
+        assert_eq!(downgrade_step(&[new(), new()], Minor(3, 6)), DowngradeStep::Call);
         let before_3_6 = || tells("3.5.16", "3.4.0", "");
         assert_eq!(
-            obstacle(&[before_3_6(), before_3_6()], Minor(3, 4)),
-            Obstacle::NoCall
+            downgrade_step(&[before_3_6(), before_3_6()], Minor(3, 4)),
+            DowngradeStep::NoCall
         );
 
         let risen = tells("3.7.2", "3.7.0", "3.7.0");
         let halfway = tells("3.7.2", "3.6.0", "3.7.0");
-        assert!(has_gone_back(&[new(), new()], 2, Minor(3, 6)));
-        assert!(!has_gone_back(&[new()], 2, Minor(3, 6)), "one is silent");
-        assert!(!has_gone_back(&[new(), risen], 2, Minor(3, 6)));
-        assert!(!has_gone_back(&[new(), halfway], 2, Minor(3, 6)));
+        assert!(is_downgraded(&[new(), new()], 2, Minor(3, 6)));
+        assert!(!is_downgraded(&[new()], 2, Minor(3, 6)), "one is silent");
+        assert!(!is_downgraded(&[new(), risen], 2, Minor(3, 6)));
+        assert!(!is_downgraded(&[new(), halfway], 2, Minor(3, 6)));
     }
 }

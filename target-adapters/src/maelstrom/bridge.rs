@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, OwnedFd};
-use std::os::unix::process::ExitStatusExt;
+
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::json;
@@ -23,22 +23,24 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
 use tokio::sync::mpsc;
 
-use super::diagnostics::{Kind, Report, quoted};
-use super::message::{Head, Hello, Message};
-use super::message_log::Log;
+use super::diagnostics::{Diagnostic, DiagnosticKind, quoted};
+use super::message::{BodyHeader, Hello, Message};
+use super::message_log::MessageLog;
 use super::peers::Peers;
 use super::services;
+use crate::helper_process::{self, exit_code, invalid, log};
+use crate::lock;
 
 /// How many messages may wait for the node to read them, or for the controller to be there.
-const WAITING: usize = 10_000;
+const QUEUE_CAPACITY: usize = 10_000;
 /// The client that sends `init`. The others have the numbers of their processes, none of which comes this far.
-const STARTER: &str = "c1000000000";
+const INIT_CLIENT: &str = "c1000000000";
 /// When the user is told of a node that has not answered `init`, when it is given up (as by Maelstrom), and how often
 /// that is looked at.
 const INIT_LATE: Duration = Duration::from_secs(2);
 const INIT_LIMIT: Duration = Duration::from_secs(10);
 const INIT_STEP: Duration = Duration::from_millis(100);
-const FORGETFUL: &str = "was restarted and found no file in its directory, so it had forgotten everything. Only nodes that \
+const STATELESS_RESTART: &str = "was restarted and found no file in its directory, so it had forgotten everything. Only nodes that \
                          store their state there (and sync it, for power cuts) survive that; test others with \
                          --nemesis partition,pause.";
 /// What a node that is up is called in reports.
@@ -46,7 +48,7 @@ const ROLE: &str = "node";
 
 /// The arguments of the process.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Arguments {
+pub(super) struct BridgeOptions {
     id: String,
     listen_peer: SocketAddr,
     listen_client: SocketAddr,
@@ -56,55 +58,28 @@ pub(super) struct Arguments {
     command: Vec<String>,
 }
 
-impl Arguments {
-    pub(super) fn parse(arguments: &[String]) -> io::Result<Arguments> {
-        let wrong = |why: String| io::Error::new(io::ErrorKind::InvalidInput, why);
-        let (options, command) = match arguments.iter().position(|word| word == "--") {
-            Some(end) => (&arguments[..end], &arguments[end + 1..]),
-            None => (arguments, &[][..]),
-        };
-        let mut given: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for option in options {
-            let (name, value) = option
-                .split_once('=')
-                .ok_or_else(|| wrong(format!("{option}: expected NAME=VALUE")))?;
-            given.entry(name).or_default().push(value);
-        }
-        let one = |name: &str| match given.get(name).map(Vec::as_slice) {
-            Some([value]) => Ok(*value),
-            _ => Err(wrong(format!("expected {name}=VALUE once"))),
-        };
-        let address = |text: &str| text.parse().map_err(|error| wrong(format!("{text}: {error}")));
-        let nodes = given.get("--node").into_iter().flatten().map(|node| {
-            let (name, at) = node
-                .split_once('=')
-                .ok_or_else(|| wrong(format!("{node}: expected NAME=ADDRESS")))?;
-            Ok((name.to_owned(), address(at)?))
-        });
-        if command.is_empty() {
-            return Err(wrong("expected the node's command after `--`".into()));
-        }
-        Ok(Arguments {
-            id: one("--id")?.to_owned(),
-            listen_peer: address(one("--listen-peer")?)?,
-            listen_client: address(one("--listen-client")?)?,
-            data: one("--data")?.into(),
-            nodes: nodes.collect::<io::Result<_>>()?,
-            command: command.to_vec(),
+impl BridgeOptions {
+    pub(super) fn parse(arguments: &[String]) -> io::Result<BridgeOptions> {
+        let usage = "--id NAME --listen-peer ADDRESS --listen-client ADDRESS --data DIRECTORY --node NAME=ADDRESS... -- <NODE>...";
+        let given = helper_process::Arguments::parse(arguments, usage)?;
+        let address = |text: &str| text.parse().map_err(|error| invalid(format!("{text}: {error}")));
+        Ok(BridgeOptions {
+            id: given.one("--id")?.into(),
+            listen_peer: address(given.one("--listen-peer")?)?,
+            listen_client: address(given.one("--listen-client")?)?,
+            data: given.one("--data")?.into(),
+            nodes: given.nodes("ADDRESS")?,
+            command: given.command,
         })
     }
 
     /// Runs the node until it ends. Returns its exit code.
     pub(super) async fn run(self) -> io::Result<u8> {
         let listener = TcpListener::bind(self.listen_client).await?;
-        let (to_node, for_node) = mpsc::channel(WAITING);
-        let others: Vec<_> = self
-            .nodes
-            .iter()
-            .filter(|(name, _)| *name != self.id)
-            .cloned()
-            .collect();
-        let (received, from_peers) = mpsc::channel(WAITING);
+        let (to_node, mut for_node) = mpsc::channel(QUEUE_CAPACITY);
+        let mut others = self.nodes.clone();
+        others.retain(|(name, _)| *name != self.id);
+        let (received, from_peers) = mpsc::channel(QUEUE_CAPACITY);
         let peers = Peers::new(self.listen_peer, &others, received).await?;
         let has_files = std::fs::read_dir(&self.data)?.next().is_some();
         let mut node = Command::new(&self.command[0])
@@ -118,11 +93,11 @@ impl Arguments {
         let (Some(mut input), Some(output)) = (node.stdin.take(), node.stdout.take()) else {
             return Err(io::Error::other("the node has no standard input or output"));
         };
-        let (to_services, for_services) = mpsc::channel(WAITING);
+        let (to_services, for_services) = mpsc::channel(QUEUE_CAPACITY);
         let bridge = Arc::new(Bridge {
             id: self.id,
             names: self.nodes.into_iter().map(|(name, _)| name).collect(),
-            log: Log::open(&self.data)?,
+            log: MessageLog::open(&self.data)?,
             peers,
             to_node,
             to_services,
@@ -133,41 +108,29 @@ impl Arguments {
             reported: Mutex::default(),
         });
         if bridge.log.is_continued && !has_files {
-            bridge.report(Kind::Forgetful, FORGETFUL.into());
+            bridge.report(DiagnosticKind::StatelessRestart, STATELESS_RESTART.into());
         }
         // Before anybody else's. A node that does not take it has ended, which is seen below.
         let init = json!({"type": "init", "msg_id": 1, "node_id": bridge.id, "node_ids": bridge.names});
-        let init = Message::new(STARTER, &bridge.id, &init)?.line();
+        let init = Message::new(INIT_CLIENT, &bridge.id, &init)?.line();
         let _ = input.write_all(init.as_bytes()).await;
         tokio::spawn(Arc::clone(&bridge).await_init(input.as_fd().try_clone_to_owned()?));
-        tokio::spawn(feed(input, for_node));
+        tokio::spawn(async move { forward(&mut for_node, &mut input).await });
         tokio::spawn(Arc::clone(&bridge).accept(listener));
         tokio::spawn(Arc::clone(&bridge).deliver(from_peers));
         // Until the node closes its output, and so to its last word.
         bridge.read(output).await;
         let status = node.wait().await?;
-        let code = status.code().or(status.signal().map(|signal| 128 + signal));
-        eprintln(&format!("the node ended: {status}"));
-        Ok(code.and_then(|code| code.try_into().ok()).unwrap_or(1))
+        log("partita", &format!("the node ended: {status}"));
+        Ok(exit_code(status))
     }
-}
-
-/// Writes to the log of the node, beside what the node itself writes there.
-fn eprintln(text: &str) {
-    let _ = io::Write::write_all(&mut io::stderr(), format!("partita: {text}\n").as_bytes());
-}
-
-async fn feed(mut input: impl AsyncWrite + Unpin, mut lines: mpsc::Receiver<String>) {
-    while let Some(line) = lines.recv().await
-        && input.write_all(line.as_bytes()).await.is_ok()
-    {}
 }
 
 struct Bridge {
     id: String,
     /// Of all nodes.
     names: Vec<String>,
-    log: Log,
+    log: MessageLog,
     peers: Peers,
     to_node: mpsc::Sender<String>,
     to_services: mpsc::Sender<String>,
@@ -178,16 +141,16 @@ struct Bridge {
     is_up: AtomicBool,
     /// Whether it has written anything to standard output.
     has_printed: AtomicBool,
-    reported: Mutex<BTreeSet<Kind>>,
+    reported: Mutex<BTreeSet<DiagnosticKind>>,
 }
 
 impl Bridge {
     /// Tells the controller of the first of each kind.
-    fn report(&self, kind: Kind, text: String) {
-        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+    fn report(&self, kind: DiagnosticKind, text: String) {
+        let mut reported = lock(&self.reported);
         if !reported.contains(&kind) {
             let node = self.id.clone();
-            let line = serde_json::to_string(&Report { kind, node, text }).unwrap_or_default();
+            let line = serde_json::to_string(&Diagnostic { kind, node, text }).unwrap_or_default();
             if self.to_services.try_send(line + "\n").is_ok() {
                 reported.insert(kind);
             }
@@ -195,8 +158,8 @@ impl Bridge {
     }
 
     /// Reports it, and writes every one to the node's log.
-    fn complain(&self, kind: Kind, text: String) {
-        eprintln(&format!("{} {text}", self.id));
+    fn complain(&self, kind: DiagnosticKind, text: String) {
+        log("partita", &format!("{} {text}", self.id));
         self.report(kind, text);
     }
 
@@ -210,9 +173,9 @@ impl Bridge {
                     false => "printed nothing",
                 };
                 let kind = if waited < INIT_LIMIT {
-                    Kind::Late
+                    DiagnosticKind::Late
                 } else {
-                    Kind::Unanswered
+                    DiagnosticKind::Unanswered
                 };
                 let text = format!(
                     "read `init` {} s ago and has {what}. A node must end each message with a newline and then flush \
@@ -227,7 +190,7 @@ impl Bridge {
                 waited += INIT_STEP;
             }
         }
-        self.report(Kind::Up, String::new());
+        self.report(DiagnosticKind::Up, String::new());
     }
 
     /// Carries what the node writes.
@@ -258,10 +221,13 @@ impl Bridge {
         let is_meant_as_one = line.trim_start().starts_with('{') || line.contains("\"dest\"");
         let (kind, advice) = match is_meant_as_one {
             true => (
-                Kind::MalformedMessage,
+                DiagnosticKind::MalformedMessage,
                 format!("A message is one line of JSON with `src`, `dest` and `body` ({error})."),
             ),
-            false => (Kind::Chatter, "Logs belong on standard error.".to_owned()),
+            false => (
+                DiagnosticKind::StrayOutput,
+                "Logs belong on standard error.".to_owned(),
+            ),
         };
         let line = quoted(line);
         self.complain(
@@ -278,22 +244,22 @@ impl Bridge {
         let text = format!(
             "sent {} to the unknown name {}; the nodes are {}. {advice} their names from `node_ids` of `init`, and a \
              client's from `src`.",
-            quoted(&Head::of(message).kind),
+            quoted(&BodyHeader::of(message).kind),
             quoted(&message.dest),
             self.names.join(", "),
         );
-        self.complain(Kind::UnknownReceiver, text);
+        self.complain(DiagnosticKind::UnknownReceiver, text);
     }
 
     async fn route(&self, message: &Message) {
         let dest = message.dest.as_str();
-        if dest == STARTER {
-            if Head::of(message).kind == "init_ok" {
+        if dest == INIT_CLIENT {
+            if BodyHeader::of(message).kind == "init_ok" {
                 self.is_up.store(true, Ordering::Release);
             } else if !self.is_up.load(Ordering::Acquire) {
                 let body = quoted(message.body.get());
                 let text = format!("answered `init` with {body}. Its `type` must be `init_ok`.");
-                self.complain(Kind::MalformedReply, text);
+                self.complain(DiagnosticKind::MalformedReply, text);
             }
         } else if dest == self.id {
             let _ = self.to_node.try_send(message.line());
@@ -335,7 +301,7 @@ impl Bridge {
 
     /// Sends a message to a client of this node, if it is for one.
     fn to_client(&self, message: &Message) -> bool {
-        let clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let clients = lock(&self.clients);
         let client = clients.get(&message.dest);
         let is_sent = client.is_some_and(|client| client.try_send(message.line()).is_ok());
         if is_sent {
@@ -377,14 +343,13 @@ impl Bridge {
             Hello::Status => writer.write_all(format!("{ROLE}\n").as_bytes()).await,
             Hello::Client(name) => {
                 writer.write_all(b"\n").await?;
-                let (to_client, mut answers) = mpsc::channel(WAITING);
-                let clients = || self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-                clients().insert(name.clone(), to_client);
+                let (to_client, mut answers) = mpsc::channel(QUEUE_CAPACITY);
+                lock(&self.clients).insert(name.clone(), to_client);
                 let ended = tokio::select! {
                     ended = self.pass_on(reader) => ended,
                     ended = forward(&mut answers, &mut writer) => ended,
                 };
-                clients().remove(&name);
+                lock(&self.clients).remove(&name);
                 ended
             }
         }

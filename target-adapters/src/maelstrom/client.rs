@@ -3,23 +3,21 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 use partita_history::Value;
 use serde::Serialize;
 use serde_json::Value as Json;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
-use super::diagnostics::{Kind, Remarks, Report, quoted};
+use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, quoted};
 use super::errors;
 use super::message::{Hello, Message};
 use super::observer::line;
-use crate::{BoxFuture, Client, Completion, Node, Request, tcp};
+use crate::client_skeleton::{Driver, OpError};
+use crate::{Completion, Node, Request, tcp};
 
-/// How long a client waits that found no node, before it says so.
-const TURNED_AWAY: Duration = Duration::from_millis(100);
 const SILENT: &str = "answered `init`, but no node has answered a request in time. Nodes must reply to `read`, `write` and \
                       `cas`, and flush standard output after each message; slow ones need a longer --operation-timeout.";
 
@@ -30,10 +28,9 @@ pub(super) struct MaelstromClient {
     at: usize,
     /// As nodes know it: `c12`.
     name: String,
-    timeout: Duration,
     last_id: i64,
     connection: Option<BufReader<TcpStream>>,
-    remarks: Arc<Remarks>,
+    remarks: Arc<Diagnostics>,
 }
 
 #[derive(Serialize)]
@@ -50,36 +47,13 @@ struct Body<'a> {
     to: Option<&'a Value>,
 }
 
-impl MaelstromClient {
-    pub(super) fn new(
-        cluster: &[Node],
-        home: usize,
-        name: &str,
-        timeout: Duration,
-        remarks: Arc<Remarks>,
-    ) -> MaelstromClient {
-        let number = name.rsplit('-').next().unwrap_or(name);
-        MaelstromClient {
-            cluster: cluster.to_vec(),
-            home,
-            at: home,
-            name: format!("c{number}"),
-            timeout,
-            last_id: 0,
-            connection: None,
-            remarks,
-        }
-    }
-
-    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
-        let deadline = Instant::now() + self.timeout;
+impl Driver for MaelstromClient {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
         let (value, from, to) = match (request.f, request.value.as_pair()) {
             // Nodes expect a number here, as nobody can know the value of a key without having seen it.
             ("cas", Some((Value::Null, _))) => {
-                return Completion::refused(
-                    request,
-                    "not sent: lin-kv has no cas of a key that does not exist",
-                );
+                let why = "not sent: lin-kv has no cas of a key that does not exist";
+                return Err(OpError::Definite(why.into()));
             }
             ("cas", Some((from, to))) => (None, Some(from), Some(to)),
             ("write", _) => (Some(request.value), None, None),
@@ -94,17 +68,14 @@ impl MaelstromClient {
             from,
             to,
         };
-        if let Err(why) = self.connect(deadline).await {
-            sleep_until(deadline.min(Instant::now() + TURNED_AWAY)).await;
-            return Completion::refused(request, why);
-        }
+        self.connect(deadline).await.map_err(OpError::Unavailable)?;
         let answer = timeout_at(deadline, self.call(request, &body)).await;
         let mut completion = match answer {
             Ok(Ok(completion)) => completion,
             Ok(Err(error)) => Completion::unknown(request, error.to_string()),
             Err(_) => {
-                self.remarks.add(Report {
-                    kind: Kind::Silent,
+                self.remarks.add(Diagnostic {
+                    kind: DiagnosticKind::Silent,
                     node: self.cluster[self.at].name.clone(),
                     text: SILENT.into(),
                 });
@@ -112,7 +83,27 @@ impl MaelstromClient {
             }
         };
         completion.node = (self.at != self.home).then(|| self.cluster[self.at].name.clone());
-        completion
+        Ok(completion)
+    }
+}
+
+impl MaelstromClient {
+    pub(super) fn new(
+        cluster: &[Node],
+        home: usize,
+        name: &str,
+        remarks: Arc<Diagnostics>,
+    ) -> MaelstromClient {
+        let number = name.rsplit('-').next().unwrap_or(name);
+        MaelstromClient {
+            cluster: cluster.to_vec(),
+            home,
+            at: home,
+            name: format!("c{number}"),
+            last_id: 0,
+            connection: None,
+            remarks,
+        }
     }
 
     /// Connects to its home, or to the next node that is up. Nothing has been sent if this fails.
@@ -149,8 +140,8 @@ impl MaelstromClient {
             }
             let message: Message = serde_json::from_str(&line)?;
             let reply: Json = serde_json::from_str(message.body.get())?;
-            let judged = match reply["in_reply_to"].as_i64() {
-                Some(id) if id == body.msg_id => judge(request, &reply),
+            let interpreted = match reply["in_reply_to"].as_i64() {
+                Some(id) if id == body.msg_id => interpret(request, &reply),
                 // A second reply to an earlier request.
                 Some(id) if (1..body.msg_id).contains(&id) => continue,
                 // No reply at all, which Maelstrom's clients pass over, too.
@@ -162,15 +153,15 @@ impl MaelstromClient {
             };
             self.remarks.has_reply.store(true, Relaxed);
             self.connection = Some(connection);
-            return Ok(judged.unwrap_or_else(|wrong| self.malformed(request, &message, &wrong)));
+            return Ok(interpreted.unwrap_or_else(|wrong| self.malformed(request, &message, &wrong)));
         }
     }
 
     fn malformed(&self, request: Request<'_>, reply: &Message, wrong: &str) -> Completion {
         let sender = self.cluster.iter().find(|node| node.name == reply.src);
         let body = quoted(reply.body.get());
-        self.remarks.add(Report {
-            kind: Kind::MalformedReply,
+        self.remarks.add(Diagnostic {
+            kind: DiagnosticKind::MalformedReply,
             node: sender.unwrap_or(&self.cluster[self.at]).name.clone(),
             text: format!("gave a malformed reply to a {}: {body}; {wrong}.", request.f),
         });
@@ -207,7 +198,7 @@ fn is_reply(body: &Json) -> bool {
 }
 
 /// What a reply says, or what is wrong with it.
-fn judge(request: Request<'_>, reply: &Json) -> Result<Completion, String> {
+fn interpret(request: Request<'_>, reply: &Json) -> Result<Completion, String> {
     let kind = reply["type"].as_str().unwrap_or_default();
     if kind.strip_suffix("_ok") == Some(request.f) {
         return Ok(match request.f {
@@ -220,7 +211,7 @@ fn judge(request: Request<'_>, reply: &Json) -> Result<Completion, String> {
     }
     let code = integer(&reply["code"]).ok_or("an `error` needs an integer as its `code`")?;
     let known = errors::find(code);
-    let name = known.map_or("an error of the node's own", |error| error.name);
+    let name = known.map_or("an error of the node's own", |error| error.why);
     let why = format!("{name} ({code}): {}", reply["text"].as_str().unwrap_or_default());
     Ok(match (request.f, known) {
         ("read", Some(error)) if error.code == errors::NO_SUCH_KEY => Completion::ok(Value::Null),
@@ -245,12 +236,6 @@ fn integer(value: &Json) -> Option<i64> {
         .or_else(|| value.as_f64()?.to_string().parse().ok())
 }
 
-impl Client for MaelstromClient {
-    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
-        Box::pin(self.perform_op(request))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use partita_history::Outcome;
@@ -267,7 +252,7 @@ mod tests {
                 key: None,
                 value: &value,
             };
-            judge(request, &answer).unwrap()
+            interpret(request, &answer).unwrap()
         };
         let error = |code: i64| json!({"type": "error", "code": code, "text": "no"});
         assert_eq!(
@@ -289,7 +274,7 @@ mod tests {
                 outcome("cas", error(error_.code)).outcome,
                 expected,
                 "{}",
-                error_.name
+                error_.why
             );
         }
         assert_eq!(outcome("write", error(1_000)).outcome, Outcome::Info);
@@ -298,15 +283,15 @@ mod tests {
 
     #[test]
     fn a_reply_is_understood_or_unreadable_or_malformed() {
-        let judged = |f: &str, reply: Json| {
+        let interpreted = |f: &str, reply: Json| {
             let request = Request {
                 f,
                 key: None,
                 value: &Value::Null,
             };
-            judge(request, &reply).map(|completion| completion.value)
+            interpret(request, &reply).map(|completion| completion.value)
         };
-        let read = |value: Json| judged("read", json!({"type": "read_ok", "value": value}));
+        let read = |value: Json| interpreted("read", json!({"type": "read_ok", "value": value}));
         assert_eq!(read(json!(3.0)), Ok(Value::Int(3)));
         assert_eq!(read(json!(null)), Ok(Value::Null));
         assert_eq!(read(json!(3.5)), Ok(Value::unreadable(b"3.5")));
@@ -318,7 +303,7 @@ mod tests {
             ("cas", json!({"type": "error"}), "`code`"),
             ("read", json!({"type": "error", "code": "20"}), "`code`"),
         ] {
-            let wrong = judged(f, reply).unwrap_err();
+            let wrong = interpreted(f, reply).unwrap_err();
             assert!(wrong.contains(named), "{wrong}");
         }
     }

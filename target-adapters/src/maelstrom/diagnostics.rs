@@ -1,12 +1,13 @@
 //! What bridges and clients notice about the nodes of one cluster.
 
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
 use crate::Remark;
+use crate::lock;
 
 /// How much of a node's output is quoted, in characters.
 const QUOTED_MAX: usize = 200;
@@ -14,7 +15,7 @@ const QUOTED_MAX: usize = 200;
 /// What was noticed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Kind {
+pub(super) enum DiagnosticKind {
     /// A node has not answered `init` yet, ...
     Late,
     /// ... or not in time, ...
@@ -27,15 +28,15 @@ pub(super) enum Kind {
     /// A request timed out, which only counts while nothing else explains it and none was ever answered.
     Silent,
     /// A line on standard output that was not meant as a message.
-    Chatter,
+    StrayOutput,
     /// A node was started again and found no files.
-    Forgetful,
+    StatelessRestart,
 }
 
 /// A line from a bridge to the controller.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Report {
-    pub(super) kind: Kind,
+pub(super) struct Diagnostic {
+    pub(super) kind: DiagnosticKind,
     pub(super) node: String,
     /// A sentence without its subject, which is the node.
     pub(super) text: String,
@@ -43,21 +44,17 @@ pub(super) struct Report {
 
 /// The first report of each kind by each node.
 #[derive(Debug, Default)]
-pub(super) struct Remarks {
-    reports: Mutex<BTreeMap<Kind, BTreeMap<String, String>>>,
+pub(super) struct Diagnostics {
+    reports: Mutex<BTreeMap<DiagnosticKind, BTreeMap<String, String>>>,
     /// Whether any client has had a reply.
     pub(super) has_reply: AtomicBool,
 }
 
-impl Remarks {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Kind, BTreeMap<String, String>>> {
-        self.reports.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(super) fn add(&self, Report { kind, node, text }: Report) {
-        let mut all = self.lock();
-        if kind == Kind::Up {
-            for over in [Kind::Late, Kind::Unanswered] {
+impl Diagnostics {
+    pub(super) fn add(&self, Diagnostic { kind, node, text }: Diagnostic) {
+        let mut all = lock(&self.reports);
+        if kind == DiagnosticKind::Up {
+            for over in [DiagnosticKind::Late, DiagnosticKind::Unanswered] {
                 all.entry(over).or_default().remove(&node);
             }
         }
@@ -65,26 +62,27 @@ impl Remarks {
     }
 
     /// One of each kind: all nodes run the same program.
-    pub(super) fn told(&self) -> Vec<Remark> {
-        let all = self.lock();
-        let is_lost = [Kind::MalformedMessage, Kind::UnknownReceiver]
+    pub(super) fn remarks(&self) -> Vec<Remark> {
+        let all = lock(&self.reports);
+        let is_lost = [DiagnosticKind::MalformedMessage, DiagnosticKind::UnknownReceiver]
             .iter()
             .any(|kind| all.contains_key(kind));
-        let told = |(kind, nodes): (&Kind, &BTreeMap<String, String>)| {
+        let remarks = |(kind, nodes): (&DiagnosticKind, &BTreeMap<String, String>)| {
             let (node, text) = nodes.first_key_value()?;
             let text = format!("node {node} {text}");
             Some(match kind {
-                Kind::Up => return None,
-                Kind::Silent if is_lost || self.has_reply.load(Relaxed) => return None,
-                Kind::Late | Kind::Chatter => Remark::Note(text),
-                Kind::Unanswered => Remark::NoStart(text),
-                Kind::MalformedMessage | Kind::UnknownReceiver | Kind::MalformedReply | Kind::Silent => {
-                    Remark::Breach(text)
-                }
-                Kind::Forgetful => Remark::Hint(text),
+                DiagnosticKind::Up => return None,
+                DiagnosticKind::Silent if is_lost || self.has_reply.load(Relaxed) => return None,
+                DiagnosticKind::Late | DiagnosticKind::StrayOutput => Remark::Note(text),
+                DiagnosticKind::Unanswered => Remark::NoStart(text),
+                DiagnosticKind::MalformedMessage
+                | DiagnosticKind::UnknownReceiver
+                | DiagnosticKind::MalformedReply
+                | DiagnosticKind::Silent => Remark::Breach(text),
+                DiagnosticKind::StatelessRestart => Remark::Hint(text),
             })
         };
-        all.iter().filter_map(told).collect()
+        all.iter().filter_map(remarks).collect()
     }
 }
 
@@ -108,16 +106,22 @@ mod tests {
 
     #[test]
     fn a_late_node_is_forgiven_when_it_answers() {
-        let remarks = Remarks::default();
+        let remarks = Diagnostics::default();
         let add = |kind, node: &str| {
             let (node, text) = (node.to_owned(), "is late".to_owned());
-            remarks.add(Report { kind, node, text });
-            remarks.told()
+            remarks.add(Diagnostic { kind, node, text });
+            remarks.remarks()
         };
-        add(Kind::Late, "n2");
-        assert_eq!(add(Kind::Late, "n1"), [Remark::Note("node n1 is late".into())]);
-        assert_eq!(add(Kind::Up, "n1"), [Remark::Note("node n2 is late".into())]);
-        assert_eq!(add(Kind::Up, "n2"), []);
+        add(DiagnosticKind::Late, "n2");
+        assert_eq!(
+            add(DiagnosticKind::Late, "n1"),
+            [Remark::Note("node n1 is late".into())]
+        );
+        assert_eq!(
+            add(DiagnosticKind::Up, "n1"),
+            [Remark::Note("node n2 is late".into())]
+        );
+        assert_eq!(add(DiagnosticKind::Up, "n2"), []);
     }
 
     #[test]

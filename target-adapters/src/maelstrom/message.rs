@@ -35,13 +35,13 @@ impl Message {
 
 /// What the protocol knows of any body.
 #[derive(Debug, Default, Deserialize)]
-pub(super) struct Head {
+pub(super) struct BodyHeader {
     #[serde(rename = "type", default)]
     pub(super) kind: String,
 }
 
-impl Head {
-    pub(super) fn of(message: &Message) -> Head {
+impl BodyHeader {
+    pub(super) fn of(message: &Message) -> BodyHeader {
         serde_json::from_str(message.body.get()).unwrap_or_default()
     }
 }

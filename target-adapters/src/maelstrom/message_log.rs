@@ -6,13 +6,13 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::message::{Head, Message};
+use super::message::{BodyHeader, Message};
 use crate::{MESSAGES, RecordedMessage};
 
 /// How much of a message is recorded, in characters.
 const BODY_MAX: usize = 300;
 
-pub(super) struct Log {
+pub(super) struct MessageLog {
     file: File,
     /// Numbers go on after a restart, as they begin with the time.
     next: AtomicU64,
@@ -20,12 +20,12 @@ pub(super) struct Log {
     pub(super) is_continued: bool,
 }
 
-impl Log {
+impl MessageLog {
     /// Goes on with the record beside the node's data.
-    pub(super) fn open(data: &Path) -> io::Result<Log> {
+    pub(super) fn open(data: &Path) -> io::Result<MessageLog> {
         let path = data.with_file_name(MESSAGES);
         let file = File::options().create(true).append(true).open(path)?;
-        Ok(Log {
+        Ok(MessageLog {
             is_continued: file.metadata()?.len() > 0,
             file,
             next: AtomicU64::new(now()),
@@ -51,7 +51,7 @@ impl Log {
             src: message.src.clone(),
             dest: message.dest.clone(),
             id: message.id.unwrap_or_default(),
-            word: Head::of(message).kind,
+            word: BodyHeader::of(message).kind,
             body: match arrived {
                 true => String::new(),
                 false => body.chars().take(BODY_MAX).collect(),

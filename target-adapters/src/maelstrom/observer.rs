@@ -1,17 +1,18 @@
 //! Asks bridges whether their nodes are up, and provides the services.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-use super::diagnostics::Remarks;
+use super::diagnostics::Diagnostics;
 use super::message::{Hello, Message};
 use super::services::Services;
-use crate::{BoxFuture, Node, Observer, Status, tcp};
+use crate::client_skeleton::within;
+use crate::{BoxFuture, Node, Observer, Status, lock, tcp};
 
 /// How long to wait before a bridge that does not answer is tried again.
 const RETRY: Duration = Duration::from_millis(50);
@@ -29,7 +30,7 @@ impl MaelstromObserver {
         cluster: &[Node],
         source: Option<IpAddr>,
         timeout: Duration,
-        remarks: &Arc<Remarks>,
+        remarks: &Arc<Diagnostics>,
     ) -> MaelstromObserver {
         let nodes: Vec<_> = cluster.iter().map(|node| node.control).collect();
         let services = Arc::new(Mutex::new(Services::default()));
@@ -59,12 +60,7 @@ impl MaelstromObserver {
 
 impl Observer for MaelstromObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
-        Box::pin(async move {
-            let answer = timeout(self.timeout, self.ask(node)).await;
-            answer
-                .map_err(|_| "timed out".to_owned())?
-                .map_err(|error| error.to_string())
-        })
+        Box::pin(within(self.timeout, self.ask(node)))
     }
 }
 
@@ -79,7 +75,7 @@ async fn serve(
     node: SocketAddr,
     source: Option<IpAddr>,
     services: Arc<Mutex<Services>>,
-    remarks: Arc<Remarks>,
+    remarks: Arc<Diagnostics>,
 ) {
     loop {
         // A node that is gone says so by closing the connection. There is nothing to report: it will call again.
@@ -92,7 +88,7 @@ async fn serve_once(
     node: SocketAddr,
     source: Option<IpAddr>,
     services: &Mutex<Services>,
-    remarks: &Remarks,
+    remarks: &Diagnostics,
 ) -> std::io::Result<()> {
     let (reader, mut writer) = tcp::connect(node, source).await?.into_split();
     writer.write_all(&line(&Hello::Services)).await?;
@@ -102,10 +98,7 @@ async fn serve_once(
             remarks.add(serde_json::from_str(&line)?);
             continue;
         };
-        let answer = services
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .answer(&call);
+        let answer = lock(services).answer(&call);
         if let Some(answer) = answer {
             writer.write_all(answer.line().as_bytes()).await?;
         }

@@ -20,9 +20,9 @@ use crate::tcp;
 /// The largest message that is sent as a datagram, in bytes.
 const DATAGRAM: usize = 60_000;
 /// How many messages to a node may wait for its connection.
-const WAITING: usize = 1_000;
+const QUEUE_CAPACITY: usize = 1_000;
 /// How long a connection, or one message over it, may take.
-const PATIENCE: Duration = Duration::from_secs(1);
+const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The way to the other nodes.
 pub(super) struct Peers {
@@ -51,7 +51,7 @@ impl Peers {
             datagrams = Some(socket);
         }
         let peer = |(name, address): &(String, SocketAddr)| {
-            let (connection, messages) = mpsc::channel(WAITING);
+            let (connection, messages) = mpsc::channel(QUEUE_CAPACITY);
             tokio::spawn(connected(*address, messages));
             let peer = Peer {
                 address: *address,
@@ -133,6 +133,6 @@ async fn connected(address: SocketAddr, mut messages: mpsc::Receiver<String>) {
             stream.write_all(message.as_bytes()).await?;
             io::Result::Ok(stream)
         };
-        connection = timeout(PATIENCE, sent).await.ok().and_then(Result::ok);
+        connection = timeout(SEND_TIMEOUT, sent).await.ok().and_then(Result::ok);
     }
 }

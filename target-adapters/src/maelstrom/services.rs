@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::errors;
 use super::message::Message;
+use crate::client_skeleton::to_json;
 
 /// How many old states a client of `seq-kv` can still see.
 const OLD_STATES: usize = 32;
@@ -31,10 +32,9 @@ pub(super) struct Services {
 
 /// A request to a service.
 #[derive(Debug, Deserialize)]
-struct Request {
+struct ServiceRequest {
     #[serde(rename = "type")]
     kind: String,
-    #[serde(default)]
     msg_id: Option<i64>,
     #[serde(default)]
     key: Value,
@@ -48,13 +48,14 @@ struct Request {
     create_if_not_exists: bool,
 }
 
+/// Keys are compared as JSON: `1` and `"1"` differ.
 type Store = BTreeMap<String, Value>;
-type Answer = serde_json::Value;
+type Reply = serde_json::Value;
 
 impl Services {
     /// The answer to a message, if it is for a service.
     pub(super) fn answer(&mut self, message: &Message) -> Option<Message> {
-        let request: Result<Request, _> = serde_json::from_str(message.body.get());
+        let request: Result<ServiceRequest, _> = serde_json::from_str(message.body.get());
         let mut answer = match (&request, message.dest.as_str()) {
             (Err(error), name) if NAMES.contains(&name) => refusal(errors::MALFORMED, &error.to_string()),
             (Ok(request), "lin-kv") => apply(&mut self.linearizable, request),
@@ -74,24 +75,19 @@ impl Services {
     }
 }
 
-fn refusal(code: i64, text: &str) -> Answer {
+fn refusal(code: i64, text: &str) -> Reply {
     json!({"type": "error", "code": code, "text": text})
 }
 
-fn not_supported(request: &Request) -> Answer {
+fn not_supported(request: &ServiceRequest) -> Reply {
     refusal(
         errors::NOT_SUPPORTED,
         &format!("there is no request `{}`", request.kind),
     )
 }
 
-/// Keys are compared as JSON: `1` and `"1"` are two.
-fn name(key: &Value) -> String {
-    serde_json::to_string(key).unwrap_or_default()
-}
-
-fn apply(store: &mut Store, request: &Request) -> Answer {
-    let key = name(&request.key);
+fn apply(store: &mut Store, request: &ServiceRequest) -> Reply {
+    let key = to_json(&request.key);
     let found = store.get(&key);
     match (request.kind.as_str(), found) {
         ("read", Some(value)) => json!({"type": "read_ok", "value": value}),
@@ -101,7 +97,7 @@ fn apply(store: &mut Store, request: &Request) -> Answer {
         }
         ("cas", None) if !request.create_if_not_exists => no_such_key(),
         ("cas", Some(value)) if *value != request.from => {
-            let text = format!("the value is {}, not {}", name(value), name(&request.from));
+            let text = format!("the value is {}, not {}", to_json(value), to_json(&request.from));
             refusal(errors::PRECONDITION_FAILED, &text)
         }
         ("cas", _) => {
@@ -113,7 +109,7 @@ fn apply(store: &mut Store, request: &Request) -> Answer {
     }
 }
 
-fn no_such_key() -> Answer {
+fn no_such_key() -> Reply {
     refusal(errors::NO_SUCH_KEY, "the key does not exist")
 }
 
@@ -129,7 +125,7 @@ struct Sequential {
 }
 
 impl Sequential {
-    fn apply(&mut self, client: &str, request: &Request) -> Answer {
+    fn apply(&mut self, client: &str, request: &ServiceRequest) -> Reply {
         if self.states.is_empty() {
             self.states.push_back(Store::new());
         }
@@ -173,16 +169,16 @@ struct Replica {
 }
 
 impl LastWriteWins {
-    fn apply(&mut self, request: &Request) -> Answer {
+    fn apply(&mut self, request: &ServiceRequest) -> Reply {
         self.requests += 1;
         // Steps without a common factor, so that each pair meets in time.
         let (from, to) = (self.requests % REPLICAS, self.requests / REPLICAS % REPLICAS);
         let other = self.replicas[from].clone();
         self.replicas[to].merge(other);
         let replica = &mut self.replicas[self.requests * 3 % REPLICAS];
-        let before = replica.store.get(&name(&request.key)).cloned();
+        let before = replica.store.get(&to_json(&request.key)).cloned();
         let answer = apply(&mut replica.store, request);
-        let key = name(&request.key);
+        let key = to_json(&request.key);
         if replica.store.get(&key) != before.as_ref() || request.kind == "write" {
             replica.clock += 1;
             replica.written.insert(key, replica.clock);
@@ -195,10 +191,10 @@ impl Replica {
     fn merge(&mut self, other: Replica) {
         self.clock = self.clock.max(other.clock);
         for (key, value) in other.store {
-            let theirs = (other.written.get(&key), name(&value));
+            let theirs = (other.written.get(&key), to_json(&value));
             let ours = (
                 self.written.get(&key),
-                self.store.get(&key).map(name).unwrap_or_default(),
+                self.store.get(&key).map(to_json).unwrap_or_default(),
             );
             if theirs > ours {
                 self.written

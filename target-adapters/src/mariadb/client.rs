@@ -2,21 +2,18 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
-use super::connection::{Connection, Trouble};
+use super::connection::{Connection, MariaDbError};
 use super::errors;
 use super::operations;
-use super::protocol::{Answer, Row};
+use super::protocol::{QueryResult, Row};
 use super::session_settings;
-use crate::{BoxFuture, Client, ClientOptions, Completion, Request};
+use crate::client_skeleton::{Driver, OpError, back_off, reconnect};
+use crate::{ClientOptions, Completion, Request};
 
-/// How long a client waits that was turned away, before it says so and tries the next thing.
-const TURNED_AWAY_WAIT: Duration = Duration::from_millis(100);
-
-pub(super) struct DatabaseClient {
+pub(super) struct MariaDbClient {
     pub(super) at: SocketAddr,
     pub(super) options: ClientOptions,
     pub(super) is_cluster: bool,
@@ -31,114 +28,96 @@ pub(super) struct Transaction {
 }
 
 impl Transaction {
-    pub(super) async fn begin(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn begin(&mut self) -> Result<(), MariaDbError> {
         self.connection.query("START TRANSACTION").await.map(drop)
     }
 
-    pub(super) async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, Trouble> {
+    pub(super) async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, MariaDbError> {
         self.connection.rows(statement).await
     }
 
     /// Changes something within a transaction.
-    pub(super) async fn change(&mut self, statement: &str) -> Result<(), Trouble> {
+    pub(super) async fn change(&mut self, statement: &str) -> Result<(), MariaDbError> {
         self.connection.query(statement).await.map(drop)
     }
 
     /// Changes something outside a transaction: that is committed as it ends.
-    pub(super) async fn change_alone(&mut self, statement: &str) -> Result<Answer, Trouble> {
+    pub(super) async fn autocommit(&mut self, statement: &str) -> Result<QueryResult, MariaDbError> {
         self.is_committing = true;
         self.connection.query(statement).await
     }
 
-    pub(super) async fn commit(&mut self, has_changes: bool) -> Result<(), Trouble> {
+    pub(super) async fn commit(&mut self, has_changes: bool) -> Result<(), MariaDbError> {
         self.is_committing = has_changes;
         self.connection.query("COMMIT").await.map(drop)
     }
 
-    pub(super) async fn roll_back(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn roll_back(&mut self) -> Result<(), MariaDbError> {
         self.connection.query("ROLLBACK").await.map(drop)
     }
 
-    /// An operation that came to no end: unless it was about to be committed, the server rolls it back.
-    /// The error says so, since errors like these are mostly open.
-    fn cut_short(&self, request: Request<'_>, why: &str, before: &str) -> Completion {
+    /// The error of an operation that was cut short. Unless it was being committed, the server rolls it back. The message
+    /// says so, because timeouts and broken connections are usually indefinite.
+    fn cut_short(&self, why: &str, before: &str) -> OpError {
         match self.is_committing {
-            true => Completion::unknown(request, why),
-            false => Completion::refused(request, format!("{before} before anything was to be committed")),
+            true => OpError::Indefinite(why.into()),
+            false => OpError::Definite(format!("{before} before anything was to be committed")),
         }
     }
 }
 
-impl DatabaseClient {
-    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
-        let begun = Instant::now();
-        let deadline = begun + self.options.timeout;
-        let connection = match self.connection.take().filter(|open| !open.is_closed()) {
-            Some(connection) => connection,
-            None => match timeout_at(begun + self.options.timeout / 2, self.connect()).await {
-                Ok(Ok(connection)) => connection,
-                Ok(Err(trouble)) => {
-                    sleep_until(deadline.min(Instant::now() + TURNED_AWAY_WAIT)).await;
-                    return Completion::refused(request, not_connected(&trouble));
-                }
-                Err(_) => return Completion::refused(request, "no connection in time"),
-            },
-        };
+impl Driver for MariaDbClient {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
+        let kept = self.connection.take().filter(|open| !open.is_closed());
+        let open = async { self.connect().await.map_err(not_connected) };
+        let half_time = deadline - self.options.timeout / 2;
         let mut transaction = Transaction {
-            connection,
+            connection: reconnect(kept, half_time, open, "no connection in time").await?,
             is_committing: false,
         };
         let performed = operations::perform(&mut transaction, self.options.object, request);
-        match timeout_at(deadline, performed).await {
-            Err(_) => transaction.cut_short(request, "timed out", "it took too long"),
+        let error = match timeout_at(deadline, performed).await {
             Ok(Ok(completion)) => {
                 self.connection = Some(transaction.connection);
-                completion
+                return Ok(completion);
             }
-            Ok(Err(Trouble::Broken(error))) => {
-                transaction.cut_short(request, &error.to_string(), "the server hung up")
+            Ok(Err(MariaDbError::Refused(error))) => error,
+            Ok(Err(MariaDbError::Broken(error))) => {
+                return Err(transaction.cut_short(&error.to_string(), "the server hung up"));
             }
-            Ok(Err(Trouble::Refused(error))) => {
-                let rolled_back = timeout_at(deadline, transaction.roll_back()).await;
-                let is_well = matches!(rolled_back, Ok(Ok(())));
-                let refusal = errors::refusal(error.number);
-                let completion = match refusal {
-                    _ if !transaction.is_committing => Completion::refused(request, error.to_string()),
-                    // A node that has lost the others meanwhile does not know what they make of the transaction.
-                    Some(_) if error.number == errors::DEADLOCK && self.is_cluster && !is_well => {
-                        Completion::unknown(request, error.to_string())
-                    }
-                    Some(why) => Completion::refused(request, format!("{error} ({why})")),
-                    None => Completion::unknown(request, error.to_string()),
-                };
-                if is_well {
-                    self.connection = Some(transaction.connection);
-                } else if error.number == errors::NOT_READY {
-                    sleep_until(deadline.min(Instant::now() + TURNED_AWAY_WAIT)).await;
-                }
-                completion
-            }
+            Err(_) => return Err(transaction.cut_short("timed out", "it took too long")),
+        };
+        let is_healthy = matches!(timeout_at(deadline, transaction.roll_back()).await, Ok(Ok(())));
+        if is_healthy {
+            self.connection = Some(transaction.connection);
+        } else if error.number == errors::NOT_READY {
+            back_off(deadline).await;
         }
+        Err(match errors::refusal(error.number) {
+            _ if !transaction.is_committing => OpError::Definite(error.to_string()),
+            // A node that has lost the others meanwhile does not know what they decide about the transaction.
+            Some(_) if error.number == errors::DEADLOCK && self.is_cluster && !is_healthy => {
+                OpError::Indefinite(error.to_string())
+            }
+            Some(why) => OpError::Definite(format!("{error} ({why})")),
+            None => OpError::Indefinite(error.to_string()),
+        })
     }
+}
 
-    async fn connect(&self) -> Result<Connection, Trouble> {
+impl MariaDbClient {
+    async fn connect(&self) -> Result<Connection, MariaDbError> {
         let mut connection = Connection::open(self.at, None).await?;
         session_settings::apply(&mut connection, &self.options, self.is_cluster).await?;
         Ok(connection)
     }
 }
 
-fn not_connected(trouble: &Trouble) -> String {
-    match trouble {
-        Trouble::Broken(error) if error.kind() != ErrorKind::ConnectionRefused => {
+fn not_connected(error: MariaDbError) -> String {
+    match error {
+        MariaDbError::Broken(error) if error.kind() != ErrorKind::ConnectionRefused => {
             "can't connect: the server hung up".into()
         }
-        trouble => format!("can't connect: {trouble}"),
-    }
-}
-
-impl Client for DatabaseClient {
-    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
-        Box::pin(self.perform_op(request))
+        error => format!("can't connect: {error}"),
     }
 }

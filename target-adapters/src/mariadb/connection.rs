@@ -7,8 +7,8 @@ use std::net::{IpAddr, SocketAddr};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use super::protocol::{self, Answer, Packet, ServerError};
-use crate::tcp;
+use super::protocol::{self, Packet, QueryResult, ServerError};
+use crate::{Completion, tcp};
 
 /// The account: it has no password, and may do everything.
 const ACCOUNT: &str = "root";
@@ -19,36 +19,33 @@ const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// Why a statement has no result.
 #[derive(Debug)]
-pub(super) enum Trouble {
+pub(super) enum MariaDbError {
     /// The server reported an error, and can be asked again.
     Refused(ServerError),
     /// The connection is of no more use.
     Broken(io::Error),
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for MariaDbError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Trouble::Refused(error) => error.fmt(f),
-            Trouble::Broken(error) => error.fmt(f),
+            MariaDbError::Refused(error) => error.fmt(f),
+            MariaDbError::Broken(error) => error.fmt(f),
         }
     }
 }
 
-impl From<io::Error> for Trouble {
-    fn from(error: io::Error) -> Trouble {
-        Trouble::Broken(error)
+impl From<io::Error> for MariaDbError {
+    fn from(error: io::Error) -> MariaDbError {
+        MariaDbError::Broken(error)
     }
 }
 
-fn unreadable() -> Trouble {
-    Trouble::Broken(io::Error::new(
-        io::ErrorKind::InvalidData,
-        "an answer that can't be read",
-    ))
+fn unreadable() -> MariaDbError {
+    tcp::malformed(Completion::UNCLEAR).into()
 }
 
-/// A connection. After [`Trouble::Broken`], or a statement that was not awaited, it is of no more use.
+/// A connection. After [`MariaDbError::Broken`], or a statement that was not awaited, it is of no more use.
 pub(super) struct Connection {
     stream: BufReader<TcpStream>,
     /// The number of the next packet of this exchange.
@@ -56,7 +53,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    pub(super) async fn open(at: SocketAddr, source: Option<IpAddr>) -> Result<Connection, Trouble> {
+    pub(super) async fn open(at: SocketAddr, source: Option<IpAddr>) -> Result<Connection, MariaDbError> {
         let mut connection = Connection {
             stream: BufReader::new(tcp::connect(at, source).await?),
             sequence: 0,
@@ -64,13 +61,13 @@ impl Connection {
         let greeting = connection.receive().await?;
         protocol::greeting(&greeting)
             .ok_or_else(unreadable)?
-            .map_err(Trouble::Refused)?;
+            .map_err(MariaDbError::Refused)?;
         connection.send(&protocol::login(ACCOUNT)).await?;
         loop {
             let answer = connection.receive().await?;
             match protocol::packet(&answer).ok_or_else(unreadable)? {
                 Packet::Ok { .. } => return Ok(connection),
-                Packet::Error(error) => return Err(Trouble::Refused(error)),
+                Packet::Error(error) => return Err(MariaDbError::Refused(error)),
                 // The account uses another plugin, which gets nothing either.
                 Packet::End => connection.send(&[]).await?,
                 Packet::Columns(_) => return Err(unreadable()),
@@ -80,19 +77,17 @@ impl Connection {
 
     /// Has the server closed it, as far as is known here?
     pub(super) fn is_closed(&self) -> bool {
-        // Between statements there is nothing to read but an end.
-        let read = self.stream.get_ref().try_read(&mut [0]);
-        !matches!(read, Err(error) if error.kind() == io::ErrorKind::WouldBlock)
+        tcp::is_closed(self.stream.get_ref())
     }
 
     /// Sends a statement, and waits for its result.
-    pub(super) async fn query(&mut self, statement: &str) -> Result<Answer, Trouble> {
+    pub(super) async fn query(&mut self, statement: &str) -> Result<QueryResult, MariaDbError> {
         self.sequence = 0;
         self.send(&protocol::query(statement)).await?;
         let first = self.receive().await?;
         let columns = match protocol::packet(&first).ok_or_else(unreadable)? {
-            Packet::Ok { id } => return Ok(Answer::Done { id }),
-            Packet::Error(error) => return Err(Trouble::Refused(error)),
+            Packet::Ok { id } => return Ok(QueryResult::Done { id }),
+            Packet::Error(error) => return Err(MariaDbError::Refused(error)),
             Packet::Columns(columns) => columns,
             Packet::End => return Err(unreadable()),
         };
@@ -104,22 +99,22 @@ impl Connection {
         loop {
             let packet = self.receive().await?;
             if protocol::ends_rows(&packet) {
-                return Ok(Answer::Rows(rows));
+                return Ok(QueryResult::Rows(rows));
             }
             if packet.first() == Some(&0xff)
                 && let Some(Packet::Error(error)) = protocol::packet(&packet)
             {
-                return Err(Trouble::Refused(error));
+                return Err(MariaDbError::Refused(error));
             }
             rows.push(protocol::row(&packet, columns).ok_or_else(unreadable)?);
         }
     }
 
     /// The rows of a query.
-    pub(super) async fn rows(&mut self, statement: &str) -> Result<Vec<protocol::Row>, Trouble> {
+    pub(super) async fn rows(&mut self, statement: &str) -> Result<Vec<protocol::Row>, MariaDbError> {
         match self.query(statement).await? {
-            Answer::Rows(rows) => Ok(rows),
-            Answer::Done { .. } => Err(unreadable()),
+            QueryResult::Rows(rows) => Ok(rows),
+            QueryResult::Done { .. } => Err(unreadable()),
         }
     }
 
@@ -137,17 +132,12 @@ impl Connection {
     async fn receive(&mut self) -> io::Result<Vec<u8>> {
         let mut packet = Vec::new();
         loop {
-            let [low, middle, high, sequence] = {
-                let mut header = [0; 4];
-                self.stream.read_exact(&mut header).await?;
-                header
-            };
+            let [low, middle, high, sequence] = self.stream.read_u32_le().await?.to_le_bytes();
             self.sequence = sequence.wrapping_add(1);
             let length = u32::from_le_bytes([low, middle, high, 0]) as usize;
             let begun = packet.len();
             if begun + length > ANSWER_BYTES_MAX {
-                let why = "an answer that is too long";
-                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+                return Err(tcp::malformed("an answer that is too long"));
             }
             packet.resize(begun + length, 0);
             self.stream.read_exact(&mut packet[begun..]).await?;

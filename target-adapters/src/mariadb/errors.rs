@@ -6,34 +6,7 @@
 //!
 //! Read in MariaDB 10.11, wsrep-lib (which MariaDB contains) and Galera 26.4.
 
-/// An error, by its number.
-#[derive(Debug)]
-pub(super) struct Error {
-    pub(super) number: u16,
-    /// Is it certain that nothing was committed?
-    pub(super) is_certain: bool,
-    /// Why it is or isn't.
-    pub(super) why: &'static str,
-    /// Where that was read.
-    #[cfg_attr(not(test), expect(dead_code, reason = "it is for those who read the table"))]
-    pub(super) source: &'static str,
-}
-
-const fn certain(number: u16, why: &'static str, source: &'static str) -> Error {
-    Error {
-        number,
-        is_certain: true,
-        why,
-        source,
-    }
-}
-
-const fn open(number: u16, why: &'static str, source: &'static str) -> Error {
-    Error {
-        is_certain: false,
-        ..certain(number, why, source)
-    }
-}
+use crate::error_table::{KnownError, definite, indefinite, why_definite};
 
 /// The node does not belong to a majority, or is not up to date yet.
 pub(super) const NOT_READY: u16 = 1047;
@@ -47,33 +20,33 @@ pub(super) const UNKNOWN_VARIABLE: u16 = 1193;
 const INNODB: &str = "storage/innobase/handler/ha_innodb.cc, convert_error_code_to_mysql";
 const CERTIFICATION: &str = "wsrep-lib/src/transaction.cpp, certify_commit";
 
-pub(super) const ERRORS: &[Error] = &[
-    certain(
+pub(super) const ERRORS: &[KnownError<u16>] = &[
+    definite(
         1020,
         "a row had changed since the snapshot, and InnoDB rolled the transaction back",
         INNODB,
     ),
-    certain(
+    definite(
         NOT_READY,
         "the statement was not executed",
         "sql/sql_parse.cc, wsrep_node_is_ready",
     ),
-    open(
+    indefinite(
         ERROR_DURING_COMMIT,
         "Galera may have sent the transaction to the others before it lost them",
         CERTIFICATION,
     ),
-    certain(
+    definite(
         1205,
         "a lock was not given in time, and InnoDB rolled the statement back; or the node did not catch up in time",
         INNODB,
     ),
-    certain(
+    definite(
         DEADLOCK,
         "InnoDB rolled the transaction back, or all nodes found that it conflicts with another",
         CERTIFICATION,
     ),
-    open(
+    indefinite(
         1317,
         "the transaction was interrupted, perhaps after it was sent to the others",
         "sql/wsrep_thd.h, wsrep_override_error",
@@ -82,8 +55,7 @@ pub(super) const ERRORS: &[Error] = &[
 
 /// Why it is certain that nothing was committed when the statement that commits ended with this error, if it is.
 pub(super) fn refusal(number: u16) -> Option<&'static str> {
-    let known = ERRORS.iter().find(|error| error.number == number)?;
-    known.is_certain.then_some(known.why)
+    why_definite(ERRORS, |&code| code == number)
 }
 
 #[cfg(test)]
@@ -95,7 +67,7 @@ mod tests {
 
     #[test]
     fn the_table_is_in_order_and_says_where_it_was_read() {
-        assert!(ERRORS.is_sorted_by(|one, next| one.number < next.number));
+        assert!(ERRORS.is_sorted_by(|one, next| one.code < next.code));
         assert!(
             ERRORS
                 .iter()

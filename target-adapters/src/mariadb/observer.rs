@@ -5,10 +5,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use super::DATABASE;
-use super::connection::{Connection, Trouble};
+use super::connection::{Connection, MariaDbError};
+use crate::client_skeleton::within;
 use crate::{BoxFuture, Checksum, Node, Observer, Status};
 
-pub(super) struct DatabaseObserver {
+pub(super) struct MariaDbObserver {
     pub(super) cluster: Vec<Node>,
     pub(super) source: Option<IpAddr>,
     pub(super) timeout: Duration,
@@ -16,7 +17,7 @@ pub(super) struct DatabaseObserver {
 }
 
 /// How long a node may take to say whether it has joined.
-const PATIENCE: Duration = Duration::from_secs(1);
+const SYNC_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What servers are asked for.
 const VARIABLES: &str = "'Innodb_lsn_current', 'Innodb_checkpoint_age', 'wsrep_cluster_status', 'wsrep_cluster_conf_id', \
@@ -25,12 +26,9 @@ const VARIABLES: &str = "'Innodb_lsn_current', 'Innodb_checkpoint_age', 'wsrep_c
 /// The values of the variables, by their names in lower case.
 type Variables = BTreeMap<String, String>;
 
-async fn variables(connection: &mut Connection) -> Result<Variables, Trouble> {
-    let rows = connection
-        .rows(&format!(
-            "SHOW GLOBAL STATUS WHERE Variable_name IN ({VARIABLES})"
-        ))
-        .await?;
+async fn variables(connection: &mut Connection) -> Result<Variables, MariaDbError> {
+    let statement = format!("SHOW GLOBAL STATUS WHERE Variable_name IN ({VARIABLES})");
+    let rows = connection.rows(&statement).await?;
     let pair = |row: Vec<Option<String>>| match &row[..] {
         [Some(name), Some(value)] => Some((name.to_lowercase(), value.clone())),
         _ => None,
@@ -41,26 +39,27 @@ async fn variables(connection: &mut Connection) -> Result<Variables, Trouble> {
 /// Whether the node takes part in its cluster, and is up to date.
 pub(super) async fn is_synced(at: SocketAddr, source: Option<IpAddr>) -> bool {
     let ask = async { variables(&mut Connection::open(at, source).await?).await };
-    let told = tokio::time::timeout(PATIENCE, ask).await;
-    matches!(told, Ok(Ok(told)) if synced(&told))
+    within(SYNC_CHECK_TIMEOUT, ask)
+        .await
+        .is_ok_and(|reported| synced(&reported))
 }
 
-fn synced(told: &Variables) -> bool {
-    let is = |name: &str, expected: &str| told.get(name).is_some_and(|value| value == expected);
+fn synced(reported: &Variables) -> bool {
+    let is = |name: &str, expected: &str| reported.get(name).is_some_and(|value| value == expected);
     is("wsrep_cluster_status", "Primary") && is("wsrep_local_state_comment", "Synced")
 }
 
-impl DatabaseObserver {
-    async fn connection(&self, node: usize) -> Result<Connection, Trouble> {
+impl MariaDbObserver {
+    async fn connection(&self, node: usize) -> Result<Connection, MariaDbError> {
         Connection::open(self.cluster[node].control, self.source).await
     }
 
     async fn status_of(&self, node: usize) -> Result<Status, String> {
         let ask = async { variables(&mut self.connection(node).await?).await };
-        let told = self.in_time(ask).await?;
+        let reported = within(self.timeout, ask).await?;
         Ok(match self.is_cluster {
-            true => member(&self.cluster, &told),
-            false => alone(&told),
+            true => member(&self.cluster, &reported),
+            false => alone(&reported),
         })
     }
 
@@ -76,9 +75,9 @@ impl DatabaseObserver {
                 .rows(&format!("CHECKSUM TABLE {}", tables.join(", ")))
                 .await?;
             let after = number(&variables(&mut connection).await?, "wsrep_last_committed");
-            Ok((before, after, sums))
+            Ok::<_, MariaDbError>((before, after, sums))
         };
-        let (before, position, sums) = self.in_time(ask).await?;
+        let (before, position, sums) = within(self.timeout, ask).await?;
         if before != position {
             return Err("it is still changing".into());
         }
@@ -91,16 +90,9 @@ impl DatabaseObserver {
             sum: sums.join(" "),
         }))
     }
-
-    async fn in_time<T>(&self, ask: impl Future<Output = Result<T, Trouble>>) -> Result<T, String> {
-        tokio::time::timeout(self.timeout, ask)
-            .await
-            .map_err(|_| "timed out".to_owned())?
-            .map_err(|trouble| trouble.to_string())
-    }
 }
 
-impl Observer for DatabaseObserver {
+impl Observer for MariaDbObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
         Box::pin(self.status_of(node))
     }
@@ -110,51 +102,47 @@ impl Observer for DatabaseObserver {
     }
 }
 
-fn number(told: &Variables, name: &str) -> u64 {
+fn number(reported: &Variables, name: &str) -> u64 {
     // A node without a majority has -1 for its view.
-    told.get(name)
+    reported
+        .get(name)
         .and_then(|value| value.parse().ok())
         .filter(|&it| it != u64::MAX)
         .unwrap_or(0)
 }
 
 /// A server that has no others: its position is that of its log.
-fn alone(told: &Variables) -> Status {
-    let position = number(told, "innodb_lsn_current");
+fn alone(reported: &Variables) -> Status {
+    let position = number(reported, "innodb_lsn_current");
     Status {
         role: "server".into(),
         commit: position,
         applied: position,
-        log_bytes: number(told, "innodb_checkpoint_age"),
+        log_bytes: number(reported, "innodb_checkpoint_age"),
         ..Status::default()
     }
 }
 
 /// A node of a Galera cluster. Its term is the number of its view.
-fn member(cluster: &[Node], told: &Variables) -> Status {
-    let text = |name: &str| told.get(name).map_or("", String::as_str);
+fn member(cluster: &[Node], reported: &Variables) -> Status {
+    let text = |name: &str| reported.get(name).map_or("", String::as_str);
     let addresses: Vec<&str> = text("wsrep_incoming_addresses").split(',').collect();
     let is_member = |node: &&Node| addresses.contains(&node.client.to_string().as_str());
-    let position = number(told, "wsrep_last_committed");
+    // A node that is not up to date takes no part yet.
+    let members = cluster.iter().filter(|node| synced(reported) && is_member(node));
+    let position = number(reported, "wsrep_last_committed");
     Status {
         role: match text("wsrep_cluster_status") {
             "Primary" if text("wsrep_local_state_comment") == "Synced" => "member".into(),
             "Primary" => "member behind the others".into(),
             _ => "member without a majority".into(),
         },
-        term: number(told, "wsrep_cluster_conf_id"),
+        term: number(reported, "wsrep_cluster_conf_id"),
         commit: position,
         applied: position,
-        log_bytes: number(told, "innodb_checkpoint_age"),
-        // One that is not up to date takes no part yet.
-        members: Some(match synced(told) {
-            true => cluster
-                .iter()
-                .filter(is_member)
-                .map(|node| node.name.clone())
-                .collect(),
-            false => Vec::new(),
-        }),
+        log_bytes: number(reported, "innodb_checkpoint_age"),
+
+        members: Some(members.map(|node| node.name.clone()).collect()),
         ..Status::default()
     }
 }
@@ -163,7 +151,7 @@ fn member(cluster: &[Node], told: &Variables) -> Status {
 mod tests {
     use super::*;
 
-    fn told(pairs: &[(&str, &str)]) -> Variables {
+    fn reported(pairs: &[(&str, &str)]) -> Variables {
         pairs
             .iter()
             .map(|(name, value)| ((*name).into(), (*value).into()))
@@ -173,7 +161,7 @@ mod tests {
     #[test]
     fn only_an_up_to_date_node_of_the_majority_has_members() {
         let cluster = crate::tests::cluster();
-        let mut variables = told(&[
+        let mut variables = reported(&[
             ("wsrep_cluster_status", "Primary"),
             ("wsrep_local_state_comment", "Synced"),
             ("wsrep_incoming_addresses", "10.0.0.3:8000,10.0.0.1:8000"),
@@ -200,7 +188,7 @@ mod tests {
 
     #[test]
     fn a_server_alone_tells_its_position() {
-        let status = alone(&told(&[
+        let status = alone(&reported(&[
             ("innodb_lsn_current", "44"),
             ("innodb_checkpoint_age", "9"),
         ]));

@@ -3,20 +3,11 @@
 use partita_history::Value;
 
 use super::client::Transaction;
-use super::connection::Trouble;
-use super::protocol::{Answer, Row, quoted};
+use super::connection::MariaDbError;
+use super::protocol::{QueryResult, Row, quoted};
 use crate::bank_client::{self, ACCOUNTS, INITIAL};
+use crate::client_skeleton::to_json;
 use crate::{Completion, Request, micro_ops};
-
-/// The functions of each type of object.
-pub(super) const FUNCTIONS: &[(&str, &[&str])] = &[
-    ("register", &["read", "write", "cas"]),
-    ("list", &["append", "read"]),
-    ("multi-register", &["txn"]),
-    ("multi-list", &["txn"]),
-    (bank_client::OBJECT, bank_client::FUNCTIONS),
-    ("ids", &["generate"]),
-];
 
 /// The tables. Creating them twice changes nothing.
 pub(super) const TABLES: &[&str] = &[
@@ -37,61 +28,53 @@ pub(super) async fn perform(
     transaction: &mut Transaction,
     object: &str,
     request: Request<'_>,
-) -> Result<Completion, Trouble> {
+) -> Result<Completion, MariaDbError> {
+    let row = row(request.key, &Value::Null);
     match (object, request.f) {
-        ("register", "read") => {
-            let row = row(request.key, &Value::Null);
-            let held = look_up(transaction, "registers", &row, "").await?;
-            Ok(completed(decode(held)))
-        }
+        ("register", "read") => Ok(completed(decode(
+            look_up(transaction, "registers", &row, "").await?,
+        ))),
         ("register", "write") => {
-            let row = row(request.key, &Value::Null);
-            transaction.change_alone(&write(&row, request.value)).await?;
+            transaction.autocommit(&write(&row, request.value)).await?;
             Ok(Completion::ok(request.value.clone()))
         }
         ("list", "append") => {
-            let row = row(request.key, &Value::Null);
-            transaction.change_alone(&append(&row, request.value)).await?;
+            transaction.autocommit(&append(&row, request.value)).await?;
             Ok(Completion::ok(request.value.clone()))
         }
         ("list", "read") => {
-            let row = row(request.key, &Value::Null);
             let held = look_up(transaction, "lists", &row, "").await?;
-            // One that nothing was appended to is empty.
+            // A list that was never appended to is empty.
             Ok(completed(decode_items(held.or(Some(String::new())))))
         }
         ("register", "cas") => compare_and_set(transaction, request).await,
         ("multi-register" | "multi-list", "txn") => transact(transaction, object, request).await,
-        (bank_client::OBJECT, "read") => balances(transaction).await,
-        (bank_client::OBJECT, "transfer") => transfer(transaction, request).await,
-        ("ids", "generate") => match transaction.change_alone("INSERT INTO ids () VALUES ()").await? {
-            Answer::Done { id } => Ok(Completion::ok(Value::Int(id.cast_signed()))),
-            Answer::Rows(_) => Ok(Completion::unclear(request, "rows in place of an id")),
+        ("accounts", "read") => balances(transaction).await,
+        ("accounts", "transfer") => transfer(transaction, request).await,
+        ("ids", "generate") => match transaction.autocommit("INSERT INTO ids () VALUES ()").await? {
+            QueryResult::Done { id } => Ok(Completion::ok(Value::Int(id.cast_signed()))),
+            QueryResult::Rows(_) => Ok(Completion::unclear(request, "rows in place of an id")),
         },
         (_, f) => Ok(Completion::refused(request, format!("MariaDB has no `{f}` here"))),
     }
-}
-
-fn json(value: &Value) -> String {
-    serde_json::to_string(value).unwrap_or_default()
 }
 
 /// The key of a row, as a literal. What belongs to a group has the group's name before its own.
 fn row(group: Option<&Value>, key: &Value) -> String {
     let texts = [group.unwrap_or(&Value::Null), key].map(|part| match part {
         Value::Null => String::new(),
-        part => json(part),
+        part => to_json(part),
     });
     quoted(&texts.concat())
 }
 
 fn write(row: &str, value: &Value) -> String {
-    let value = quoted(&json(value));
+    let value = quoted(&to_json(value));
     format!("INSERT INTO registers VALUES ({row}, {value}) ON DUPLICATE KEY UPDATE held = {value}")
 }
 
 fn append(row: &str, item: &Value) -> String {
-    let item = quoted(&json(item));
+    let item = quoted(&to_json(item));
     format!(
         "INSERT INTO lists VALUES ({row}, {item}) ON DUPLICATE KEY UPDATE held = CONCAT(held, ',', {item})"
     )
@@ -103,7 +86,7 @@ async fn look_up(
     table: &str,
     row: &str,
     lock: &str,
-) -> Result<Option<String>, Trouble> {
+) -> Result<Option<String>, MariaDbError> {
     let statement = format!("SELECT held FROM {table} WHERE name = {row}{lock}");
     let rows = transaction.rows(&statement).await?;
     Ok((!rows.is_empty()).then(|| text(&rows)))
@@ -137,7 +120,10 @@ fn completed(value: Result<Value, String>) -> Completion {
     value.map_or_else(Completion::unreadable, Completion::ok)
 }
 
-async fn compare_and_set(transaction: &mut Transaction, request: Request<'_>) -> Result<Completion, Trouble> {
+async fn compare_and_set(
+    transaction: &mut Transaction,
+    request: Request<'_>,
+) -> Result<Completion, MariaDbError> {
     let Some((from, to)) = request.value.as_pair() else {
         return Ok(Completion::refused(request, "a compare-and-set is [from, to]"));
     };
@@ -165,7 +151,7 @@ async fn transact(
     transaction: &mut Transaction,
     object: &str,
     request: Request<'_>,
-) -> Result<Completion, Trouble> {
+) -> Result<Completion, MariaDbError> {
     let mut done = Vec::new();
     transaction.begin().await?;
     for part in micro_ops::of(request.value) {
@@ -199,7 +185,7 @@ async fn transact(
         };
         done.push(Value::List(vec![f.into(), key.clone(), value]));
     }
-    transaction.commit(!micro_ops::only_read(request.value)).await?;
+    transaction.commit(!micro_ops::is_read_only(request)).await?;
     Ok(Completion::ok(Value::List(done)))
 }
 
@@ -208,7 +194,7 @@ fn account(name: &Value) -> String {
     quoted(&name.to_string())
 }
 
-async fn balances(transaction: &mut Transaction) -> Result<Completion, Trouble> {
+async fn balances(transaction: &mut Transaction) -> Result<Completion, MariaDbError> {
     let rows = transaction.rows("SELECT name, balance FROM accounts").await?;
     let pair = |row: &Row| match &row[..] {
         [Some(name), Some(balance)] => Some((name.as_str().into(), Value::Int(balance.parse().ok()?))),
@@ -222,7 +208,7 @@ async fn balances(transaction: &mut Transaction) -> Result<Completion, Trouble> 
 }
 
 /// Reads both balances, and writes what they then have to be: so it rests on the isolation alone that no money is lost.
-async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result<Completion, Trouble> {
+async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result<Completion, MariaDbError> {
     let Some((from, to, amount)) = bank_client::transfer(request.value) else {
         return Ok(Completion::refused(request, "a transfer is [from, to, amount]"));
     };
@@ -249,7 +235,7 @@ async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result
     Ok(Completion::ok(request.value.clone()))
 }
 
-async fn balance(transaction: &mut Transaction, name: &Value) -> Result<Option<String>, Trouble> {
+async fn balance(transaction: &mut Transaction, name: &Value) -> Result<Option<String>, MariaDbError> {
     let statement = format!("SELECT balance FROM accounts WHERE name = {}", account(name));
     let rows = transaction.rows(&statement).await?;
     Ok((!rows.is_empty()).then(|| text(&rows)))

@@ -18,7 +18,7 @@ pub(super) type Row = Vec<Option<String>>;
 
 /// What a statement came to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum QueryResult {
     /// It has no rows.
     Done {
         /// The last value that the server gave to a column with `AUTO_INCREMENT`.

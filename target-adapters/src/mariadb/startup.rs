@@ -5,19 +5,20 @@
 //! had got, so that it receives only what it missed. Debian's service does the same (`galera_recovery`).
 
 use std::fs;
-use std::io::{self, Write as _};
+use std::io;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use super::observer::is_synced;
 use crate::Options;
-use crate::drop_root::become_ordinary;
+use crate::drop_root::drop_root;
+use crate::helper_process::{invalid, log, not_started, process};
 
 /// How often the node before is asked whether it has joined.
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// In the folder of a node's data: the server's own folder, and that for its temporary files.
 pub(super) const DATABASE_FOLDER: &str = "mariadb";
 pub(super) const TEMPORARY_FOLDER: &str = "tmp";
@@ -36,7 +37,7 @@ const NOT_AS_ROOT: &str = "Galera's nodes can't copy data as root";
 
 /// What a node is in its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum BootstrapRole {
     /// A server without a cluster.
     Alone,
     /// It founds the cluster.
@@ -47,23 +48,23 @@ pub(super) enum Place {
 
 /// A node that is to start.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Starting {
+pub(super) struct Startup {
     /// The folder of its data.
     pub(super) data: PathBuf,
-    pub(super) place: Place,
+    pub(super) role: BootstrapRole,
     /// The program that makes the system tables, and its first arguments.
     pub(super) installer: Vec<String>,
 }
 
-impl Starting {
+impl Startup {
     /// The command of the helper process, which will start the server with the command given.
     pub(super) fn command(&self, options: &Options, target: &str, server: Vec<String>) -> Vec<String> {
         let mut command = options.helper(target);
         command.push(self.data.display().to_string());
-        command.push(match self.place {
-            Place::Alone => "alone".into(),
-            Place::First => "first".into(),
-            Place::After(before) => before.to_string(),
+        command.push(match self.role {
+            BootstrapRole::Alone => "alone".into(),
+            BootstrapRole::First => "first".into(),
+            BootstrapRole::After(before) => before.to_string(),
         });
         command.extend(self.installer.iter().cloned());
         command.push("--".into());
@@ -72,12 +73,9 @@ impl Starting {
     }
 
     /// Parses the arguments of the helper process. The rest is the server's own command.
-    pub(super) fn parse(arguments: &[String]) -> io::Result<(Starting, Vec<String>)> {
-        let wrong = || {
-            let expected = "expected DIRECTORY alone|first|ADDRESS <INSTALLER>... -- <SERVER>...";
-            io::Error::new(io::ErrorKind::InvalidInput, expected)
-        };
-        let [data, place, rest @ ..] = arguments else {
+    pub(super) fn parse(arguments: &[String]) -> io::Result<(Startup, Vec<String>)> {
+        let wrong = || invalid("expected DIRECTORY alone|first|ADDRESS <INSTALLER>... -- <SERVER>...");
+        let [data, role, rest @ ..] = arguments else {
             return Err(wrong());
         };
         let end = rest.iter().position(|word| word == "--").ok_or_else(wrong)?;
@@ -85,17 +83,17 @@ impl Starting {
         if installer.is_empty() || server.is_empty() {
             return Err(wrong());
         }
-        let place = match place.as_str() {
-            "alone" => Place::Alone,
-            "first" => Place::First,
-            before => Place::After(before.parse().map_err(|_| wrong())?),
+        let role = match role.as_str() {
+            "alone" => BootstrapRole::Alone,
+            "first" => BootstrapRole::First,
+            before => BootstrapRole::After(before.parse().map_err(|_| wrong())?),
         };
-        let starting = Starting {
+        let startup = Startup {
             data: data.into(),
-            place,
+            role,
             installer,
         };
-        Ok((starting, server))
+        Ok((startup, server))
     }
 
     /// Does what must be done first, and then becomes the server. It returns only if that fails.
@@ -103,34 +101,35 @@ impl Starting {
     /// # Errors
     /// When the system tables can't be made, or the server can't be started.
     pub(super) async fn run(&self, mut server: Vec<String>) -> io::Result<u8> {
-        if self.place != Place::Alone {
-            become_ordinary(NOT_AS_ROOT)?;
+        if self.role != BootstrapRole::Alone {
+            drop_root(NOT_AS_ROOT)?;
         }
         let database = self.data.join(DATABASE_FOLDER);
         let marker = self.data.with_file_name(STARTED);
         let last = fs::read_to_string(&marker).ok();
         let has_state = database.join("grastate.dat").exists();
-        let founds =
-            self.place == Place::First && !has_state && may_found(last.as_deref(), database.exists());
-        match self.place {
-            Place::Alone => self.install(&database)?,
-            _ if founds => {
+        let bootstraps = self.role == BootstrapRole::First
+            && !has_state
+            && may_bootstrap(last.as_deref(), database.exists());
+        match self.role {
+            BootstrapRole::Alone => self.install(&database)?,
+            _ if bootstraps => {
                 self.install(&database)?;
                 server.push("--wsrep-new-cluster".into());
             }
             _ if has_state => server.extend(self.position(&database, &server)),
-            Place::After(before) if last.is_none() => {
-                say(&format!("waiting for the node at {before}"));
+            BootstrapRole::After(before) if last.is_none() => {
+                log("partita helper", &format!("waiting for the node at {before}"));
                 while !is_synced(before, None).await {
-                    tokio::time::sleep(ASK_EVERY).await;
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
             }
             // Everything comes from the others.
-            Place::First | Place::After(_) => {}
+            BootstrapRole::First | BootstrapRole::After(_) => {}
         }
         fs::create_dir_all(&database)?;
         fs::create_dir_all(self.data.join(TEMPORARY_FOLDER))?;
-        fs::write(marker, if founds { FOUNDING } else { JOINING })?;
+        fs::write(marker, if bootstraps { FOUNDING } else { JOINING })?;
         Err(not_started(&server, &process(&server).exec()))
     }
 
@@ -179,21 +178,14 @@ impl Starting {
         command.push("--wsrep-recover".into());
         let output = process(&command).stdin(Stdio::null()).output().ok()?;
         let position = recovered(&String::from_utf8_lossy(&output.stderr))?;
-        say(&format!("goes on from {position}"));
+        log("partita helper", &format!("goes on from {position}"));
         Some(format!("--wsrep-start-position={position}"))
     }
 }
 
-fn process(command: &[String]) -> Command {
-    let (program, arguments) = command.split_first().unzip();
-    let mut process = Command::new(program.map_or("", String::as_str));
-    process.args(arguments.unwrap_or_default());
-    process
-}
-
 /// Whether the first node, which knows of no cluster, may found one, by how it was started last. It may have been killed before it
 /// had done so; but if it has lost its disk, there is a cluster already.
-fn may_found(last: Option<&str>, has_database: bool) -> bool {
+fn may_bootstrap(last: Option<&str>, has_database: bool) -> bool {
     match last {
         None => true,
         Some(last) => last == FOUNDING && has_database,
@@ -208,17 +200,6 @@ fn recovered(said: &str) -> Option<String> {
     (!position.ends_with(":-1")).then(|| position.to_owned())
 }
 
-fn not_started(command: &[String], error: &io::Error) -> io::Error {
-    let program = command.first().map_or("", String::as_str);
-    io::Error::other(format!("`{program}` can't be started: {error}"))
-}
-
-/// Tells it in the log of the node.
-fn say(text: &str) {
-    // Nobody can be told if that fails.
-    let _ = writeln!(io::stderr().lock(), "partita helper: {text}");
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -230,37 +211,40 @@ mod tests {
             own_program: "/partita".into(),
             ..Options::default()
         };
-        for place in [
-            Place::Alone,
-            Place::First,
-            Place::After(([10, 0, 0, 1], 8000).into()),
+        for role in [
+            BootstrapRole::Alone,
+            BootstrapRole::First,
+            BootstrapRole::After(([10, 0, 0, 1], 8000).into()),
         ] {
-            let starting = Starting {
+            let startup = Startup {
                 data: "/run/n1/data".into(),
-                place,
+                role,
                 installer: words(&["mariadb-install-db", "--force"]),
             };
             let server = words(&["mariadbd", "--port=1"]);
-            let command = starting.command(&options, "galera", server.clone());
+            let command = startup.command(&options, "galera", server.clone());
             assert_eq!(command[..3], words(&["/partita", "helper", "galera"]));
-            assert_eq!(Starting::parse(&command[3..]).unwrap(), (starting, server));
+            assert_eq!(Startup::parse(&command[3..]).unwrap(), (startup, server));
         }
         for wrong in [
             &["/data"][..],
             &["/data", "first", "a", "b"],
             &["/data", "nowhere", "a", "--", "b"],
         ] {
-            let error = Starting::parse(&words(wrong)).unwrap_err();
+            let error = Startup::parse(&words(wrong)).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::InvalidInput, "{wrong:?}");
         }
     }
 
     #[test]
     fn no_node_founds_a_second_cluster() {
-        assert!(may_found(None, false));
-        assert!(may_found(Some(FOUNDING), true), "killed before it had");
-        assert!(!may_found(Some(FOUNDING), false), "it lost its disk");
-        assert!(!may_found(Some(JOINING), true), "killed while it got everything");
+        assert!(may_bootstrap(None, false));
+        assert!(may_bootstrap(Some(FOUNDING), true), "killed before it had");
+        assert!(!may_bootstrap(Some(FOUNDING), false), "it lost its disk");
+        assert!(
+            !may_bootstrap(Some(JOINING), true),
+            "killed while it got everything"
+        );
     }
 
     #[test]

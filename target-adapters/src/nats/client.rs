@@ -7,18 +7,17 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as WORD;
 use partita_history::Value;
 use serde_json::json;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until};
 
 use super::STREAM;
-use super::connection::{Answer, Connection};
-use super::errors::{Message, Trouble, acknowledged, found};
-use crate::{BoxFuture, Client, Completion, Request};
+use super::connection::{Connection, Reply};
+use super::errors::{Ack, Message, parse_ack, parse_message};
+use crate::client_skeleton::{Driver, OpError, from_json, reconnect, to_json, until};
+use crate::{Completion, Request};
 
 /// The header that makes a publication conditional. 0 stands for: there is no message of this subject.
 const EXPECTED: &str = "Nats-Expected-Last-Subject-Sequence";
 
-/// How long a client waits that was turned away, before it says so and tries the next thing.
-const TURNED_AWAY_WAIT: Duration = Duration::from_millis(100);
 /// How long a message that is on its way may take until it is in the stream, and how often we look for it.
 const ARRIVAL_WAIT: Duration = Duration::from_millis(50);
 const ARRIVAL_LOOKS: u32 = 3;
@@ -26,154 +25,118 @@ const ARRIVAL_LOOKS: u32 = 3;
 pub(super) struct NatsClient {
     at: SocketAddr,
     name: String,
-    timeout: Duration,
     connection: Option<Connection>,
 }
 
+impl Driver for NatsClient {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
+        let subject = subject(request.key.unwrap_or(&Value::Null));
+        // For a compare-and-set: the sequence number of the message that it compared.
+        let (text, sequence) = match (request.f, request.value.as_pair()) {
+            ("read", _) => {
+                let (held, _) = self.last(&subject, deadline).await?;
+                return Ok(held.map_or_else(Completion::unreadable, Completion::ok));
+            }
+            ("write", _) => (to_json(request.value), None),
+            ("cas", Some((from, to))) => match self.last(&subject, deadline).await? {
+                (Ok(seen), sequence) if seen == *from => (to_json(to), Some(sequence)),
+                (Ok(seen), _) => return Ok(Completion::not_applied(request, seen)),
+                (Err(bytes), _) => return Ok(Completion::unreadable(bytes)),
+            },
+            (other, _) => return Err(OpError::Unavailable(format!("NATS has no `{other}` here"))),
+        };
+        let expected = sequence.map(|sequence| (EXPECTED, sequence.to_string()));
+        let answer = self.ask(&subject, expected, &text, deadline).await?;
+        match (parse_ack(answer)?, sequence) {
+            (Ack::Stored, _) => Ok(Completion::ok(request.value.clone())),
+            (Ack::Refused(why), Some(sequence)) => Err(self
+                .resolve_refusal(&subject, sequence, &text, why, deadline)
+                .await),
+            (Ack::Refused(why), None) => Err(OpError::Indefinite(why)),
+        }
+    }
+}
+
 impl NatsClient {
-    pub(super) fn new(at: SocketAddr, name: &str, timeout: Duration) -> NatsClient {
+    pub(super) fn new(at: SocketAddr, name: &str) -> NatsClient {
         NatsClient {
             at,
             name: name.to_owned(),
-            timeout,
             connection: None,
         }
     }
 
-    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
-        let deadline = Instant::now() + self.timeout;
-        match self.operate(request, deadline).await {
-            Ok(completion) => completion,
-            Err(Trouble::Refused(why) | Trouble::Perhaps(why)) => Completion::unknown(request, why),
-            Err(Trouble::NoEffect(why)) => {
-                sleep_until(deadline.min(Instant::now() + TURNED_AWAY_WAIT)).await;
-                Completion::refused(request, why)
-            }
-        }
-    }
-
-    async fn operate(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, Trouble> {
-        let subject = subject(request.key.unwrap_or(&Value::Null));
-        match (request.f, request.value.as_pair()) {
-            ("read", _) => {
-                let (held, _) = self.last(&subject, deadline).await?;
-                Ok(held.map_or_else(Completion::unreadable, Completion::ok))
-            }
-            ("write", _) => {
-                let text = encode(request.value);
-                self.publish(&subject, None, &text, deadline).await?;
-                Ok(Completion::ok(request.value.clone()))
-            }
-            ("cas", Some((from, to))) => {
-                let (seen, sequence) = match self.last(&subject, deadline).await? {
-                    (Ok(seen), sequence) => (seen, sequence),
-                    (Err(bytes), _) => return Ok(Completion::unreadable(bytes)),
-                };
-                if seen != *from {
-                    return Ok(Completion::not_applied(request, seen));
-                }
-                let text = encode(to);
-                let expected = Some((EXPECTED, sequence.to_string()));
-                match self.publish(&subject, expected, &text, deadline).await {
-                    Err(Trouble::Refused(why)) => {
-                        Err(self.settle(&subject, sequence, &text, why, deadline).await)
-                    }
-                    published => published.map(|()| Completion::ok(request.value.clone())),
-                }
-            }
-            (other, _) => Err(Trouble::NoEffect(format!("NATS has no `{other}` here"))),
-        }
-    }
-
-    /// What the last message of a subject says, or its bytes if no client could have written them, and its place in the
-    /// stream; null and 0 if there is none.
+    /// The value of a subject's last message, or its bytes if no client could have written them, and its sequence number;
+    /// null and 0 if there is none.
     async fn last(
         &mut self,
         subject: &str,
         deadline: Instant,
-    ) -> Result<(Result<Value, Vec<u8>>, u64), Trouble> {
+    ) -> Result<(Result<Value, Vec<u8>>, u64), OpError> {
         let question = json!({ "last_by_subj": subject });
-        let last = self.look(&question, deadline).await.map_err(Trouble::NoEffect)?;
-        let Some(message) = last else {
-            return Ok((Ok(Value::Null), 0));
-        };
-        let value = serde_json::from_slice(&message.text);
-        Ok((value.map_err(|_| message.text), message.seq))
+        let last = self
+            .get_message(&question, deadline)
+            .await
+            .map_err(OpError::Unavailable)?;
+        Ok(last.map_or((Ok(Value::Null), 0), |last| (from_json(&last.text), last.seq)))
     }
 
     /// Asks for a message, which changes nothing.
-    async fn look(
+    async fn get_message(
         &mut self,
         question: &serde_json::Value,
         deadline: Instant,
     ) -> Result<Option<Message>, String> {
         let api = format!("$JS.API.STREAM.MSG.GET.{STREAM}");
-        let asked = self
-            .ask(&api, None, question.to_string().as_bytes(), deadline)
-            .await;
-        match asked {
-            Ok(answer) => found(answer),
-            Err(Trouble::NoEffect(why) | Trouble::Refused(why) | Trouble::Perhaps(why)) => Err(why),
-        }
+        parse_message(self.ask(&api, None, &question.to_string(), deadline).await?)
     }
 
     /// What became of a message that a server refused to put behind the one at `sequence`. Another server, which takes
     /// itself for the leader, too, may have stored it. But once something else follows there, ours can't be in the
     /// stream, nor come into it.
-    pub(super) async fn settle(
+    pub(super) async fn resolve_refusal(
         &mut self,
         subject: &str,
         sequence: u64,
         text: &str,
         why: String,
         deadline: Instant,
-    ) -> Trouble {
+    ) -> OpError {
         let question = json!({ "seq": sequence + 1, "next_by_subj": subject });
         for _ in 0..ARRIVAL_LOOKS {
-            match self.look(&question, deadline).await {
-                Ok(Some(next)) if next.text != text.as_bytes() => return Trouble::NoEffect(why),
-                Ok(Some(_)) => return Trouble::Perhaps(format!("{why}, but the stream has such a message")),
+            match self.get_message(&question, deadline).await {
+                Ok(Some(next)) if next.text != text.as_bytes() => return OpError::Unavailable(why),
+                Ok(Some(_)) => {
+                    return OpError::Indefinite(format!("{why}, but the stream has such a message"));
+                }
                 Ok(None) => sleep_until(deadline.min(Instant::now() + ARRIVAL_WAIT)).await,
                 Err(error) => {
-                    return Trouble::Perhaps(format!(
+                    return OpError::Indefinite(format!(
                         "{why}; whether another leader took it is unknown: {error}"
                     ));
                 }
             }
         }
-        Trouble::Perhaps(format!("{why}, though nothing newer is in the stream"))
-    }
-
-    async fn publish(
-        &mut self,
-        subject: &str,
-        expected: Option<(&str, String)>,
-        text: &str,
-        deadline: Instant,
-    ) -> Result<(), Trouble> {
-        acknowledged(self.ask(subject, expected, text.as_bytes(), deadline).await?)
+        OpError::Indefinite(format!("{why}, though nothing newer is in the stream"))
     }
 
     async fn ask(
         &mut self,
         subject: &str,
         header: Option<(&str, String)>,
-        payload: &[u8],
+        payload: &str,
         deadline: Instant,
-    ) -> Result<Answer, Trouble> {
-        let not_reached = |why: String| Trouble::NoEffect(format!("{} can't be reached: {why}", self.at));
-        let kept = self.connection.take();
-        let mut connection = match kept.and_then(|mut kept| (!kept.is_closed()).then_some(kept)) {
-            Some(kept) => kept,
-            None => timeout_at(deadline, Connection::open(self.at, None, &self.name))
-                .await
-                .map_err(|_| not_reached("timed out".into()))?
-                .map_err(|error| not_reached(error.to_string()))?,
+    ) -> Result<Reply, OpError> {
+        self.connection.take_if(|kept| kept.is_closed());
+        let not_reached = |why: &str| format!("{} can't be reached: {why}", self.at);
+        let open = async {
+            let opened = Connection::open(self.at, None, &self.name).await;
+            opened.map_err(|error| not_reached(&error.to_string()))
         };
-        let answer = timeout_at(deadline, connection.ask(subject, header, payload))
-            .await
-            .map_err(|_| Trouble::Perhaps("timed out".into()))?
-            .map_err(|error| Trouble::Perhaps(error.to_string()))?;
+        let mut connection =
+            reconnect(self.connection.take(), deadline, open, &not_reached("timed out")).await?;
+        let answer = until(deadline, connection.ask(subject, header, payload.as_bytes())).await;
+        let answer = answer.map_err(OpError::Indefinite)?;
         self.connection = Some(connection);
         Ok(answer)
     }
@@ -181,18 +144,7 @@ impl NatsClient {
 
 /// The subject of a register. Any text must become one word.
 fn subject(key: &Value) -> String {
-    format!("{STREAM}.{}", WORD.encode(encode(key)))
-}
-
-/// JSON, so that an integer comes back as an integer.
-fn encode(value: &Value) -> String {
-    serde_json::to_string(value).unwrap_or_default()
-}
-
-impl Client for NatsClient {
-    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
-        Box::pin(self.perform_op(request))
-    }
+    format!("{STREAM}.{}", WORD.encode(to_json(key)))
 }
 
 #[cfg(test)]

@@ -6,8 +6,9 @@ use std::net::{IpAddr, SocketAddr};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::protocol::{self, Flaw, Frame};
-use crate::tcp;
+use super::protocol::{self, Frame};
+use crate::Completion;
+use crate::tcp::{self, ParseError};
 
 /// Without echo, so that nobody hears himself; with the word of the server if nobody listens to a message.
 const CONNECT: &str = "CONNECT {\"verbose\":false,\"pedantic\":false,\"echo\":false,\"headers\":true,\
@@ -17,9 +18,9 @@ const NO_RESPONDERS: u16 = 503;
 
 /// What came of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum Reply {
     /// Nobody listens to its subject: the server has dropped it.
-    NobodyThere,
+    NoResponders,
     Text(Vec<u8>),
 }
 
@@ -65,7 +66,7 @@ impl Connection {
         subject: &str,
         header: Option<(&str, String)>,
         payload: &[u8],
-    ) -> io::Result<Answer> {
+    ) -> io::Result<Reply> {
         self.asked += 1;
         let inbox = format!("{}.{}", self.inbox, self.asked);
         let message = protocol::publish(subject, &inbox, header, payload);
@@ -78,8 +79,8 @@ impl Connection {
                     payload,
                 } if subject == inbox => {
                     return Ok(match status {
-                        Some(NO_RESPONDERS) => Answer::NobodyThere,
-                        _ => Answer::Text(payload),
+                        Some(NO_RESPONDERS) => Reply::NoResponders,
+                        _ => Reply::Text(payload),
                     });
                 }
                 _ => {}
@@ -101,11 +102,8 @@ impl Connection {
                         frame => return Ok(frame),
                     }
                 }
-                Err(Flaw::Malformed) => {
-                    let why = "an answer that can't be read";
-                    return Err(io::Error::new(io::ErrorKind::InvalidData, why));
-                }
-                Err(Flaw::Incomplete) => {
+                Err(ParseError::Malformed) => return Err(tcp::malformed(Completion::UNCLEAR)),
+                Err(ParseError::Incomplete) => {
                     if self.stream.read_buf(&mut self.received).await? == 0 {
                         return Err(io::ErrorKind::UnexpectedEof.into());
                     }

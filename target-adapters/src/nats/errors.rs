@@ -4,7 +4,7 @@
 //! publication (`stream.go`, `setLeader` and `subscribeToStream`). So one that was deposed and does not know it yet may
 //! refuse what the new leader stores, and its answer may come first. No error of a publication is therefore a certain
 //! refusal by itself. Those in [`REFUSALS`] are certain of the server that answers; for a publication under a condition
-//! the stream tells the rest (`NatsClient::settle`).
+//! the stream tells the rest (`NatsClient::resolve_refusal`).
 //!
 //! Read in nats-server 2.9.10 and 2.10.27, and for what came with 2.11 in its `main` at `00c3827` (2025).
 
@@ -16,50 +16,41 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::{Deserialize, Deserializer};
 
 use super::ApiError;
-use super::connection::Answer;
+use super::connection::Reply;
+use crate::Completion;
+use crate::client_skeleton::OpError;
+use crate::error_table::{KnownError, definite, why_definite};
 
-/// An error that says of the server that answers that it stored nothing, and never will.
-#[derive(Debug)]
-pub(super) struct Refusal {
-    /// Its number in `server/errors.json`.
-    pub(super) code: u32,
-    pub(super) why: &'static str,
-    /// Where that was read.
-    #[cfg_attr(not(test), expect(dead_code, reason = "for who reads and tests the table"))]
-    pub(super) source: &'static str,
-}
-
-/// The only ones. Others come up after a message was proposed, or both before and after: of "insufficient resources"
+/// The errors after which the responding server has stored nothing, by their number in `server/errors.json`.
+/// Others come up after a message was proposed, or both before and after: of "insufficient resources"
 /// (10023) the leader speaks for itself, and other copies may have room.
-pub(super) const REFUSALS: &[Refusal] = &[
-    Refusal {
-        code: 10071,
-        why: "the subject has another last message than the condition says",
-        source: "2.9.10 jetstream_cluster.go, processClusteredInboundMsg; stream.go, processJetStreamMsg",
-    },
-    Refusal {
-        code: 10164,
-        why: "another message under a condition is on its way to the same subject",
-        source: "00c3827 jetstream_batching.go, checkMsgHeadersPreClusteredProposal",
-    },
-    Refusal {
-        code: 10167,
-        why: "too many messages wait to be looked at",
-        source: "000ed87 stream.go, queueInbound",
-    },
+pub(super) const REFUSALS: &[KnownError<u32>] = &[
+    definite(
+        10071,
+        "the subject has another last message than the condition says",
+        "2.9.10 jetstream_cluster.go, processClusteredInboundMsg; stream.go, processJetStreamMsg",
+    ),
+    definite(
+        10164,
+        "another message under a condition is on its way to the same subject",
+        "00c3827 jetstream_batching.go, checkMsgHeadersPreClusteredProposal",
+    ),
+    definite(
+        10167,
+        "too many messages wait to be looked at",
+        "000ed87 stream.go, queueInbound",
+    ),
 ];
 
 /// "no message found".
 const NO_MESSAGE: u32 = 10037;
 
-/// Why an operation came to no end.
+/// The response to a publication.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Trouble {
-    /// It certainly had no effect.
-    NoEffect(String),
-    /// The server that answered did nothing; another may have.
+pub(super) enum Ack {
+    Stored,
+    /// The server that responded did not store it; another may have.
     Refused(String),
-    Perhaps(String),
 }
 
 /// A message of the stream.
@@ -78,7 +69,7 @@ fn decode<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Erro
 
 /// The answers to a publication and to a question for a message.
 #[derive(Deserialize)]
-struct Told {
+struct ApiResponse {
     error: Option<ApiError>,
     message: Option<Message>,
     #[serde(default)]
@@ -87,52 +78,35 @@ struct Told {
 
 /// The server to which we are connected knows of nobody who listens, and has dropped the message (`client.go`,
 /// `processInboundClientMsg`).
-fn nobody_there() -> String {
-    "no server says that it leads the stream".into()
-}
-
-fn unreadable() -> String {
-    crate::Completion::UNCLEAR.into()
-}
+const NO_RESPONDERS: &str = "no server says that it leads the stream";
 
 /// The message that was asked for, if there is one.
-pub(super) fn found(answer: Answer) -> Result<Option<Message>, String> {
-    let Answer::Text(text) = answer else {
-        return Err(nobody_there());
+pub(super) fn parse_message(answer: Reply) -> Result<Option<Message>, String> {
+    let Reply::Text(text) = answer else {
+        return Err(NO_RESPONDERS.into());
     };
-    let told: Told = serde_json::from_slice(&text).map_err(|_| unreadable())?;
-    match told {
-        Told {
-            error: Some(error), ..
-        } if error.err_code == NO_MESSAGE => Ok(None),
-        Told {
-            error: Some(error), ..
-        } => Err(error.to_string()),
-        Told {
-            message: Some(message),
-            ..
-        } => Ok(Some(message)),
-        _ => Err(unreadable()),
+    let response: ApiResponse = serde_json::from_slice(&text).map_err(|_| Completion::UNCLEAR)?;
+    match response.error {
+        Some(error) if error.err_code == NO_MESSAGE => Ok(None),
+        Some(error) => Err(error.to_string()),
+        None => Ok(Some(response.message.ok_or(Completion::UNCLEAR)?)),
     }
 }
 
-/// Is a message in the stream?
-pub(super) fn acknowledged(answer: Answer) -> Result<(), Trouble> {
-    let Answer::Text(text) = answer else {
-        return Err(Trouble::NoEffect(nobody_there()));
+/// What the response to a publication says.
+pub(super) fn parse_ack(answer: Reply) -> Result<Ack, OpError> {
+    let Reply::Text(text) = answer else {
+        return Err(OpError::Unavailable(NO_RESPONDERS.into()));
     };
-    match serde_json::from_slice(&text) {
-        Ok(Told {
-            error: Some(error), ..
-        }) => {
-            let refusal = REFUSALS.iter().find(|refusal| refusal.code == error.err_code);
-            Err(match refusal {
-                Some(refusal) => Trouble::Refused(format!("{error}: {}", refusal.why)),
-                None => Trouble::Perhaps(error.to_string()),
-            })
-        }
-        Ok(Told { seq: 1.., .. }) => Ok(()),
-        _ => Err(Trouble::Perhaps(unreadable())),
+    let unclear = || OpError::Indefinite(Completion::UNCLEAR.into());
+    let response: ApiResponse = serde_json::from_slice(&text).map_err(|_| unclear())?;
+    match response.error {
+        Some(error) => match why_definite(REFUSALS, |&code| code == error.err_code) {
+            Some(why) => Ok(Ack::Refused(format!("{error}: {why}"))),
+            None => Err(OpError::Indefinite(error.to_string())),
+        },
+        None if response.seq > 0 => Ok(Ack::Stored),
+        None => Err(unclear()),
     }
 }
 
@@ -140,36 +114,36 @@ pub(super) fn acknowledged(answer: Answer) -> Result<(), Trouble> {
 mod tests {
     use super::*;
 
-    fn text(text: &str) -> Answer {
-        Answer::Text(text.into())
+    fn text(text: &str) -> Reply {
+        Reply::Text(text.into())
     }
 
     #[test]
     fn no_error_of_a_publication_is_certain_by_itself() {
         let judged = |code: u32| {
             let answer = format!(r#"{{"error":{{"code":500,"err_code":{code},"description":"x"}},"seq":0}}"#);
-            acknowledged(text(&answer))
+            parse_ack(text(&answer))
         };
         for refusal in REFUSALS {
-            assert!(
-                matches!(judged(refusal.code), Err(Trouble::Refused(_))),
-                "{refusal:?}"
-            );
+            assert!(matches!(judged(refusal.code), Ok(Ack::Refused(_))), "{refusal:?}");
             assert!(refusal.source.contains(".go, "));
         }
         for code in [0, 10008, 10023, 10077] {
-            assert!(matches!(judged(code), Err(Trouble::Perhaps(_))), "{code}");
+            assert!(matches!(judged(code), Err(OpError::Indefinite(_))), "{code}");
         }
-        let dropped = acknowledged(Answer::NobodyThere);
-        assert!(matches!(dropped, Err(Trouble::NoEffect(_))));
+        let dropped = parse_ack(Reply::NoResponders);
+        assert!(matches!(dropped, Err(OpError::Unavailable(_))));
     }
 
     #[test]
     fn an_acknowledgement_has_the_place_of_the_message() {
-        assert!(acknowledged(text(r#"{"stream":"partita", "seq":7}"#)).is_ok());
+        assert_eq!(
+            parse_ack(text(r#"{"stream":"partita", "seq":7}"#)),
+            Ok(Ack::Stored)
+        );
         for open in [r#"{"stream":"partita","seq":0}"#, "{}", ""] {
             assert!(
-                matches!(acknowledged(text(open)), Err(Trouble::Perhaps(_))),
+                matches!(parse_ack(text(open)), Err(OpError::Indefinite(_))),
                 "{open}"
             );
         }
@@ -182,14 +156,17 @@ mod tests {
             seq: 2,
             text: b"8".to_vec(),
         };
-        assert_eq!(found(text(there)), Ok(Some(message)));
+        assert_eq!(parse_message(text(there)), Ok(Some(message)));
         let none = r#"{"error":{"code":404,"err_code":10037,"description":"no message found"}}"#;
-        assert_eq!(found(text(none)), Ok(None));
+        assert_eq!(parse_message(text(none)), Ok(None));
         let no_stream = r#"{"error":{"code":404,"err_code":10059,"description":"stream not found"}}"#;
-        assert_eq!(found(text(no_stream)), Err("stream not found (10059)".into()));
+        assert_eq!(
+            parse_message(text(no_stream)),
+            Err("stream not found (10059)".into())
+        );
         let strange = r#"{"message":{"seq":2,"data":"?"}}"#;
-        for trouble in [text(strange), text(""), text("{}"), Answer::NobodyThere] {
-            assert!(found(trouble).is_err());
+        for trouble in [text(strange), text(""), text("{}"), Reply::NoResponders] {
+            assert!(parse_message(trouble).is_err());
         }
     }
 }

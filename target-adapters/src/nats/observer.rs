@@ -45,22 +45,16 @@ struct State {
     bytes: u64,
 }
 
-impl NatsObserver {
-    async fn status_of(&self, node: usize) -> Result<Status, String> {
-        let at = monitoring(&self.cluster[node]);
-        let request = self.http.get(format!("http://{at}/jsz?streams=true"));
-        Ok(status(&self.cluster, node, &http::ask(request).await?))
-    }
-}
-
 impl Observer for NatsObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
-        Box::pin(self.status_of(node))
+        let at = monitoring(&self.cluster[node]);
+        let request = self.http.get(format!("http://{at}/jsz?streams=true"));
+        Box::pin(async move { Ok(status(&self.cluster, node, &http::ask(request).await?)) })
     }
 }
 
-fn status(cluster: &[Node], node: usize, told: &JetStream) -> Status {
-    let mut streams = told
+fn status(cluster: &[Node], node: usize, reported: &JetStream) -> Status {
+    let mut streams = reported
         .account_details
         .iter()
         .flat_map(|account| &account.stream_detail);
@@ -93,18 +87,18 @@ mod tests {
     #[test]
     fn a_node_tells_who_leads_the_stream() {
         let cluster = crate::tests::cluster();
-        let told = |text: &str| {
-            let told = serde_json::from_str(text).unwrap();
+        let reported = |text: &str| {
+            let reported = serde_json::from_str(text).unwrap();
             let Status {
                 role,
                 leader,
                 applied,
                 ..
-            } = status(&cluster, 1, &told);
+            } = status(&cluster, 1, &reported);
             (role, leader, applied)
         };
         let with = |leader: &str| {
-            told(&format!(
+            reported(&format!(
                 r#"{{"account_details":[{{"name":"$G","stream_detail":[
                     {{"name":"partita","cluster":{{"name":"partita"{leader}}},"state":{{"last_seq":4}}}}]}}]}}"#
             ))
@@ -114,7 +108,7 @@ mod tests {
         assert_eq!(with(r#","leader":"n1""#), ("follower".into(), named("n1"), 4));
         assert_eq!(with(""), ("candidate".into(), None, 4));
         for none in ["{}", r#"{"account_details":[{"name":"$G"}]}"#] {
-            assert_eq!(told(none).1, None, "{none}");
+            assert_eq!(reported(none).1, None, "{none}");
         }
     }
 }

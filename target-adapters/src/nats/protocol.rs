@@ -1,5 +1,7 @@
 //! The protocol of NATS' clients: lines of text, of which those with a payload say how long it is.
 
+use crate::tcp::{ParseError, split_payload};
+
 /// What a server sends, as far as it matters here.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Frame {
@@ -16,15 +18,6 @@ pub(super) enum Frame {
         status: Option<u16>,
         payload: Vec<u8>,
     },
-}
-
-/// Why there is no frame in what was received.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Flaw {
-    /// The rest has not come yet.
-    Incomplete,
-    /// No rest can make a frame of it.
-    Malformed,
 }
 
 /// Far more than anything that Partita asks for.
@@ -59,15 +52,15 @@ pub(super) fn publish(
 }
 
 /// The first frame in `bytes`, and what follows it.
-pub(super) fn parse(bytes: &[u8]) -> Result<(Frame, &[u8]), Flaw> {
+pub(super) fn parse(bytes: &[u8]) -> Result<(Frame, &[u8]), ParseError> {
     let Some(end) = bytes.windows(2).position(|two| two == b"\r\n") else {
         return Err(match bytes.len() > LINE_BYTES_MAX {
-            true => Flaw::Malformed,
-            false => Flaw::Incomplete,
+            true => ParseError::Malformed,
+            false => ParseError::Incomplete,
         });
     };
     let (line, rest) = (&bytes[..end], &bytes[end + 2..]);
-    let line = std::str::from_utf8(line).map_err(|_| Flaw::Malformed)?;
+    let line = std::str::from_utf8(line).map_err(|_| ParseError::Malformed)?;
     let mut words = line.split_ascii_whitespace();
     let frame = match words.next() {
         Some("INFO" | "+OK") => Frame::Notice,
@@ -77,31 +70,26 @@ pub(super) fn parse(bytes: &[u8]) -> Result<(Frame, &[u8]), Flaw> {
         Some(kind @ ("MSG" | "HMSG")) => {
             return message(kind == "HMSG", &words.collect::<Vec<_>>(), rest);
         }
-        _ => return Err(Flaw::Malformed),
+        _ => return Err(ParseError::Malformed),
     };
     Ok((frame, rest))
 }
 
 /// `MSG subject sid [reply-to] bytes` or `HMSG subject sid [reply-to] header-bytes bytes`, and what it announces.
-fn message<'a>(has_headers: bool, words: &[&str], rest: &'a [u8]) -> Result<(Frame, &'a [u8]), Flaw> {
+fn message<'a>(has_headers: bool, words: &[&str], rest: &'a [u8]) -> Result<(Frame, &'a [u8]), ParseError> {
     let size = |word: &str| match word.parse::<usize>() {
         Ok(size) if size <= PAYLOAD_BYTES_MAX => Ok(size),
-        _ => Err(Flaw::Malformed),
+        _ => Err(ParseError::Malformed),
     };
     let (subject, headers, all) = match (has_headers, words) {
         (false, [subject, _, all] | [subject, _, _, all]) => (subject, 0, size(all)?),
         (true, [subject, _, headers, all] | [subject, _, _, headers, all]) => {
             (subject, size(headers)?, size(all)?)
         }
-        _ => return Err(Flaw::Malformed),
+        _ => return Err(ParseError::Malformed),
     };
-    let (content, rest) = rest.split_at_checked(all).ok_or(Flaw::Incomplete)?;
-    let (headers, payload) = content.split_at_checked(headers).ok_or(Flaw::Malformed)?;
-    let rest = match rest.split_at_checked(2) {
-        Some((b"\r\n", rest)) => rest,
-        Some(_) => return Err(Flaw::Malformed),
-        None => return Err(Flaw::Incomplete),
-    };
+    let (content, rest) = split_payload(rest, all)?;
+    let (headers, payload) = content.split_at_checked(headers).ok_or(ParseError::Malformed)?;
     let frame = Frame::Message {
         subject: (*subject).to_owned(),
         status: status(headers),
@@ -171,7 +159,7 @@ mod tests {
             for end in 0..bytes.len() {
                 assert_eq!(
                     parse(&bytes.as_bytes()[..end]),
-                    Err(Flaw::Incomplete),
+                    Err(ParseError::Incomplete),
                     "{bytes:?} {end}"
                 );
             }
@@ -193,7 +181,7 @@ mod tests {
         ];
         for bytes in cases {
             let shown = &bytes[..bytes.len().min(20)];
-            assert_eq!(parse(bytes.as_bytes()), Err(Flaw::Malformed), "{shown:?}");
+            assert_eq!(parse(bytes.as_bytes()), Err(ParseError::Malformed), "{shown:?}");
         }
     }
 }

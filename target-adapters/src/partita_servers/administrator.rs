@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::NO_LEADER_WAIT;
-use crate::http::{self, NoAnswer};
+use crate::client_skeleton::OpError;
+use crate::http;
 use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node};
 
-pub(super) struct OwnAdministrator {
+pub(super) struct PartitaAdministrator {
     http: reqwest::Client,
     cluster: Vec<Node>,
     timeout: Duration,
@@ -21,7 +22,7 @@ pub(super) struct OwnAdministrator {
 
 #[derive(Serialize)]
 #[serde(tag = "action", rename_all = "kebab-case")]
-enum Body<'a> {
+enum AdminRequest<'a> {
     AddMember { node: &'a str },
     RemoveMember { node: &'a str },
     Transfer { to: Option<&'a str> },
@@ -30,15 +31,15 @@ enum Body<'a> {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Answer {
+struct AdminResponse {
     error: String,
     message: String,
     leader: Option<String>,
 }
 
-impl OwnAdministrator {
-    pub(super) fn new(cluster: &[Node], timeout: Duration) -> Result<OwnAdministrator, ClientError> {
-        Ok(OwnAdministrator {
+impl PartitaAdministrator {
+    pub(super) fn new(cluster: &[Node], timeout: Duration) -> Result<PartitaAdministrator, ClientError> {
+        Ok(PartitaAdministrator {
             http: http::client(timeout, None)?,
             cluster: cluster.to_vec(),
             timeout,
@@ -49,10 +50,10 @@ impl OwnAdministrator {
     async fn make(&self, change: Change) -> Changed {
         let name = |node: usize| self.cluster[node].name.as_str();
         let body = match change {
-            Change::Add(node) => Body::AddMember { node: name(node) },
-            Change::Remove(node) => Body::RemoveMember { node: name(node) },
-            Change::Transfer(to) => Body::Transfer { to: to.map(name) },
-            Change::Snapshot(_) => Body::Snapshot,
+            Change::Add(node) => AdminRequest::AddMember { node: name(node) },
+            Change::Remove(node) => AdminRequest::RemoveMember { node: name(node) },
+            Change::Transfer(to) => AdminRequest::Transfer { to: to.map(name) },
+            Change::Snapshot(_) => AdminRequest::Snapshot,
         };
         let deadline = Instant::now() + self.timeout;
         let mut at = match change {
@@ -70,20 +71,20 @@ impl OwnAdministrator {
                     return Changed::Done;
                 }
                 Ok((status, bytes)) => {
-                    let answer: Answer = serde_json::from_slice(&bytes).unwrap_or_default();
+                    let answer: AdminResponse = serde_json::from_slice(&bytes).unwrap_or_default();
                     let why = format!("{} {}", answer.error, answer.message).trim().to_owned();
                     match status {
-                        409 if is_so(change, &answer.message) => return Changed::Done,
+                        409 if is_already_done(change, &answer.message) => return Changed::Done,
                         400 | 409 => return Changed::Rejected(why),
                         // By the contract of the server these had no effect.
                         421 | 503 => (answer.leader, why),
                         _ => return Changed::Unknown(format!("HTTP {status} {why}")),
                     }
                 }
-                Err(NoAnswer::NotSent(why)) => (None, why),
-                Err(NoAnswer::Unknown(why)) => {
+                Err(OpError::Definite(why)) => (None, why),
+                Err(error) => {
                     self.first.store((at + 1) % self.cluster.len(), Relaxed);
-                    return Changed::Unknown(why);
+                    return error.into();
                 }
             };
             if Instant::now() >= deadline || matches!(change, Change::Snapshot(_)) {
@@ -104,7 +105,7 @@ impl OwnAdministrator {
 
 /// Is the refusal one of what is so already? A leader says it only when no change is under way, and of what is
 /// committed.
-fn is_so(change: Change, message: &str) -> bool {
+fn is_already_done(change: Change, message: &str) -> bool {
     match change {
         Change::Add(_) => message.ends_with("is a member already"),
         Change::Remove(_) => message.ends_with("is no member"),
@@ -112,7 +113,7 @@ fn is_so(change: Change, message: &str) -> bool {
     }
 }
 
-impl Administrator for OwnAdministrator {
+impl Administrator for PartitaAdministrator {
     fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
         Box::pin(self.make(change))
     }
@@ -124,13 +125,13 @@ mod tests {
 
     #[test]
     fn what_is_so_already_is_done_and_all_else_that_is_refused_is_not() {
-        assert!(is_so(Change::Add(1), "the node is a member already"));
-        assert!(is_so(Change::Remove(1), "it is no member"));
-        assert!(!is_so(Change::Remove(1), "it is the last member"));
-        assert!(!is_so(
+        assert!(is_already_done(Change::Add(1), "the node is a member already"));
+        assert!(is_already_done(Change::Remove(1), "it is no member"));
+        assert!(!is_already_done(Change::Remove(1), "it is the last member"));
+        assert!(!is_already_done(
             Change::Remove(1),
             "another change of members is under way"
         ));
-        assert!(!is_so(Change::Transfer(Some(1)), "it is no member"));
+        assert!(!is_already_done(Change::Transfer(Some(1)), "it is no member"));
     }
 }

@@ -5,28 +5,7 @@ use std::borrow::Cow;
 use partita_history::Value;
 use serde::{Deserialize, Serialize};
 
-use crate::{Completion, Request, bank_client, micro_ops};
-
-/// The functions that clients of each type of object can call.
-pub(crate) type Functions = &'static [(&'static str, &'static [&'static str])];
-
-/// What the replicated store offers.
-pub(crate) const STORE: Functions = &[
-    ("register", &["read", "write", "cas"]),
-    ("write-once-register", &["propose", "read"]),
-    ("list", &["append", "read"]),
-    ("set", &["add", "remove", "contains", "read"]),
-    ("counter", &["add", "read"]),
-    ("queue", &["enqueue", "dequeue", "peek"]),
-    ("lock", &["acquire", "release"]),
-    ("multi-register", &["txn"]),
-    ("multi-list", &["txn"]),
-    (bank_client::OBJECT, bank_client::FUNCTIONS),
-    ("ids", &["generate"]),
-];
-
-/// What a protocol offers that has no replicated log: registers that are written once.
-pub(super) const WRITE_ONCE: Functions = &[("write-once-register", &["propose", "read"])];
+use crate::{Completion, Request, micro_ops};
 
 /// An operation, as the servers read it.
 #[derive(Serialize)]
@@ -51,11 +30,11 @@ pub(super) struct Op<'a> {
 /// What the servers answer, whatever it is.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Answer {
-    #[serde(deserialize_with = "present")]
+pub(super) struct OpResponse {
+    #[serde(deserialize_with = "crate::http::present")]
     value: Option<Value>,
     swapped: Option<bool>,
-    #[serde(deserialize_with = "present")]
+    #[serde(deserialize_with = "crate::http::present")]
     observed: Option<Value>,
     acquired: Option<bool>,
     released: Option<bool>,
@@ -64,20 +43,6 @@ pub(super) struct Answer {
     pub(super) error: Option<String>,
     pub(super) message: Option<String>,
     pub(super) leader: Option<String>,
-}
-
-/// A null that is there is not the same as nothing: it is what a register holds that was never written.
-fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
-    Value::deserialize(deserializer).map(Some)
-}
-
-/// Does it change nothing, so that it needs no number in its session?
-pub(super) fn only_reads(request: Request<'_>) -> bool {
-    match request.f {
-        "read" | "contains" | "peek" => true,
-        "txn" => micro_ops::only_read(request.value),
-        _ => false,
-    }
 }
 
 /// The operation for the servers. `owner` is who holds the lock that it may acquire.
@@ -128,7 +93,7 @@ pub(super) fn op<'a>(object: &'a str, request: Request<'a>, owner: &'a str) -> O
 }
 
 /// What an answer says that has the status 200; nothing if it is no answer to that operation.
-pub(super) fn done(object: &str, request: Request<'_>, answer: Answer) -> Option<Completion> {
+pub(super) fn done(object: &str, request: Request<'_>, answer: OpResponse) -> Option<Completion> {
     let ok = |value| Some(Completion::ok(value));
     match (object, request.f) {
         ("register" | "list", "write" | "append") | ("queue", "enqueue") => ok(request.value.clone()),
@@ -286,11 +251,13 @@ mod tests {
             assert_eq!(done.is_some(), needs_none, "{object} {f} without a result");
         }
         // Those of accounts are made of transactions.
-        let asked = STORE.iter().filter(|(object, _)| *object != bank_client::OBJECT);
-        for (object, functions) in asked {
-            for f in *functions {
+        let asked = super::super::STORE
+            .iter()
+            .filter(|object| object.name != "accounts");
+        for (object, functions) in asked.map(|object| (object.name, object.functions)) {
+            for f in functions {
                 assert!(
-                    f == &"peek" || rows.iter().any(|row| (row.0, row.1) == (*object, *f)),
+                    f == &"peek" || rows.iter().any(|row| (row.0, row.1) == (object, *f)),
                     "{object} {f}"
                 );
             }

@@ -3,16 +3,14 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
-use super::connection::{Connection, LOGIN_LIMIT, Login, Trouble};
+use super::connection::{Connection, LOGIN_LIMIT, Login, PostgresError};
 use super::errors;
-use super::operations::{Done, work};
+use super::operations;
 use super::schema;
-use crate::{BoxFuture, Client, ClientOptions, Completion, Node, Reads, Request, micro_ops};
-
-/// How long a client waits that found no server for its operation, before it says so and tries the next thing.
-const TURNED_AWAY_WAIT: Duration = Duration::from_millis(100);
+use crate::client_skeleton::{Driver, OpError, within};
+use crate::{ClientOptions, Completion, Node, Reads, Request, micro_ops};
 
 /// The SQLSTATE of a privilege that is missing.
 const NOT_ALLOWED: &str = "42501";
@@ -32,15 +30,6 @@ pub(super) struct PostgresClient {
     logins: Vec<Login>,
 }
 
-/// How far a transaction has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    /// The server would undo it.
-    Open,
-    /// `COMMIT` may have been sent.
-    Committing,
-}
-
 impl PostgresClient {
     pub(super) fn new(cluster: &[Node], home: usize, options: ClientOptions) -> PostgresClient {
         PostgresClient {
@@ -53,64 +42,6 @@ impl PostgresClient {
         }
     }
 
-    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
-        let deadline = Instant::now() + self.options.timeout;
-        let only_reads = only_reads(request);
-        let is_local = only_reads && self.options.reads == Reads::Local;
-        let reached = timeout_at(deadline, self.reach(is_local)).await;
-        let (at, connection) = match reached {
-            Ok(Ok(reached)) => reached,
-            missed => {
-                let why = missed.map_or_else(
-                    |_| "none answered".to_owned(),
-                    |told| told.err().unwrap_or_default(),
-                );
-                sleep_until(deadline.min(Instant::now() + TURNED_AWAY_WAIT)).await;
-                return Completion::refused(request, format!("no server was reached: {why}"));
-            }
-        };
-        let level = match self.options.isolation {
-            Some("serializable") | None if is_local => LEVEL_OF_REPLICAS,
-            Some(level) => level,
-            None => "serializable",
-        };
-        let mut stage = Stage::Open;
-        let transaction = transact(connection, level, self.options.object, request, &mut stage);
-        let (ended, connection) = match timeout_at(deadline, transaction).await {
-            Ok(ended) => ended,
-            // The connection is closed by now.
-            Err(_) => (Err(Trouble::new("no answer in time")), None),
-        };
-        let mut completion = match ended {
-            Ok(Done::Value(value)) => Completion::ok(value),
-            Ok(Done::NotApplied(observed)) => Completion::not_applied(request, observed),
-            Ok(Done::Unreadable(text)) => Completion::unreadable(text),
-            Ok(Done::Refused(why)) => Completion::refused(request, why),
-            Err(trouble) => {
-                let is_certain = stage == Stage::Open || only_reads;
-                let why = trouble.code.as_deref().and_then(errors::refusal);
-                match why {
-                    // How the connection ended does not matter, and would sound as if it did.
-                    _ if is_certain && trouble.code.is_none() => {
-                        Completion::refused(request, "the server stopped answering before COMMIT was sent")
-                    }
-                    _ if is_certain => Completion::refused(request, trouble.to_string()),
-                    Some(why) => Completion::refused(request, format!("{trouble}: {why}")),
-                    None => Completion::unknown(request, format!("{trouble}, during COMMIT")),
-                }
-            }
-        };
-        if at != self.home {
-            completion.node = Some(self.cluster[at].name.clone());
-        }
-        match connection {
-            Some(connection) if is_local => self.local = Some(connection),
-            Some(connection) => self.writable = Some((at, connection)),
-            None => {}
-        }
-        completion
-    }
-
     /// A connection for an operation, and to which node.
     async fn reach(&mut self, is_local: bool) -> Result<(usize, Connection), String> {
         if is_local {
@@ -119,39 +50,65 @@ impl PostgresClient {
             }
             let node = &self.cluster[self.home];
             let opened = self.logins[self.home].finish(node, node.client, None, self.options.timeout);
-            return opened
-                .await
-                .map(|connection| (self.home, connection))
-                .map_err(|trouble| trouble.to_string());
+            return Ok((self.home, opened.await.map_err(|error| error.to_string())?));
         }
         match self.writable.take() {
             Some((at, connection)) if !connection.is_closed() => Ok((at, connection)),
             _ => {
-                find_writable(
-                    &self.cluster,
-                    &mut self.logins,
-                    self.home,
-                    None,
-                    self.options.timeout,
-                )
-                .await
+                let timeout = self.options.timeout;
+                find_writable(&self.cluster, &mut self.logins, self.home, None, timeout).await
             }
         }
     }
 }
 
-impl Client for PostgresClient {
-    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
-        Box::pin(self.perform_op(request))
+impl Driver for PostgresClient {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
+        let only_reads = micro_ops::is_read_only(request);
+        let is_local = only_reads && self.options.reads == Reads::Local;
+        let (at, connection) = timeout_at(deadline, self.reach(is_local))
+            .await
+            .unwrap_or_else(|_| Err("none answered".into()))
+            .map_err(|why| OpError::Unavailable(format!("no server was reached: {why}")))?;
+        let level = match self.options.isolation {
+            Some("serializable") | None if is_local => LEVEL_OF_REPLICAS,
+            Some(level) => level,
+            None => "serializable",
+        };
+        let mut is_committing = false;
+        let transaction = transact(
+            connection,
+            level,
+            self.options.object,
+            request,
+            &mut is_committing,
+        );
+        // A timeout closes the connection.
+        let ended = timeout_at(deadline, transaction).await;
+        let (ended, connection) =
+            ended.unwrap_or_else(|_| (Err(PostgresError::new("no answer in time")), None));
+        match connection {
+            Some(connection) if is_local => self.local = Some(connection),
+            Some(connection) => self.writable = Some((at, connection)),
+            None => {}
+        }
+        let may_commit = is_committing && !only_reads;
+        let completion = ended.unwrap_or_else(|error| classify(&error, may_commit).complete(request));
+        let node = (at != self.home).then(|| self.cluster[at].name.clone());
+        Ok(Completion { node, ..completion })
     }
 }
 
-/// Does it change nothing, whatever becomes of it?
-fn only_reads(request: Request<'_>) -> bool {
-    match request.f {
-        "read" => true,
-        "txn" => micro_ops::only_read(request.value),
-        _ => false,
+/// What an error says of its transaction. `may_commit` is whether `COMMIT` may have been sent for any writes.
+fn classify(error: &PostgresError, may_commit: bool) -> OpError {
+    match error.code.as_deref().map(errors::refusal) {
+        // How the connection ended does not matter, and would sound as if it did.
+        None if !may_commit => {
+            OpError::Definite("the server stopped answering before COMMIT was sent".into())
+        }
+        _ if !may_commit => OpError::Definite(error.to_string()),
+        Some(Some(why)) => OpError::Definite(format!("{error}: {why}")),
+        _ => OpError::Indefinite(format!("{error}, during COMMIT")),
     }
 }
 
@@ -179,7 +136,7 @@ async fn find_writable(
         let asked = async {
             let connection = logins[at].finish(node, address, source, time).await?;
             let rows = connection.rows("SHOW transaction_read_only").await?;
-            Ok::<_, Trouble>((connection, rows))
+            Ok::<_, PostgresError>((connection, rows))
         };
         let answered = timeout(share, asked).await;
         why.push(match answered {
@@ -188,7 +145,7 @@ async fn find_writable(
                 return Ok((at, connection));
             }
             Ok(Ok(_)) => format!("{} is a replica", node.name),
-            Ok(Err(trouble)) if trouble.is_refusal() => format!("{}: {trouble}", node.name),
+            Ok(Err(error)) if error.is_refusal() => format!("{}: {error}", node.name),
             _ => format!("{} does not answer", node.name),
         });
     }
@@ -207,26 +164,26 @@ async fn transact(
     level: &str,
     object: &str,
     request: Request<'_>,
-    stage: &mut Stage,
-) -> (Result<Done, Trouble>, Option<Connection>) {
+    is_committing: &mut bool,
+) -> (Result<Completion, PostgresError>, Option<Connection>) {
     let begin = format!("BEGIN ISOLATION LEVEL {}", level.replace('-', " "));
     let done = match connection.run(&begin).await {
-        Ok(_) => work(&connection, object, request).await,
-        Err(trouble) => return (Err(trouble), None),
+        Ok(_) => operations::perform(&connection, object, request).await,
+        Err(error) => return (Err(error), None),
     };
-    if let Ok(Done::Value(_)) = done {
-        *stage = Stage::Committing;
+    if let Ok((done, true)) = done {
+        *is_committing = true;
         return match connection.run("COMMIT").await {
-            Ok(_) => (done, Some(connection)),
+            Ok(_) => (Ok(done), Some(connection)),
             // Any answer has ended the transaction, one way or the other.
-            Err(trouble) => {
-                let answered = trouble.code.is_some();
-                (Err(trouble), answered.then_some(connection))
+            Err(error) => {
+                let answered = error.code.is_some();
+                (Err(error), answered.then_some(connection))
             }
         };
     }
     let undone = connection.run("ROLLBACK").await;
-    (done, undone.is_ok().then_some(connection))
+    (done.map(|(done, _)| done), undone.is_ok().then_some(connection))
 }
 
 /// Creates the tables that clients use.
@@ -250,14 +207,14 @@ pub(super) async fn create_tables(
     let created = async {
         for statement in schema::creation() {
             let created = connection.run(&statement).await;
-            created.map_err(|trouble| match trouble.code.as_deref() {
+            created.map_err(|error| match error.code.as_deref() {
                 Some(NOT_ALLOWED) => format!(
-                    "{trouble}: the role must be allowed to create tables (GRANT CREATE ON SCHEMA public TO ...)"
+                    "{error}: the role must be allowed to create tables (GRANT CREATE ON SCHEMA public TO ...)"
                 ),
-                _ => trouble.to_string(),
+                _ => error.to_string(),
             })?;
         }
-        Ok(())
+        Ok::<_, String>(())
     };
-    timeout(time, created).await.map_err(|_| "timed out".to_owned())?
+    within(time, created).await
 }

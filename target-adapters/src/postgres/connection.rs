@@ -25,15 +25,15 @@ pub(super) type Row = Vec<Option<String>>;
 
 /// Why a statement has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Trouble {
+pub(super) struct PostgresError {
     /// The SQLSTATE, if the server answered.
     pub(super) code: Option<String>,
     pub(super) why: String,
 }
 
-impl Trouble {
-    pub(super) fn new(why: impl Into<String>) -> Trouble {
-        Trouble {
+impl PostgresError {
+    pub(super) fn new(why: impl Into<String>) -> PostgresError {
+        PostgresError {
             code: None,
             why: why.into(),
         }
@@ -45,7 +45,7 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for PostgresError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.code {
             Some(code) => write!(f, "{} ({code})", self.why),
@@ -54,22 +54,22 @@ impl fmt::Display for Trouble {
     }
 }
 
-impl From<tokio_postgres::Error> for Trouble {
-    fn from(error: tokio_postgres::Error) -> Trouble {
+impl From<tokio_postgres::Error> for PostgresError {
+    fn from(error: tokio_postgres::Error) -> PostgresError {
         if let Some(answer) = error.as_db_error() {
-            return Trouble {
+            return PostgresError {
                 code: Some(answer.code().code().to_owned()),
                 why: answer.message().to_owned(),
             };
         }
         let cause = std::error::Error::source(&error).map(ToString::to_string);
-        Trouble::new(cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
+        PostgresError::new(cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
     }
 }
 
-impl From<std::io::Error> for Trouble {
-    fn from(error: std::io::Error) -> Trouble {
-        Trouble::new(error.to_string())
+impl From<std::io::Error> for PostgresError {
+    fn from(error: std::io::Error) -> PostgresError {
+        PostgresError::new(error.to_string())
     }
 }
 
@@ -77,7 +77,7 @@ impl From<std::io::Error> for Trouble {
 pub(super) struct Connection {
     client: tokio_postgres::Client,
     /// What sends and receives.
-    carrier: JoinHandle<()>,
+    io_task: JoinHandle<()>,
 }
 
 impl Connection {
@@ -87,19 +87,19 @@ impl Connection {
         node: &Node,
         at: SocketAddr,
         source: Option<IpAddr>,
-    ) -> Result<Connection, Trouble> {
+    ) -> Result<Connection, PostgresError> {
         Connection::log_in(node, tcp::connect(at, source).await?).await
     }
 
-    async fn log_in(node: &Node, stream: TcpStream) -> Result<Connection, Trouble> {
+    async fn log_in(node: &Node, stream: TcpStream) -> Result<Connection, PostgresError> {
         let connected = access(node).connect_raw(stream, NoTls).await;
-        let (client, connection) = connected.map_err(|error| match Trouble::from(error) {
-            trouble if trouble.why.ends_with("password missing") => Trouble::new(NO_PASSWORD),
-            trouble => trouble,
+        let (client, connection) = connected.map_err(|error| match PostgresError::from(error) {
+            error if error.why.ends_with("password missing") => PostgresError::new(NO_PASSWORD),
+            error => error,
         })?;
         // How it ends is told to whoever waits for an answer.
-        let carrier = tokio::spawn(async move { drop(connection.await) });
-        Ok(Connection { client, carrier })
+        let io_task = tokio::spawn(async move { drop(connection.await) });
+        Ok(Connection { client, io_task })
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -107,7 +107,7 @@ impl Connection {
     }
 
     /// The rows that a statement gives.
-    pub(super) async fn rows(&self, statement: &str) -> Result<Vec<Row>, Trouble> {
+    pub(super) async fn rows(&self, statement: &str) -> Result<Vec<Row>, PostgresError> {
         let messages = self.client.simple_query(statement).await?;
         let rows = messages.iter().filter_map(|message| match message {
             SimpleQueryMessage::Row(row) => {
@@ -124,7 +124,7 @@ impl Connection {
     }
 
     /// Carries out a statement. Returns how many rows it has written.
-    pub(super) async fn run(&self, statement: &str) -> Result<u64, Trouble> {
+    pub(super) async fn run(&self, statement: &str) -> Result<u64, PostgresError> {
         let messages = self.client.simple_query(statement).await?;
         let written = messages.iter().map(|message| match message {
             SimpleQueryMessage::CommandComplete(rows) => *rows,
@@ -136,14 +136,14 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        self.carrier.abort();
+        self.io_task.abort();
     }
 }
 
 /// A login at one server, which goes on when nobody waits for it any more. With SCRAM it takes thousands of hashes, and all
 /// clients log in at once: if each began anew whenever its time was over, none would ever be done.
 #[derive(Default)]
-pub(super) struct Login(Option<JoinHandle<Result<Connection, Trouble>>>);
+pub(super) struct Login(Option<JoinHandle<Result<Connection, PostgresError>>>);
 
 impl Login {
     /// Waits for the login that is under way, or begins one. The server must accept the connection within `time`, since
@@ -154,19 +154,19 @@ impl Login {
         at: SocketAddr,
         source: Option<IpAddr>,
         time: Duration,
-    ) -> Result<Connection, Trouble> {
+    ) -> Result<Connection, PostgresError> {
         let login = self.0.get_or_insert_with(|| {
             let node = node.clone();
             tokio::spawn(async move {
                 let connected = timeout(time, tcp::connect(at, source)).await;
-                let stream = connected.map_err(|_| Trouble::new("no connection in time"))??;
+                let stream = connected.map_err(|_| PostgresError::new("no connection in time"))??;
                 let logged_in = timeout(LOGIN_LIMIT, Connection::log_in(&node, stream)).await;
-                logged_in.map_err(|_| Trouble::new("no login in time"))?
+                logged_in.map_err(|_| PostgresError::new("no login in time"))?
             })
         });
         let ended = login.await;
         self.0 = None;
-        ended.map_err(|panic| Trouble::new(panic.to_string()))?
+        ended.map_err(|panic| PostgresError::new(panic.to_string()))?
     }
 
     pub(super) fn is_under_way(&self) -> bool {

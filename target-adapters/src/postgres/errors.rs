@@ -10,81 +10,41 @@
 #[cfg(test)]
 mod server_tests;
 
-/// What an error in answer to `COMMIT` says.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Effect {
-    /// The transaction has not happened, and will not.
-    None,
-    /// It may have happened.
-    Unknown,
-}
-
-/// An error in answer to `COMMIT`.
-#[derive(Debug)]
-pub(super) struct Answer {
-    /// Its SQLSTATE.
-    pub(super) code: &'static str,
-    pub(super) effect: Effect,
-    /// What it means.
-    pub(super) why: &'static str,
-    /// Where that was read.
-    #[cfg_attr(not(test), expect(dead_code, reason = "it is for those who read the table"))]
-    pub(super) source: &'static str,
-}
-
-const fn answer(code: &'static str, effect: Effect, why: &'static str, source: &'static str) -> Answer {
-    Answer {
-        code,
-        effect,
-        why,
-        source,
-    }
-}
+use crate::error_table::{KnownError, definite, indefinite, why_definite};
 
 const COMMIT: &str = "src/backend/access/transam/xact.c, CommitTransaction";
 const INTERRUPTS: &str = "src/backend/tcop/postgres.c, ProcessInterrupts";
 
 /// The errors that are known. Any other leaves open whether the transaction happened.
-pub(super) const ANSWERS: &[Answer] = &[
-    answer(
+pub(super) const ERRORS: &[KnownError<&str>] = &[
+    definite(
         "40001",
-        Effect::None,
         "it conflicts with another transaction",
         "src/backend/storage/lmgr/predicate.c, PreCommit_CheckForSerializationFailure",
     ),
-    answer(
+    definite(
         "40P01",
-        Effect::None,
         "it waited for a transaction that waited for it",
         "src/backend/storage/lmgr/deadlock.c, DeadLockReport",
     ),
-    answer(
+    definite(
         "23505",
-        Effect::None,
         "a row with the same key exists; constraints that are deferred are checked first",
         COMMIT,
     ),
-    answer(
+    indefinite(
         "40003",
-        Effect::Unknown,
         "the system itself does not know: CockroachDB says so when it has lost a node",
         "the SQL standard: statement completion unknown",
     ),
-    answer(
-        "57014",
-        Effect::Unknown,
-        "it was cancelled, perhaps too late",
-        INTERRUPTS,
-    ),
-    answer(
+    indefinite("57014", "it was cancelled, perhaps too late", INTERRUPTS),
+    indefinite(
         "57P01",
-        Effect::Unknown,
         "the server shuts down, perhaps after the commit, which then waited for replicas",
         "src/backend/replication/syncrep.c, SyncRepWaitForLSN",
     ),
-    answer(
+    indefinite(
         "57P02",
-        Effect::Unknown,
         "another process of the server has crashed",
         "src/backend/tcop/postgres.c, quickdie",
     ),
@@ -92,8 +52,7 @@ pub(super) const ANSWERS: &[Answer] = &[
 
 /// Why it is certain that a transaction has not happened whose `COMMIT` was answered by this error, if it is.
 pub(super) fn refusal(code: &str) -> Option<&'static str> {
-    let known = ANSWERS.iter().find(|answer| answer.code == code)?;
-    (known.effect == Effect::None).then_some(known.why)
+    why_definite(ERRORS, |&known| known == code)
 }
 
 #[cfg(test)]
@@ -104,11 +63,11 @@ mod tests {
 
     #[test]
     fn only_conflicts_and_earlier_failures_are_certain() {
-        let codes: BTreeSet<_> = ANSWERS.iter().map(|answer| answer.code).collect();
-        assert_eq!(codes.len(), ANSWERS.len());
-        for answer in ANSWERS {
+        let codes: BTreeSet<_> = ERRORS.iter().map(|answer| answer.code).collect();
+        assert_eq!(codes.len(), ERRORS.len());
+        for answer in ERRORS {
             assert!(answer.code.len() == 5 && !answer.why.is_empty() && !answer.source.is_empty());
-            assert_eq!(refusal(answer.code).is_some(), answer.effect == Effect::None);
+            assert_eq!(refusal(answer.code).is_some(), answer.is_definite);
         }
         for open in ["XX000", "53100", "58030", "08006", ""] {
             assert_eq!(refusal(open), None, "{open}");

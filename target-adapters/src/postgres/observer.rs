@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 
-use super::connection::{Connection, Login, Row, Trouble};
+use super::connection::{Connection, Login, PostgresError, Row};
+use crate::client_skeleton::within;
 use crate::{BoxFuture, Node, Observer, Status};
 
 /// How much a server is asked. If it answers with an error, whichever it is, it is asked for less.
@@ -53,14 +54,14 @@ impl Detail {
     }
 
     /// What a run does without, after this answer to the question for more.
-    fn lacks(self, trouble: &Trouble) -> String {
+    fn lacks(self, error: &PostgresError) -> String {
         match self {
             Detail::Alive => format!(
-                "no roles and no log positions; the verdict needs neither: the server said \"{trouble}\""
+                "no roles and no log positions; the verdict needs neither: the server said \"{error}\""
             ),
             _ => format!(
                 "no size of the log, and not whom a replica follows; the verdict needs neither, and a role in pg_monitor \
-                 gets both: the server said \"{trouble}\""
+                 gets both: the server said \"{error}\""
             ),
         }
     }
@@ -71,7 +72,7 @@ const LASTING: [&str; 2] = ["0A", "42"];
 
 /// What is kept for a node.
 #[derive(Default)]
-struct Kept {
+struct NodeSession {
     /// Each is a process of the server.
     connection: Option<Connection>,
     login: Login,
@@ -83,7 +84,7 @@ pub(super) struct PostgresObserver {
     cluster: Vec<Node>,
     source: Option<IpAddr>,
     timeout: Duration,
-    kept: Vec<Mutex<Kept>>,
+    kept: Vec<Mutex<NodeSession>>,
     lacks: OnceLock<String>,
 }
 
@@ -106,20 +107,20 @@ impl PostgresObserver {
             Some(open) => open,
             None => {
                 let opened = kept.login.finish(node, node.control, self.source, self.timeout);
-                opened.await.map_err(|trouble| trouble.to_string())?
+                opened.await.map_err(|error| error.to_string())?
             }
         };
         let (mut detail, mut lacks, mut lasts) = (kept.detail, None, true);
         let rows = loop {
-            let trouble = match connection.rows(&detail.query()).await {
+            let error = match connection.rows(&detail.query()).await {
                 Ok(rows) => break rows,
-                Err(trouble) => trouble,
+                Err(error) => error,
             };
-            let (Some(code), Some(less)) = (&trouble.code, detail.less()) else {
-                return Err(trouble.to_string());
+            let (Some(code), Some(less)) = (&error.code, detail.less()) else {
+                return Err(error.to_string());
             };
             lasts &= LASTING.iter().any(|class| code.starts_with(class));
-            (detail, lacks) = (less, Some(less.lacks(&trouble)));
+            (detail, lacks) = (less, Some(less.lacks(&error)));
         };
         kept.connection = Some(connection);
         if lasts {
@@ -135,10 +136,7 @@ impl PostgresObserver {
 
 impl Observer for PostgresObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
-        Box::pin(async move {
-            let asked = tokio::time::timeout(self.timeout, self.ask(node)).await;
-            asked.map_err(|_| "timed out".to_owned())?
-        })
+        Box::pin(within(self.timeout, self.ask(node)))
     }
 
     fn lacks(&self) -> Option<String> {

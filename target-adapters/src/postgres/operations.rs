@@ -1,108 +1,89 @@
 //! What each operation does within its transaction.
 
-use partita_history::Value;
+use partita_history::{Outcome, Value};
 
-use super::connection::{Connection, Row, Trouble};
-use super::schema::{self, Kind};
+use super::connection::{Connection, PostgresError, Row};
+use super::schema::{self, RowKind};
 use crate::bank_client::{ACCOUNTS, INITIAL};
-use crate::{Request, bank_client, micro_ops};
-
-pub(super) fn functions(object: &str) -> &'static [&'static str] {
-    match object {
-        "register" => &["read", "write", "cas"],
-        "list" => &["append", "read"],
-        "multi-register" | "multi-list" => &["txn"],
-        bank_client::OBJECT => bank_client::FUNCTIONS,
-        "ids" => &["generate"],
-        _ => &[],
-    }
-}
-
-/// How the statements of an operation went.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Done {
-    /// Its result, once the transaction is committed.
-    Value(Value),
-    /// The state did not allow it: what was observed. The transaction is to be undone.
-    NotApplied(Value),
-    /// It can't be done, for this reason. The transaction is to be undone.
-    Refused(String),
-    /// It has read this, which no client could have written. The transaction is to be undone.
-    Unreadable(String),
-}
+use crate::{Completion, Request, bank_client, micro_ops};
 
 /// Why the statements of an operation were not carried out to their end.
-enum Stop {
-    Trouble(Trouble),
+enum Abort {
+    Error(PostgresError),
     Unreadable(String),
 }
 
-impl From<Trouble> for Stop {
-    fn from(trouble: Trouble) -> Stop {
-        Stop::Trouble(trouble)
+impl From<PostgresError> for Abort {
+    fn from(error: PostgresError) -> Abort {
+        Abort::Error(error)
     }
 }
 
 /// Rows that no client could have written.
-fn foreign(rows: &[Row]) -> Stop {
+fn unreadable(rows: &[Row]) -> Abort {
     let row = |row: &Row| {
         let columns = row.iter().map(|column| column.as_deref().unwrap_or("NULL"));
         columns.collect::<Vec<_>>().join(" | ")
     };
-    Stop::Unreadable(rows.iter().map(row).collect::<Vec<_>>().join("\n"))
+    Abort::Unreadable(rows.iter().map(row).collect::<Vec<_>>().join("\n"))
 }
 
-/// Carries out the statements of an operation.
-pub(super) async fn work(
+/// Runs the statements of an operation. Returns its result, and whether to commit; otherwise it must be rolled back.
+pub(super) async fn perform(
     connection: &Connection,
     object: &str,
     request: Request<'_>,
-) -> Result<Done, Trouble> {
+) -> Result<(Completion, bool), PostgresError> {
     match statements(connection, object, request).await {
-        Ok(done) => Ok(done),
-        Err(Stop::Unreadable(text)) => Ok(Done::Unreadable(text)),
-        Err(Stop::Trouble(trouble)) => Err(trouble),
+        Ok(done) if done.outcome == Outcome::Ok => Ok((done, true)),
+        Ok(refused) => Ok((refused, false)),
+        Err(Abort::Unreadable(text)) => Ok((Completion::unreadable(text), false)),
+        Err(Abort::Error(error)) => Err(error),
     }
 }
 
-async fn statements(connection: &Connection, object: &str, request: Request<'_>) -> Result<Done, Stop> {
+async fn statements(
+    connection: &Connection,
+    object: &str,
+    request: Request<'_>,
+) -> Result<Completion, Abort> {
     let key = request.key.map(ToString::to_string).unwrap_or_default();
     let kind = match object {
-        "list" | "multi-list" => Kind::List,
-        _ => Kind::Register,
+        "list" | "multi-list" => RowKind::List,
+        _ => RowKind::Register,
     };
     match (object, request.f) {
-        (bank_client::OBJECT, "read") => balances(connection, &key).await,
-        (bank_client::OBJECT, _) => transfer(connection, &key, request.value).await,
-        ("ids", _) => {
-            let id = read(connection, kind, schema::NEXT_ID).await?;
-            Ok(Done::Value(id))
-        }
+        ("accounts", "read") => balances(connection, &key).await,
+        ("accounts", _) => transfer(connection, &key, request).await,
+        ("ids", _) => Ok(Completion::ok(read(connection, kind, schema::NEXT_ID).await?)),
         (_, "read") => {
             let value = read(connection, kind, &kind.read(&key)).await?;
             // A list that was never appended to is empty.
             let empty = || Value::List(Vec::new());
-            Ok(Done::Value(match kind {
-                Kind::List if value.is_null() => empty(),
+            Ok(Completion::ok(match kind {
+                RowKind::List if value.is_null() => empty(),
                 _ => value,
             }))
         }
         (_, "write" | "append") => {
             connection.run(&kind.write(&key, request.value)).await?;
-            Ok(Done::Value(request.value.clone()))
+            Ok(Completion::ok(request.value.clone()))
         }
-        (_, "cas") => compare_and_set(connection, &key, request.value).await,
+        (_, "cas") => compare_and_set(connection, &key, request).await,
         (_, "txn") => transaction(connection, kind, request).await,
-        (_, other) => Ok(Done::Refused(format!("PostgreSQL has no `{other}` here"))),
+        (_, other) => Ok(Completion::refused(
+            request,
+            format!("PostgreSQL has no `{other}` here"),
+        )),
     }
 }
 
 /// What an object holds; null if it does not exist.
-async fn read(connection: &Connection, kind: Kind, statement: &str) -> Result<Value, Stop> {
+async fn read(connection: &Connection, kind: RowKind, statement: &str) -> Result<Value, Abort> {
     held(kind, &connection.rows(statement).await?)
 }
 
-fn held(kind: Kind, rows: &[Row]) -> Result<Value, Stop> {
+fn held(kind: RowKind, rows: &[Row]) -> Result<Value, Abort> {
     let value = match rows {
         [] => Some(Value::Null),
         [row] => row
@@ -110,17 +91,21 @@ fn held(kind: Kind, rows: &[Row]) -> Result<Value, Stop> {
             .and_then(|text| kind.value(text.as_ref().filter(|text| !text.is_empty())?)),
         _ => None,
     };
-    value.ok_or_else(|| foreign(rows))
+    value.ok_or_else(|| unreadable(rows))
 }
 
-async fn compare_and_set(connection: &Connection, key: &str, value: &Value) -> Result<Done, Stop> {
-    let Some((from, to)) = value.as_pair() else {
-        return Ok(Done::Refused("a compare-and-set takes [from, to]".into()));
+async fn compare_and_set(
+    connection: &Connection,
+    key: &str,
+    request: Request<'_>,
+) -> Result<Completion, Abort> {
+    let Some((from, to)) = request.value.as_pair() else {
+        return Ok(Completion::refused(request, "a compare-and-set takes [from, to]"));
     };
-    let kind = Kind::Register;
+    let kind = RowKind::Register;
     let seen = read(connection, kind, &kind.read_to_change(key)).await?;
     if seen != *from {
-        return Ok(Done::NotApplied(seen));
+        return Ok(Completion::not_applied(request, seen));
     }
     let write = match seen {
         // There is no row that could be locked.
@@ -128,49 +113,59 @@ async fn compare_and_set(connection: &Connection, key: &str, value: &Value) -> R
         _ => kind.write(key, to),
     };
     Ok(match connection.run(&write).await? {
-        0 => Done::Refused("another client has created it meanwhile".into()),
-        _ => Done::Value(value.clone()),
+        0 => Completion::refused(request, "another client has created it meanwhile"),
+        _ => Completion::ok(request.value.clone()),
     })
 }
 
 /// The key of a transaction is a group, to which the keys of its parts belong.
-async fn transaction(connection: &Connection, kind: Kind, request: Request<'_>) -> Result<Done, Stop> {
+async fn transaction(
+    connection: &Connection,
+    kind: RowKind,
+    request: Request<'_>,
+) -> Result<Completion, Abort> {
     let group = request.key.map(|group| format!("{group}/")).unwrap_or_default();
     let mut done = Vec::new();
     for part in micro_ops::of(request.value) {
         let [Value::Str(f), key, value] = part else {
-            return Ok(Done::Refused(
-                "a part of a transaction is [function, key, value]".into(),
+            return Ok(Completion::refused(
+                request,
+                "a part of a transaction is [function, key, value]",
             ));
         };
         let name = format!("{group}{key}");
         let value = match (f.as_str(), kind) {
             ("r", _) => read(connection, kind, &kind.read(&name)).await?,
-            ("w", Kind::Register) | ("append", Kind::List) => {
+            ("w", RowKind::Register) | ("append", RowKind::List) => {
                 connection.run(&kind.write(&name, value)).await?;
                 value.clone()
             }
-            _ => return Ok(Done::Refused(format!("a transaction has no `{f}` here"))),
+            _ => {
+                return Ok(Completion::refused(
+                    request,
+                    format!("a transaction has no `{f}` here"),
+                ));
+            }
         };
         done.push(Value::List(vec![f.as_str().into(), key.clone(), value]));
     }
-    Ok(Done::Value(Value::List(done)))
+    Ok(Completion::ok(Value::List(done)))
 }
 
 /// All accounts of a bank, with their balances.
-async fn balances(connection: &Connection, bank: &str) -> Result<Done, Stop> {
+async fn balances(connection: &Connection, bank: &str) -> Result<Completion, Abort> {
     let rows = connection.rows(&schema::balances(bank)).await?;
     if let Some(row) = rows
         .iter()
         .find(|row| !ACCOUNTS.iter().any(|account| is_of(row, account)))
     {
-        return Err(foreign(std::slice::from_ref(row)));
+        return Err(unreadable(std::slice::from_ref(row)));
     }
-    let balances: Result<Vec<_>, Stop> = ACCOUNTS
+    let balances: Result<Vec<_>, Abort> = ACCOUNTS
         .iter()
         .map(|account| Ok(((*account).into(), Value::Int(balance(&rows, account)?))))
         .collect();
-    Ok(Done::Value(Value::map(balances?)))
+    Ok(Completion::ok(Value::map(balances?)))
 }
 
 fn is_of(row: &Row, account: &str) -> bool {
@@ -178,20 +173,20 @@ fn is_of(row: &Row, account: &str) -> bool {
 }
 
 /// The balance of an account, which has a row once it has been used.
-fn balance(rows: &[Row], account: &str) -> Result<i64, Stop> {
+fn balance(rows: &[Row], account: &str) -> Result<i64, Abort> {
     let rows: Vec<Row> = rows.iter().filter(|row| is_of(row, account)).cloned().collect();
     let balance = match &rows[..] {
         [] => Some(INITIAL),
         [row] => row.get(1).and_then(|balance| balance.as_ref()?.parse().ok()),
         _ => None,
     };
-    balance.ok_or_else(|| foreign(&rows))
+    balance.ok_or_else(|| unreadable(&rows))
 }
 
 /// Reads both balances, and writes what they then are, as many programs do: only isolation makes that right.
-async fn transfer(connection: &Connection, bank: &str, value: &Value) -> Result<Done, Stop> {
-    let Some((from, to, amount)) = bank_client::transfer(value) else {
-        return Ok(Done::Refused("a transfer is [from, to, amount]".into()));
+async fn transfer(connection: &Connection, bank: &str, request: Request<'_>) -> Result<Completion, Abort> {
+    let Some((from, to, amount)) = bank_client::transfer(request.value) else {
+        return Ok(Completion::refused(request, "a transfer is [from, to, amount]"));
     };
     let [from, to] = [from, to].map(ToString::to_string);
     let mut held = [0; 2];
@@ -201,14 +196,17 @@ async fn transfer(connection: &Connection, bank: &str, value: &Value) -> Result<
     }
     let [held_from, held_to] = held;
     if held_from < amount {
-        return Ok(Done::Refused(format!("{from} has only {held_from}")));
+        return Ok(Completion::refused(
+            request,
+            format!("{from} has only {held_from}"),
+        ));
     }
     let balances = [(&from, held_from - amount), (&to, held_to.saturating_add(amount))];
     for (account, balance) in balances {
         let set = schema::set_balance(bank, account, balance);
         connection.run(&set).await?;
     }
-    Ok(Done::Value(value.clone()))
+    Ok(Completion::ok(request.value.clone()))
 }
 
 #[cfg(test)]
@@ -220,22 +218,22 @@ mod tests {
         rows.iter().map(row).collect()
     }
 
-    fn shown<T>(read: Result<T, Stop>) -> Option<String> {
+    fn shown<T>(read: Result<T, Abort>) -> Option<String> {
         match read {
-            Err(Stop::Unreadable(text)) => Some(text),
+            Err(Abort::Unreadable(text)) => Some(text),
             _ => None,
         }
     }
 
     #[test]
     fn rows_that_no_client_wrote_are_shown() {
-        assert_eq!(held(Kind::List, &rows(&[&["1,2"]])).ok(), Some([1, 2].into()));
-        assert_eq!(shown(held(Kind::List, &rows(&[&["1,?"]]))).unwrap(), "1,?");
+        assert_eq!(held(RowKind::List, &rows(&[&["1,2"]])).ok(), Some([1, 2].into()));
+        assert_eq!(shown(held(RowKind::List, &rows(&[&["1,?"]]))).unwrap(), "1,?");
         assert_eq!(
-            shown(held(Kind::Register, &rows(&[&["1"], &["2"]]))).unwrap(),
+            shown(held(RowKind::Register, &rows(&[&["1"], &["2"]]))).unwrap(),
             "1\n2"
         );
-        assert_eq!(shown(held(Kind::List, &[vec![None]])).unwrap(), "NULL");
+        assert_eq!(shown(held(RowKind::List, &[vec![None]])).unwrap(), "NULL");
         let twice = rows(&[&["a1", "3"], &["a2", "5"], &["a1", "4"]]);
         assert_eq!(shown(balance(&twice, "a1")).unwrap(), "a1 | 3\na1 | 4");
         assert_eq!(

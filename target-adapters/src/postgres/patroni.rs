@@ -18,8 +18,9 @@ use serde_json::{Value, json};
 
 use super::connection::USER;
 use super::executable as postgres;
-use super::startup::hold;
-use crate::drop_root::become_ordinary;
+use super::startup::lock_data;
+use crate::drop_root::drop_root;
+use crate::helper_process::invalid;
 use crate::{Node, Program, executable, http};
 
 /// How Patroni looks after the servers.
@@ -47,24 +48,24 @@ const API: u16 = 8008;
 
 /// How long Patroni waits, in seconds: as short as it allows, since a short test must see failovers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Patience {
+struct Timeouts {
     /// Until the lock of a primary that is gone expires, and a replica may take over.
     ttl: u32,
     /// Until a primary that does not reach etcd steps down.
     retry_timeout: u32,
 }
 
-impl Patience {
+impl Timeouts {
     /// For the version that [`locate`] tells. Since 3.2.0, Patroni raises whatever is less than its own minimum
     /// (`_validate_and_adjust_timeouts` in `patroni/config.py`).
-    fn of(version: &str) -> Patience {
+    fn of(version: &str) -> Timeouts {
         let numbers = version.trim_start_matches("Patroni ").split('.');
         let numbers: Vec<u32> = numbers.take(2).map_while(postgres::major).collect();
         let (ttl, retry_timeout) = match numbers[..] {
             [major, minor] if (major, minor) < (3, 2) => (5, 2),
             _ => (20, 3),
         };
-        Patience { ttl, retry_timeout }
+        Timeouts { ttl, retry_timeout }
     }
 }
 
@@ -73,7 +74,7 @@ const LOOP_WAIT: u32 = 1;
 
 /// What the process must know.
 #[derive(Debug, Serialize, Deserialize)]
-struct Place {
+struct NodeConfig {
     patroni: PathBuf,
     data: PathBuf,
     name: String,
@@ -82,7 +83,7 @@ struct Place {
     /// The names and addresses of all nodes.
     cluster: Vec<(String, IpAddr)>,
     is_synchronous: bool,
-    patience: Patience,
+    timeouts: Timeouts,
 }
 
 /// Finds Patroni, and what it needs.
@@ -108,7 +109,7 @@ impl Patroni {
         cluster: &[Node],
         node: &Node,
     ) -> Option<String> {
-        let place = Place {
+        let config = NodeConfig {
             patroni: program.path.clone(),
             data: data.to_owned(),
             name: node.name.clone(),
@@ -118,9 +119,9 @@ impl Patroni {
                 .map(|node| (node.name.clone(), node.client.ip()))
                 .collect(),
             is_synchronous: self == Patroni::Synchronous,
-            patience: Patience::of(&program.version),
+            timeouts: Timeouts::of(&program.version),
         };
-        serde_json::to_string(&place).ok()
+        serde_json::to_string(&config).ok()
     }
 
     /// Does it work as its name says? Patroni chooses the synchronous replica some seconds after the start. Until then no commit
@@ -154,26 +155,21 @@ impl Patroni {
 /// # Errors
 /// When its programs can't be started.
 pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
-    let place: Place = match arguments {
-        [place] => serde_json::from_str(place)?,
-        _ => {
-            return Err(io::Error::new(
-                io::ErrorKind::InvalidInput,
-                "expected one argument",
-            ));
-        }
+    let config: NodeConfig = match arguments {
+        [config] => serde_json::from_str(config)?,
+        _ => return Err(invalid("expected one argument")),
     };
-    hold(&place.data)?;
-    forget_dead_server(&place.data.join(DATABASE))?;
-    become_ordinary(postgres::NOT_AS_ROOT)?;
+    lock_data(&config.data)?;
+    forget_dead_server(&config.data.join(DATABASE))?;
+    drop_root(postgres::NOT_AS_ROOT)?;
     // Patroni lets go of the server that it starts. It stays a part of this node nevertheless, which is killed as a whole.
     prctl::set_child_subreaper(true)?;
     let server = postgres::locate(None).map_err(io::Error::other)?;
-    let file = place.data.join("patroni.yml");
+    let file = config.data.join("patroni.yml");
     // JSON is YAML.
-    fs::write(&file, settings(&place, &server.path).to_string())?;
-    let etcd = Command::new(ETCD).args(etcd_arguments(&place)).spawn()?;
-    let patroni = Command::new(&place.patroni).arg(&file).spawn()?;
+    fs::write(&file, settings(&config, &server.path).to_string())?;
+    let etcd = Command::new(ETCD).args(etcd_arguments(&config)).spawn()?;
+    let patroni = Command::new(&config.patroni).arg(&file).spawn()?;
     let [etcd, patroni] = [etcd, patroni].map(|child| child.id().cast_signed());
     loop {
         match wait() {
@@ -210,16 +206,16 @@ fn forget_dead_server(database: &Path) -> io::Result<()> {
     if lives { Ok(()) } else { fs::remove_file(file) }
 }
 
-fn etcd_arguments(place: &Place) -> Vec<String> {
+fn etcd_arguments(config: &NodeConfig) -> Vec<String> {
     let url = |ip: IpAddr, port: u16| format!("http://{}", SocketAddr::new(ip, port));
-    let own = place.listen.ip();
-    let members = place.cluster.iter();
+    let own = config.listen.ip();
+    let members = config.cluster.iter();
     let members: Vec<_> = members
         .map(|(name, ip)| format!("{name}={}", url(*ip, ETCD_PEERS)))
         .collect();
     [
-        ("--name", place.name.clone()),
-        ("--data-dir", place.data.join("etcd").display().to_string()),
+        ("--name", config.name.clone()),
+        ("--data-dir", config.data.join("etcd").display().to_string()),
         ("--listen-peer-urls", url(own, ETCD_PEERS)),
         ("--initial-advertise-peer-urls", url(own, ETCD_PEERS)),
         ("--listen-client-urls", url(own, ETCD_CLIENTS)),
@@ -234,24 +230,24 @@ fn etcd_arguments(place: &Place) -> Vec<String> {
     .collect()
 }
 
-fn settings(place: &Place, server: &Path) -> Value {
-    let own = place.listen.ip();
-    let hosts = place.cluster.iter();
+fn settings(config: &NodeConfig, server: &Path) -> Value {
+    let own = config.listen.ip();
+    let hosts = config.cluster.iter();
     let hosts: Vec<_> = hosts
         .map(|(_, ip)| SocketAddr::new(*ip, ETCD_CLIENTS).to_string())
         .collect();
     let api = SocketAddr::new(own, API).to_string();
     json!({
         "scope": "partita",
-        "name": place.name,
+        "name": config.name,
         "restapi": { "listen": api, "connect_address": api },
         "etcd3": { "hosts": hosts },
         "bootstrap": {
             "dcs": {
-                "ttl": place.patience.ttl,
+                "ttl": config.timeouts.ttl,
                 "loop_wait": LOOP_WAIT,
-                "retry_timeout": place.patience.retry_timeout,
-                "synchronous_mode": place.is_synchronous,
+                "retry_timeout": config.timeouts.retry_timeout,
+                "synchronous_mode": config.is_synchronous,
                 "postgresql": {
                     "use_pg_rewind": true,
                     "parameters": {
@@ -268,9 +264,9 @@ fn settings(place: &Place, server: &Path) -> Value {
             "initdb": [{ "encoding": "UTF8" }, { "locale": "C" }, "no-sync"],
         },
         "postgresql": {
-            "listen": place.listen.to_string(),
-            "connect_address": place.listen.to_string(),
-            "data_dir": place.data.join(DATABASE),
+            "listen": config.listen.to_string(),
+            "connect_address": config.listen.to_string(),
+            "data_dir": config.data.join(DATABASE),
             "bin_dir": server.parent(),
             "remove_data_directory_on_rewind_failure": true,
             "remove_data_directory_on_diverged_timelines": true,
@@ -319,8 +315,8 @@ mod tests {
             ("3.10.0", (20, 3)),
             ("4.0.6", (20, 3)),
         ] {
-            let patience = Patience::of(&format!("Patroni {release}, PostgreSQL 15.18"));
-            assert_eq!((patience.ttl, patience.retry_timeout), expected, "{release}");
+            let timeouts = Timeouts::of(&format!("Patroni {release}, PostgreSQL 15.18"));
+            assert_eq!((timeouts.ttl, timeouts.retry_timeout), expected, "{release}");
         }
     }
 
@@ -334,11 +330,11 @@ mod tests {
         let argument = Patroni::Synchronous
             .arguments(&patroni, Path::new("/data"), &cluster, &cluster[1])
             .unwrap();
-        let place: Place = serde_json::from_str(&argument).unwrap();
-        let etcd = etcd_arguments(&place).join(" ");
+        let config: NodeConfig = serde_json::from_str(&argument).unwrap();
+        let etcd = etcd_arguments(&config).join(" ");
         assert!(etcd.contains("--initial-cluster n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3="));
         assert!(etcd.contains("--listen-client-urls http://10.0.0.2:2379"));
-        let settings = settings(&place, Path::new("/bin/15/postgres"));
+        let settings = settings(&config, Path::new("/bin/15/postgres"));
         assert_eq!(settings["bootstrap"]["dcs"]["synchronous_mode"], true);
         assert_eq!(settings["bootstrap"]["dcs"]["ttl"], 20);
         assert_eq!(settings["postgresql"]["listen"], "10.0.0.2:8000");

@@ -2,26 +2,28 @@
 
 use partita_history::Value;
 
+use crate::client_skeleton::to_json;
+
 /// Objects of one kind are spread over so many tables: a transaction that uses several objects mostly uses several tables.
 const SPREAD: u64 = 3;
 
 /// What a row holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum RowKind {
     /// A value.
     Register,
     /// Items, separated by commas.
     List,
 }
 
-impl Kind {
-    const ALL: [Kind; 2] = [Kind::Register, Kind::List];
+impl RowKind {
+    const ALL: [RowKind; 2] = [RowKind::Register, RowKind::List];
 
     /// What the names of its tables begin with.
     fn prefix(self) -> &'static str {
         match self {
-            Kind::Register => "partita_registers_",
-            Kind::List => "partita_lists_",
+            RowKind::Register => "partita_registers_",
+            RowKind::List => "partita_lists_",
         }
     }
 
@@ -35,11 +37,8 @@ impl Kind {
 
     /// Gives the object's row, if there is one.
     pub(super) fn read(self, key: &str) -> String {
-        format!(
-            "SELECT value FROM {} WHERE key = {}",
-            self.table(key),
-            quoted(key)
-        )
+        let table = self.table(key);
+        format!("SELECT value FROM {table} WHERE key = {}", quoted(key))
     }
 
     /// The same, and nobody else may change it before this transaction ends.
@@ -57,26 +56,22 @@ impl Kind {
         let insert = self.insert(key, value);
         let table = self.table(key);
         let new = match self {
-            Kind::Register => "excluded.value".to_owned(),
-            Kind::List => format!("{table}.value || ',' || excluded.value"),
+            RowKind::Register => "excluded.value".to_owned(),
+            RowKind::List => format!("{table}.value || ',' || excluded.value"),
         };
         format!("{insert} ON CONFLICT (key) DO UPDATE SET value = {new}")
     }
 
     fn insert(self, key: &str, value: &Value) -> String {
-        format!(
-            "INSERT INTO {} (key, value) VALUES ({}, {})",
-            self.table(key),
-            quoted(key),
-            quoted(&json(value))
-        )
+        let (table, key, value) = (self.table(key), quoted(key), quoted(&to_json(value)));
+        format!("INSERT INTO {table} (key, value) VALUES ({key}, {value})")
     }
 
     /// What a row holds; nothing if Partita did not write it.
     pub(super) fn value(self, text: &str) -> Option<Value> {
         match self {
-            Kind::Register => Value::from_json(text).ok(),
-            Kind::List => Value::from_json(&format!("[{text}]")).ok(),
+            RowKind::Register => Value::from_json(text).ok(),
+            RowKind::List => Value::from_json(&format!("[{text}]")).ok(),
         }
     }
 }
@@ -113,7 +108,7 @@ pub(super) const NEXT_ID: &str = "SELECT nextval('partita_ids')";
 /// Creates everything that there is not yet.
 pub(super) fn creation() -> Vec<String> {
     let numbers = 1..=SPREAD;
-    let of_objects = numbers.flat_map(|number| Kind::ALL.map(|kind| format!("{}{number}", kind.prefix())));
+    let of_objects = numbers.flat_map(|number| RowKind::ALL.map(|kind| format!("{}{number}", kind.prefix())));
     let of_objects = of_objects.map(|table| {
         format!("CREATE TABLE IF NOT EXISTS {table} (key text PRIMARY KEY, value text NOT NULL)")
     });
@@ -122,10 +117,6 @@ pub(super) fn creation() -> Vec<String> {
          (bank text, account text, balance bigint NOT NULL, PRIMARY KEY (bank, account))"
     );
     of_objects.chain([of_accounts, IDS.to_owned()]).collect()
-}
-
-fn json(value: &Value) -> String {
-    serde_json::to_string(value).unwrap_or_default()
 }
 
 /// A string in a statement. Backslashes have no meaning in it.
@@ -142,24 +133,24 @@ mod tests {
     #[test]
     fn strings_stay_strings() {
         assert_eq!(quoted("it's \\'"), "'it''s \\'''");
-        let statement = Kind::Register.write("a'b", &"';".into());
+        let statement = RowKind::Register.write("a'b", &"';".into());
         assert!(statement.contains("VALUES ('a''b', '\"'';\"')"), "{statement}");
     }
 
     #[test]
     fn values_come_back_as_they_were_written() {
         for value in [Value::Int(7), "it's".into(), Value::Null] {
-            assert_eq!(Kind::Register.value(&json(&value)), Some(value));
+            assert_eq!(RowKind::Register.value(&to_json(&value)), Some(value));
         }
-        let items = Kind::List.value("1,2,\"a\"");
+        let items = RowKind::List.value("1,2,\"a\"");
         assert_eq!(items, Some(Value::List(vec![1.into(), 2.into(), "a".into()])));
-        assert_eq!(Kind::List.value("1,"), None);
+        assert_eq!(RowKind::List.value("1,"), None);
     }
 
     #[test]
     fn objects_are_in_several_tables_that_are_created() {
         let created = creation().join("\n");
-        let tables: BTreeSet<_> = (0..50).map(|key| Kind::List.table(&key.to_string())).collect();
+        let tables: BTreeSet<_> = (0..50).map(|key| RowKind::List.table(&key.to_string())).collect();
         assert_eq!(tables.len() as u64, SPREAD);
         assert!(tables.iter().all(|table| created.contains(&format!("{table} "))));
         assert!(created.contains(ACCOUNTS));

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
@@ -14,7 +14,8 @@ use nix::fcntl::{FcntlArg, FdFlag, Flock, FlockArg, fcntl};
 use super::connection::{DATABASE, USER};
 use super::executable::{NOT_AS_ROOT, major};
 use crate::Node;
-use crate::drop_root::become_ordinary;
+use crate::drop_root::drop_root;
+use crate::helper_process::invalid;
 
 /// What differs from a server as it is installed.
 const SETTINGS: &[(&str, &str)] = &[
@@ -63,7 +64,7 @@ fn access_file() -> String {
 }
 
 /// Clients are no superusers, since these can run programs, and there is no password.
-fn founding() -> String {
+fn setup_sql() -> String {
     format!(
         "CREATE ROLE {USER} LOGIN REPLICATION IN ROLE pg_monitor;\n\
          GRANT ALL ON SCHEMA public TO {USER};\n"
@@ -89,22 +90,21 @@ pub(super) fn arguments(program: &Path, data: &Path, node: &Node, primary: Optio
 /// # Errors
 /// When that fails. The logs of the programs say more.
 pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
-    let wrong = |what: &str| io::Error::new(io::ErrorKind::InvalidInput, what.to_owned());
     let (program, data, listen, primary) = match arguments {
         [program, data, listen] => (program, data, listen, None),
         [program, data, listen, primary] => (program, data, listen, Some(primary)),
         _ => {
-            return Err(wrong(
+            return Err(invalid(
                 "expected a program, a folder, an address, and that of the primary",
             ));
         }
     };
-    let address = |text: &String| text.parse::<SocketAddr>().map_err(|_| wrong("no address"));
+    let address = |text: &String| text.parse::<SocketAddr>().map_err(|_| invalid("no address"));
     let listen = address(listen)?;
     let primary = primary.map(address).transpose()?;
     let (program, data) = (Path::new(program), Path::new(data));
-    hold(data)?;
-    let has_own_memory = become_ordinary(NOT_AS_ROOT)?;
+    lock_data(data)?;
+    let has_own_memory = drop_root(NOT_AS_ROOT)?;
     let database = data.join("database");
     if !database.exists() {
         create(program, &database, primary)?;
@@ -116,20 +116,16 @@ pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
     }
     // What is left in /dev/shm by a server that is killed would stay there.
     let memory = if has_own_memory { "sysv" } else { "mmap" };
-    command
-        .arg("-c")
-        .arg(format!("dynamic_shared_memory_type={memory}"))
-        .arg("-c")
-        .arg(format!("listen_addresses={}", listen.ip()))
-        .arg("-c")
-        .arg(format!("port={}", listen.port()));
+    command.args(["-c", &format!("dynamic_shared_memory_type={memory}")]);
+    command.args(["-c", &format!("listen_addresses={}", listen.ip())]);
+    command.args(["-c", &format!("port={}", listen.port())]);
     Err(command.exec())
 }
 
 /// Waits until no process of an earlier server uses the data any more, and then holds them for the next one: the lock belongs
 /// to all processes that inherit the descriptor. PostgreSQL would know its processes by their shared memory, but each server
 /// has its own.
-pub(super) fn hold(data: &Path) -> io::Result<()> {
+pub(super) fn lock_data(data: &Path) -> io::Result<()> {
     let lock = Flock::lock(File::open(data)?, FlockArg::LockExclusive).map_err(|(_, error)| error)?;
     fcntl(&*lock, FcntlArg::F_SETFD(FdFlag::empty()))?;
     // It is open until the last of them has ended.
@@ -176,7 +172,8 @@ fn create(program: &Path, database: &Path, primary: Option<SocketAddr>) -> io::R
         .stdout(Stdio::null());
     succeed(&mut initialize)?;
     fs::write(unfinished.join("pg_hba.conf"), access_file())?;
-    let statements = founding_file(&unfinished)?;
+    let statements = unfinished.join("founding.sql");
+    fs::write(&statements, setup_sql())?;
     let mut found = Command::new(program);
     found
         .args(["--single", "-D"])
@@ -186,12 +183,6 @@ fn create(program: &Path, database: &Path, primary: Option<SocketAddr>) -> io::R
     succeed(&mut found)?;
     fs::remove_file(statements)?;
     fs::rename(&unfinished, database)
-}
-
-fn founding_file(folder: &Path) -> io::Result<PathBuf> {
-    let path = folder.join("founding.sql");
-    fs::write(&path, founding())?;
-    Ok(path)
 }
 
 fn remove(folder: &Path) -> io::Result<()> {

@@ -4,13 +4,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use partita_history::Value;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::Instant;
 
 use super::MASTER;
 use super::connection::Connection;
 use super::errors;
 use super::resp::Reply;
-use crate::{BoxFuture, Client, Completion, Node, Request};
+use crate::client_skeleton::{Driver, OpError, from_json, reconnect, to_json, until};
+use crate::{Completion, Node, Request};
 
 /// Compare-and-set, which Redis runs at one stroke. Nil if it was applied, and else what was seen. It writes once
 /// at most, so that an error of that write is the end of it all.
@@ -20,15 +21,12 @@ pub(super) const COMPARE_AND_SET: &str = "local seen = redis.call('GET', KEYS[1]
     return false";
 
 /// How long a sentinel may take to answer before the next one is asked.
-const SENTINEL_PATIENCE: Duration = Duration::from_millis(200);
-/// How long a client waits that was turned away, before it says so and tries the next thing.
-const TURNED_AWAY_WAIT: Duration = Duration::from_millis(100);
+const SENTINEL_TIMEOUT: Duration = Duration::from_millis(200);
 
 pub(super) struct RedisClient {
     cluster: Vec<Node>,
     /// Where it begins, an index into the cluster.
     home: usize,
-    timeout: Duration,
     /// Whose sentinel it asks: that of its home first, and the next when that one does not answer.
     asks: usize,
     sentinel: Option<Connection>,
@@ -37,98 +35,68 @@ pub(super) struct RedisClient {
     master: Option<(SocketAddr, Connection)>,
 }
 
-/// Why an operation came to no end.
-struct Trouble {
-    why: String,
-    /// May it have had an effect?
-    is_open: bool,
-}
-
-impl Trouble {
-    fn before(why: impl Into<String>) -> Trouble {
-        Trouble {
-            why: why.into(),
-            is_open: false,
-        }
+impl Driver for RedisClient {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
+        let key = to_json(request.key.unwrap_or(&Value::Null));
+        let words = match (request.f, request.value.as_pair()) {
+            ("read", _) => vec!["GET".into(), key],
+            ("write", _) => vec!["SET".into(), key, to_json(request.value)],
+            ("cas", Some((from, to))) => {
+                let script = COMPARE_AND_SET.to_owned();
+                vec!["EVAL".into(), script, "1".into(), key, to_json(from), to_json(to)]
+            }
+            (other, _) => return Err(OpError::Unavailable(format!("Redis has no `{other}` here"))),
+        };
+        // A sentinel is asked before each operation: a client hears of a new master no later than its sentinel.
+        let at = self.find_master(deadline).await?;
+        let kept = self
+            .master
+            .take()
+            .filter(|(to, open)| *to == at && !open.is_closed());
+        let timed_out = format!("timed out reaching the master at {at}");
+        let mut connection =
+            reconnect(kept.map(|(_, open)| open), deadline, open_master(at), &timed_out).await?;
+        let reply = until(deadline, connection.ask(&words)).await.map_err(|why| {
+            let why = format!("{why} (the master at {at})");
+            match request.f {
+                "read" => OpError::Unavailable(why),
+                _ => OpError::Indefinite(why),
+            }
+        })?;
+        self.master = Some((at, connection));
+        let master = self.cluster.iter().position(|node| node.client == at);
+        let node = master.filter(|&master| master != self.home);
+        Ok(Completion {
+            node: node.map(|node| self.cluster[node].name.clone()),
+            ..interpret(request, reply)
+        })
     }
 }
 
 impl RedisClient {
-    pub(super) fn new(cluster: &[Node], home: usize, timeout: Duration) -> RedisClient {
+    pub(super) fn new(cluster: &[Node], home: usize) -> RedisClient {
         RedisClient {
             cluster: cluster.to_vec(),
             home,
-            timeout,
             asks: home,
             sentinel: None,
             master: None,
         }
     }
 
-    async fn perform_op(&mut self, request: Request<'_>) -> Completion {
-        let deadline = Instant::now() + self.timeout;
-        let mut completion = match self.operate(request, deadline).await {
-            Ok(reply) => judge(request, reply),
-            Err(Trouble { why, is_open: true }) => Completion::unknown(request, why),
-            Err(Trouble { why, is_open: false }) => {
-                sleep_until(deadline.min(Instant::now() + TURNED_AWAY_WAIT)).await;
-                return Completion::refused(request, why);
-            }
-        };
-        completion.node = self.master.as_ref().and_then(|(at, _)| self.elsewhere(*at));
-        completion
-    }
-
-    /// The name of the node with this address, unless it is where the client began.
-    fn elsewhere(&self, at: SocketAddr) -> Option<String> {
-        let index = self.cluster.iter().position(|node| node.client == at)?;
-        (index != self.home).then(|| self.cluster[index].name.clone())
-    }
-
-    async fn operate(&mut self, request: Request<'_>, deadline: Instant) -> Result<Reply, Trouble> {
-        let key = encode(request.key.unwrap_or(&Value::Null));
-        let (words, changes) = match (request.f, request.value.as_pair()) {
-            ("read", _) => (vec!["GET".into(), key], false),
-            ("write", _) => (vec!["SET".into(), key, encode(request.value)], true),
-            ("cas", Some((from, to))) => {
-                let script = COMPARE_AND_SET.to_owned();
-                let words = vec!["EVAL".into(), script, "1".into(), key, encode(from), encode(to)];
-                (words, true)
-            }
-            (other, _) => return Err(Trouble::before(format!("Redis has no `{other}` here"))),
-        };
-        // A sentinel is asked before each operation: a client hears of a new master no later than its sentinel.
-        let at = self.find_master(deadline).await?;
-        let mut connection = timeout_at(deadline, self.reach_master(at))
-            .await
-            .map_err(|_| Trouble::before(format!("timed out reaching the master at {at}")))?
-            .map_err(Trouble::before)?;
-        let trouble = |why: String| Trouble {
-            why: format!("{why} (the master at {at})"),
-            is_open: changes,
-        };
-        let reply = timeout_at(deadline, connection.ask(&words))
-            .await
-            .map_err(|_| trouble("timed out".into()))?
-            .map_err(|error| trouble(error.to_string()))?;
-        self.master = Some((at, connection));
-        Ok(reply)
-    }
-
-    /// Where the master is, by the word of the first sentinel that answers.
-    async fn find_master(&mut self, deadline: Instant) -> Result<SocketAddr, Trouble> {
+    /// Where the master is, according to the first sentinel that responds.
+    async fn find_master(&mut self, deadline: Instant) -> Result<SocketAddr, OpError> {
         let mut why = String::new();
         for _ in 0..self.cluster.len() {
-            let patience = deadline.min(Instant::now() + SENTINEL_PATIENCE);
-            why = match timeout_at(patience, self.ask_sentinel()).await {
-                Ok(Ok(at)) => return Ok(at),
-                Ok(Err(error)) => error.to_string(),
-                Err(_) => "timed out".into(),
-            };
+            let patience = deadline.min(Instant::now() + SENTINEL_TIMEOUT);
+            match until(patience, self.ask_sentinel()).await {
+                Ok(at) => return Ok(at),
+                Err(error) => why = error,
+            }
             self.asks = (self.asks + 1) % self.cluster.len();
             self.sentinel = None;
         }
-        Err(Trouble::before(format!("no sentinel answered: {why}")))
+        Err(OpError::Unavailable(format!("no sentinel answered: {why}")))
     }
 
     async fn ask_sentinel(&mut self) -> std::io::Result<SocketAddr> {
@@ -142,23 +110,17 @@ impl RedisClient {
         self.sentinel = Some(sentinel);
         address(&reply).ok_or_else(|| std::io::Error::other(format!("unexpected reply: {reply}")))
     }
+}
 
-    /// A connection to the server there, which is a master: a sentinel may have named one that is so no more or
-    /// not yet, and a replica would answer reads too (step 3 of Redis's "Sentinel client spec").
-    async fn reach_master(&mut self, at: SocketAddr) -> Result<Connection, String> {
-        if let Some((connected, connection)) = self.master.take()
-            && connected == at
-            && !connection.is_closed()
-        {
-            return Ok(connection);
-        }
-        let not_reached = |error: std::io::Error| format!("can't reach {at}: {error}");
-        let mut connection = Connection::open(at, None).await.map_err(not_reached)?;
-        match connection.ask(&["ROLE"]).await.map_err(not_reached)? {
-            Reply::Array(items) if items.first() == Some(&Reply::Text(b"master".to_vec())) => Ok(connection),
-            Reply::Error(error) => Err(format!("{at} is not a master: {error}")),
-            _ => Err(format!("{at} is not a master")),
-        }
+/// Connects to a server, and checks that it is a master. A sentinel may name one that no longer is, or not yet, and a
+/// replica would answer reads too (step 3 of Redis's "Sentinel client spec").
+async fn open_master(at: SocketAddr) -> Result<Connection, String> {
+    let not_reached = |error: std::io::Error| format!("can't reach {at}: {error}");
+    let mut connection = Connection::open(at, None).await.map_err(not_reached)?;
+    match connection.ask(&["ROLE"]).await.map_err(not_reached)? {
+        Reply::Array(items) if items.first() == Some(&Reply::Text(b"master".to_vec())) => Ok(connection),
+        Reply::Error(error) => Err(format!("{at} is not a master: {error}")),
+        _ => Err(format!("{at} is not a master")),
     }
 }
 
@@ -175,7 +137,7 @@ fn address(reply: &Reply) -> Option<SocketAddr> {
     ))
 }
 
-fn judge(request: Request<'_>, reply: Reply) -> Completion {
+fn interpret(request: Request<'_>, reply: Reply) -> Completion {
     match (request.f, reply) {
         (f, Reply::Error(error)) => match errors::find(&error) {
             Some(refusal) => Completion::refused(request, format!("{error} ({})", refusal.why)),
@@ -183,31 +145,13 @@ fn judge(request: Request<'_>, reply: Reply) -> Completion {
             None => Completion::unknown(request, error),
         },
         ("read", Reply::Nil) => Completion::ok(Value::Null),
-        ("read", Reply::Text(text)) => {
-            decode(&text).map_or_else(|| Completion::unreadable(&text), Completion::ok)
-        }
+        ("read", Reply::Text(text)) => from_json(&text).map_or_else(Completion::unreadable, Completion::ok),
         ("write", Reply::Text(text)) if text == b"OK" => Completion::ok(request.value.clone()),
         ("cas", Reply::Nil) => Completion::ok(request.value.clone()),
-        ("cas", Reply::Text(text)) => decode(&text).map_or_else(
-            || Completion::unreadable(&text),
-            |seen| Completion::not_applied(request, seen),
-        ),
+        ("cas", Reply::Text(text)) => from_json(&text).map_or_else(Completion::unreadable, |seen| {
+            Completion::not_applied(request, seen)
+        }),
         (_, reply) => Completion::unclear(request, reply),
-    }
-}
-
-/// JSON, so that an integer comes back as an integer.
-fn encode(value: &Value) -> String {
-    serde_json::to_string(value).unwrap_or_default()
-}
-
-fn decode(text: &[u8]) -> Option<Value> {
-    serde_json::from_slice(text).ok()
-}
-
-impl Client for RedisClient {
-    fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
-        Box::pin(self.perform_op(request))
     }
 }
 
@@ -217,35 +161,44 @@ mod tests {
 
     use super::*;
 
-    fn judged(f: &str, value: &Value, reply: Reply) -> Completion {
+    fn interpreted(f: &str, value: &Value, reply: Reply) -> Completion {
         let request = Request { f, key: None, value };
-        judge(request, reply)
+        interpret(request, reply)
     }
 
     #[test]
     fn an_error_of_a_write_is_open_unless_it_is_a_refusal() {
         let value = Value::pair(1.into(), 2.into());
-        let judged = |f, error: &str| judged(f, &value, Reply::Error(error.into())).outcome;
+        let interpreted = |f, error: &str| interpreted(f, &value, Reply::Error(error.into())).outcome;
         for f in ["write", "cas"] {
-            assert_eq!(judged(f, "OOM command not allowed"), Outcome::Fail);
-            assert_eq!(judged(f, "ERR unknown"), Outcome::Info);
+            assert_eq!(interpreted(f, "OOM command not allowed"), Outcome::Fail);
+            assert_eq!(interpreted(f, "ERR unknown"), Outcome::Info);
         }
-        assert_eq!(judged("read", "ERR unknown"), Outcome::Fail);
+        assert_eq!(interpreted("read", "ERR unknown"), Outcome::Fail);
     }
 
     #[test]
     fn replies_become_completions() {
         let pair = Value::pair(1.into(), 2.into());
         let text = |text: &str| Reply::Text(text.into());
-        let read = |reply| judged("read", &Value::Null, reply);
+        let read = |reply| interpreted("read", &Value::Null, reply);
         assert_eq!(read(Reply::Nil), Completion::ok(Value::Null));
         assert_eq!(read(text("7")), Completion::ok(7.into()));
         assert_eq!(read(text("{")), Completion::unreadable("{"));
-        assert_eq!(judged("cas", &pair, text("9?")), Completion::unreadable("9?"));
-        assert_eq!(judged("write", &7.into(), text("OK")).outcome, Outcome::Ok);
-        assert_eq!(judged("write", &7.into(), text("QUEUED")).outcome, Outcome::Info);
-        assert_eq!(judged("cas", &pair, Reply::Nil), Completion::ok(pair.clone()));
-        let seen = judged("cas", &pair, text("9"));
+        assert_eq!(
+            interpreted("cas", &pair, text("9?")),
+            Completion::unreadable("9?")
+        );
+        assert_eq!(interpreted("write", &7.into(), text("OK")).outcome, Outcome::Ok);
+        assert_eq!(
+            interpreted("write", &7.into(), text("QUEUED")).outcome,
+            Outcome::Info
+        );
+        assert_eq!(
+            interpreted("cas", &pair, Reply::Nil),
+            Completion::ok(pair.clone())
+        );
+        let seen = interpreted("cas", &pair, text("9"));
         assert_eq!(
             (seen.outcome, seen.observed),
             (Outcome::Fail, Some(Value::Int(9)))
@@ -255,14 +208,14 @@ mod tests {
     #[test]
     fn a_sentinel_tells_an_address() {
         let text = |text: &str| Reply::Text(text.into());
-        let told = Reply::Array(vec![text("10.0.0.1"), text("6379")]);
-        assert_eq!(address(&told), Some(SocketAddr::from(([10, 0, 0, 1], 6379))));
-        for told in [
+        let reported = Reply::Array(vec![text("10.0.0.1"), text("6379")]);
+        assert_eq!(address(&reported), Some(SocketAddr::from(([10, 0, 0, 1], 6379))));
+        for reported in [
             Reply::Nil,
             Reply::Array(vec![]),
             Reply::Array(vec![text("x"), text("1")]),
         ] {
-            assert_eq!(address(&told), None);
+            assert_eq!(address(&reported), None);
         }
     }
 }

@@ -6,8 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::resp::{self, Flaw, Reply};
-use crate::tcp;
+use super::resp::{self, Reply};
+use crate::tcp::{self, ParseError, malformed};
 
 /// A longer reply is an error.
 const REPLY_BYTES_MAX: usize = 1 << 20;
@@ -25,24 +25,23 @@ impl Connection {
 
     /// Has the server closed it, as far as is known here?
     pub(super) fn is_closed(&self) -> bool {
-        // Between commands there is nothing to read but an end.
-        !matches!(self.stream.try_read(&mut [0]), Err(error) if error.kind() == io::ErrorKind::WouldBlock)
+        tcp::is_closed(&self.stream)
     }
 
     /// Sends a command, and waits for its reply.
     pub(super) async fn ask<W: AsRef<str>>(&mut self, words: &[W]) -> io::Result<Reply> {
         self.stream.write_all(&resp::command(words)).await?;
-        let unreadable = |why| io::Error::new(io::ErrorKind::InvalidData, why);
+
         let mut received = Vec::new();
         loop {
             match resp::parse(&received) {
                 Ok((reply, [])) => return Ok(reply),
-                Ok(_) => return Err(unreadable("more than one reply")),
-                Err(Flaw::Malformed) => return Err(unreadable("a reply that can't be read")),
-                Err(Flaw::Incomplete) if received.len() > REPLY_BYTES_MAX => {
-                    return Err(unreadable("a reply that is too long"));
+                Ok(_) => return Err(malformed("more than one reply")),
+                Err(ParseError::Malformed) => return Err(malformed("a reply that can't be read")),
+                Err(ParseError::Incomplete) if received.len() > REPLY_BYTES_MAX => {
+                    return Err(malformed("a reply that is too long"));
                 }
-                Err(Flaw::Incomplete) => {
+                Err(ParseError::Incomplete) => {
                     if self.stream.read_buf(&mut received).await? == 0 {
                         return Err(io::ErrorKind::UnexpectedEof.into());
                     }

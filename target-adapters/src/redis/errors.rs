@@ -7,32 +7,25 @@
 #[cfg(test)]
 mod server_tests;
 
-/// An error by which a server turns a command away.
-#[derive(Debug)]
-pub(super) struct Refusal {
-    /// Its first word.
-    pub(super) code: &'static str,
-    pub(super) why: &'static str,
-}
+use crate::error_table::{KnownError, definite};
 
-const fn refusal(code: &'static str, why: &'static str) -> Refusal {
-    Refusal { code, why }
-}
+const SOURCE: &str = "7.0.15 src/server.c, processCommand";
 
-pub(super) const REFUSALS: &[Refusal] = &[
-    refusal("READONLY", "it is a replica"),
-    refusal("LOADING", "it is reading its data from disk"),
-    refusal("MASTERDOWN", "it is a replica without its master"),
-    refusal("NOREPLICAS", "too few replicas follow it"),
-    refusal("MISCONF", "it can't write to its disk"),
-    refusal("OOM", "its memory is used up"),
-    refusal("BUSY", "it is running a script of somebody else"),
-    refusal("NOAUTH", "it wants a password"),
-    refusal("NOPERM", "it does not allow that"),
+/// The errors with which a server turns a command away, by their first word.
+pub(super) const REFUSALS: &[KnownError<&str>] = &[
+    definite("READONLY", "it is a replica", SOURCE),
+    definite("LOADING", "it is reading its data from disk", SOURCE),
+    definite("MASTERDOWN", "it is a replica without its master", SOURCE),
+    definite("NOREPLICAS", "too few replicas follow it", SOURCE),
+    definite("MISCONF", "it can't write to its disk", SOURCE),
+    definite("OOM", "its memory is used up", SOURCE),
+    definite("BUSY", "it is running a script of somebody else", SOURCE),
+    definite("NOAUTH", "it wants a password", SOURCE),
+    definite("NOPERM", "it does not allow that", SOURCE),
 ];
 
 /// The refusal that an error is. Our scripts write once at most, so that the error of that write is the end of it all.
-pub(super) fn find(error: &str) -> Option<&'static Refusal> {
+pub(super) fn find(error: &str) -> Option<&'static KnownError<&'static str>> {
     let error = of_script(error).unwrap_or(error);
     let code = error.split(' ').next().unwrap_or_default();
     REFUSALS.iter().find(|refusal| refusal.code == code)
@@ -42,11 +35,11 @@ pub(super) fn find(error: &str) -> Option<&'static Refusal> {
 /// f_5ba1...): @user_script:1: @user_script: 1: -READONLY You can't write ...` (`src/scripting.c`, `evalGenericCommand`
 /// and `luaPushError`).
 fn of_script(error: &str) -> Option<&str> {
-    let told = error.strip_prefix("ERR Error running script (call to f_")?;
-    let (_, told) = told.split_once("): @user_script:")?;
-    let (_, told) = told.split_once(" @user_script: ")?;
-    let (line, told) = told.split_once(": -")?;
-    line.bytes().all(|byte| byte.is_ascii_digit()).then_some(told)
+    let reported = error.strip_prefix("ERR Error running script (call to f_")?;
+    let (_, reported) = reported.split_once("): @user_script:")?;
+    let (_, reported) = reported.split_once(" @user_script: ")?;
+    let (line, reported) = reported.split_once(": -")?;
+    line.bytes().all(|byte| byte.is_ascii_digit()).then_some(reported)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::MASTER;
 use super::connection::Connection;
 use super::resp::Reply;
+use crate::client_skeleton::within;
 use crate::{BoxFuture, Node, Observer, Status};
 
 pub(super) struct RedisObserver {
@@ -16,32 +17,27 @@ pub(super) struct RedisObserver {
 }
 
 impl RedisObserver {
-    async fn status_of(&self, node: usize) -> Result<Status, String> {
-        tokio::time::timeout(self.timeout, self.ask_both(&self.cluster[node]))
-            .await
-            .map_err(|_| "timed out".to_owned())?
-    }
-
     async fn ask_both(&self, node: &Node) -> Result<Status, String> {
         let info = match self.ask(node.control, &["INFO"]).await? {
             Reply::Text(text) => String::from_utf8_lossy(&text).into_owned(),
             other => return Err(format!("unexpected reply from the server: {other}")),
         };
         let sentinel = SocketAddr::new(node.control.ip(), node.peer_listen.port());
-        let told = self.ask(sentinel, &["SENTINEL", "MASTER", MASTER]).await?;
-        let view = fields(&told).ok_or_else(|| format!("unexpected reply from the sentinel: {told}"))?;
+        let reported = self.ask(sentinel, &["SENTINEL", "MASTER", MASTER]).await?;
+        let view =
+            fields(&reported).ok_or_else(|| format!("unexpected reply from the sentinel: {reported}"))?;
         status(&self.cluster, node, &info, &view)
     }
 
     async fn ask(&self, at: SocketAddr, words: &[&str]) -> Result<Reply, String> {
-        let told = async { Connection::open(at, self.source).await?.ask(words).await };
-        told.await.map_err(|error| format!("{at}: {error}"))
+        let reported = async { Connection::open(at, self.source).await?.ask(words).await };
+        reported.await.map_err(|error| format!("{at}: {error}"))
     }
 }
 
 impl Observer for RedisObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
-        Box::pin(self.status_of(node))
+        Box::pin(within(self.timeout, self.ask_both(&self.cluster[node])))
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::tcp::{ParseError, split_payload};
+
 /// What a server replies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Reply {
@@ -28,15 +30,6 @@ impl fmt::Display for Reply {
     }
 }
 
-/// Why there is no reply in what was received.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Flaw {
-    /// The rest has not come yet.
-    Incomplete,
-    /// No rest can make a reply of it.
-    Malformed,
-}
-
 /// Far more than anything that Partita asks for.
 const TEXT_BYTES_MAX: usize = 1 << 20;
 const ITEMS_MAX: usize = 4096;
@@ -52,31 +45,26 @@ pub(super) fn command<W: AsRef<str>>(words: &[W]) -> Vec<u8> {
 }
 
 /// The first reply in `bytes`, and what follows it.
-pub(super) fn parse(bytes: &[u8]) -> Result<(Reply, &[u8]), Flaw> {
+pub(super) fn parse(bytes: &[u8]) -> Result<(Reply, &[u8]), ParseError> {
     parse_within(bytes, DEPTH_MAX)
 }
 
-fn parse_within(bytes: &[u8], depth: u32) -> Result<(Reply, &[u8]), Flaw> {
+fn parse_within(bytes: &[u8], depth: u32) -> Result<(Reply, &[u8]), ParseError> {
     let end = bytes.windows(2).position(|two| two == b"\r\n");
-    let (line, rest) = bytes.split_at(end.ok_or(Flaw::Incomplete)?);
+    let (line, rest) = bytes.split_at(end.ok_or(ParseError::Incomplete)?);
     let rest = &rest[2..];
-    let (kind, line) = line.split_first().ok_or(Flaw::Malformed)?;
+    let (kind, line) = line.split_first().ok_or(ParseError::Malformed)?;
     match kind {
         b'+' => Ok((Reply::Text(line.to_vec()), rest)),
         b'-' => Ok((Reply::Error(String::from_utf8_lossy(line).into_owned()), rest)),
         b':' => Ok((Reply::Integer(number(line)?), rest)),
         b'$' | b'*' if line == b"-1" => Ok((Reply::Nil, rest)),
         b'$' => {
-            let length = size(line, TEXT_BYTES_MAX)?;
-            let (text, rest) = rest.split_at_checked(length).ok_or(Flaw::Incomplete)?;
-            match rest.split_at_checked(2) {
-                Some((b"\r\n", rest)) => Ok((Reply::Text(text.to_vec()), rest)),
-                Some(_) => Err(Flaw::Malformed),
-                None => Err(Flaw::Incomplete),
-            }
+            let (text, rest) = split_payload(rest, size(line, TEXT_BYTES_MAX)?)?;
+            Ok((Reply::Text(text.to_vec()), rest))
         }
         b'*' => {
-            let depth = depth.checked_sub(1).ok_or(Flaw::Malformed)?;
+            let depth = depth.checked_sub(1).ok_or(ParseError::Malformed)?;
             let (mut items, mut rest) = (Vec::new(), rest);
             for _ in 0..size(line, ITEMS_MAX)? {
                 let (item, after) = parse_within(rest, depth)?;
@@ -85,18 +73,18 @@ fn parse_within(bytes: &[u8], depth: u32) -> Result<(Reply, &[u8]), Flaw> {
             }
             Ok((Reply::Array(items), rest))
         }
-        _ => Err(Flaw::Malformed),
+        _ => Err(ParseError::Malformed),
     }
 }
 
-fn number(line: &[u8]) -> Result<i64, Flaw> {
-    let text = std::str::from_utf8(line).map_err(|_| Flaw::Malformed)?;
-    text.parse().map_err(|_| Flaw::Malformed)
+fn number(line: &[u8]) -> Result<i64, ParseError> {
+    let text = std::str::from_utf8(line).map_err(|_| ParseError::Malformed)?;
+    text.parse().map_err(|_| ParseError::Malformed)
 }
 
-fn size(line: &[u8], max: usize) -> Result<usize, Flaw> {
-    let size = usize::try_from(number(line)?).map_err(|_| Flaw::Malformed)?;
-    (size <= max).then_some(size).ok_or(Flaw::Malformed)
+fn size(line: &[u8], max: usize) -> Result<usize, ParseError> {
+    let size = usize::try_from(number(line)?).map_err(|_| ParseError::Malformed)?;
+    (size <= max).then_some(size).ok_or(ParseError::Malformed)
 }
 
 #[cfg(test)]
@@ -134,7 +122,7 @@ mod tests {
             for end in 0..bytes.len() {
                 assert_eq!(
                     parse(&bytes.as_bytes()[..end]),
-                    Err(Flaw::Incomplete),
+                    Err(ParseError::Incomplete),
                     "{bytes:?} {end}"
                 );
             }
@@ -156,7 +144,7 @@ mod tests {
         ];
         for bytes in cases {
             let shown = &bytes[..bytes.len().min(20)];
-            assert_eq!(parse(bytes.as_bytes()), Err(Flaw::Malformed), "{shown:?}");
+            assert_eq!(parse(bytes.as_bytes()), Err(ParseError::Malformed), "{shown:?}");
         }
     }
 }

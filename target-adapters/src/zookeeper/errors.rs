@@ -11,33 +11,7 @@
 #[cfg(test)]
 mod server_tests;
 
-/// An error, by its code.
-#[derive(Debug)]
-pub(super) struct Error {
-    pub(super) code: i32,
-    pub(super) name: &'static str,
-    /// Has the request certainly had no effect?
-    pub(super) is_certain: bool,
-    /// Where that was read.
-    #[cfg_attr(not(test), expect(dead_code, reason = "for who reads and tests the table"))]
-    pub(super) source: &'static str,
-}
-
-const fn certain(code: i32, name: &'static str, source: &'static str) -> Error {
-    Error {
-        code,
-        name,
-        is_certain: true,
-        source,
-    }
-}
-
-const fn open(code: i32, name: &'static str, source: &'static str) -> Error {
-    Error {
-        is_certain: false,
-        ..certain(code, name, source)
-    }
-}
+use crate::error_table::{KnownError, definite, indefinite};
 
 pub(super) const NO_NODE: i32 = -101;
 pub(super) const BAD_VERSION: i32 = -103;
@@ -48,57 +22,57 @@ const CREATION: &str = "server/PrepRequestProcessor.java, pRequest2TxnCreate";
 const SESSIONS: &str = "server/SessionTrackerImpl.java, checkSession";
 const SERVER: &str = "server/ZooKeeperServer.java";
 
-pub(super) const ERRORS: &[Error] = &[
+pub(super) const ERRORS: &[KnownError<i32>] = &[
     // Also said of a request that can't be read. But a server that fails to put the answer together says it of one that
     // was carried out.
-    open(
+    indefinite(
         -5,
         "marshalling error",
         "server/FinalRequestProcessor.java, processRequest",
     ),
-    certain(
+    definite(
         -6,
         "unimplemented",
         "server/UnimplementedRequestProcessor.java, processRequest",
     ),
-    certain(-8, "bad arguments", CHECKS),
-    certain(NO_NODE, "no node", CHECKS),
-    certain(-102, "no authority", SERVER),
-    certain(BAD_VERSION, "bad version", CHECKS),
-    certain(-108, "no children for ephemerals", CREATION),
-    certain(NODE_EXISTS, "node exists", CREATION),
-    certain(-112, "session expired", SESSIONS),
-    certain(-114, "invalid ACL", "server/PrepRequestProcessor.java, fixupACL"),
-    certain(
+    definite(-8, "bad arguments", CHECKS),
+    definite(NO_NODE, "no node", CHECKS),
+    definite(-102, "no authority", SERVER),
+    definite(BAD_VERSION, "bad version", CHECKS),
+    definite(-108, "no children for ephemerals", CREATION),
+    definite(NODE_EXISTS, "node exists", CREATION),
+    definite(-112, "session expired", SESSIONS),
+    definite(-114, "invalid ACL", "server/PrepRequestProcessor.java, fixupACL"),
+    definite(
         -119,
         "not a read-only call",
         "server/quorum/ReadOnlyRequestProcessor.java, run",
     ),
-    certain(
+    definite(
         -124,
         "authentication required",
         "server/AuthenticationHelper.java, enforceAuthentication",
     ),
-    certain(-125, "quota exceeded", SERVER),
-    certain(
+    definite(-125, "quota exceeded", SERVER),
+    definite(
         -127,
         "throttled",
         "server/FinalRequestProcessor.java, processRequest",
     ),
 ];
 
-fn find(code: i32) -> Option<&'static Error> {
+fn find(code: i32) -> Option<&'static KnownError<i32>> {
     ERRORS.iter().find(|error| error.code == code)
 }
 
 /// Has a request that ended with this error certainly had no effect?
-pub(super) fn is_certain(code: i32) -> bool {
-    find(code).is_some_and(|error| error.is_certain)
+pub(super) fn is_definite(code: i32) -> bool {
+    find(code).is_some_and(|error| error.is_definite)
 }
 
-pub(super) fn told(code: i32) -> String {
+pub(super) fn describe(code: i32) -> String {
     match find(code) {
-        Some(error) => format!("ZooKeeper's error {code} ({})", error.name),
+        Some(error) => format!("ZooKeeper's error {code} ({})", error.why),
         None => format!("ZooKeeper's error {code}"),
     }
 }
@@ -110,7 +84,7 @@ mod tests {
     #[test]
     fn only_listed_errors_are_certain() {
         let session_expired = -112;
-        assert!(is_certain(session_expired) && is_certain(NO_NODE));
+        assert!(is_definite(session_expired) && is_definite(NO_NODE));
         let (connection_loss, marshalling, operation_timeout, request_timeout) = (-4, -5, -7, -122);
         for code in [
             connection_loss,
@@ -119,10 +93,13 @@ mod tests {
             request_timeout,
             77,
         ] {
-            assert!(!is_certain(code), "{code}");
+            assert!(!is_definite(code), "{code}");
         }
-        assert_eq!(told(session_expired), "ZooKeeper's error -112 (session expired)");
-        assert_eq!(told(77), "ZooKeeper's error 77");
+        assert_eq!(
+            describe(session_expired),
+            "ZooKeeper's error -112 (session expired)"
+        );
+        assert_eq!(describe(77), "ZooKeeper's error 77");
     }
 
     #[test]

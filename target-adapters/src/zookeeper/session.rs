@@ -7,6 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::jute::{Reader, Writer};
+use crate::{Completion, tcp};
 
 /// How long a server keeps a session of which it hears nothing. Ours are used all the time, and a new one is made
 /// where one has ended; so it need only be long enough that it ends in no lull.
@@ -16,7 +17,7 @@ const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 /// What can be asked.
 #[derive(Clone, Copy)]
-pub(super) enum Kind {
+pub(super) enum OpCode {
     Create = 1,
     GetData = 4,
     SetData = 5,
@@ -24,7 +25,7 @@ pub(super) enum Kind {
 }
 
 /// What a server answers: the code of its error, 0 if there is none, and the record that follows.
-pub(super) struct Answer {
+pub(super) struct Reply {
     pub(super) error: i32,
     pub(super) record: Vec<u8>,
 }
@@ -38,8 +39,7 @@ pub(super) struct Session {
 impl Session {
     /// Makes a new session, which is a write that a quorum agrees upon.
     pub(super) async fn open(at: SocketAddr) -> io::Result<Session> {
-        let mut stream = TcpStream::connect(at).await?;
-        stream.set_nodelay(true)?;
+        let mut stream = tcp::connect(at, None).await?;
         let request = Writer::default()
             .int(0) // the protocol's version
             .long(0) // the last transaction seen: none
@@ -63,17 +63,16 @@ impl Session {
 
     /// Has the server closed it, as far as is known here?
     pub(super) fn is_closed(&self) -> bool {
-        // Between requests there is nothing to read but an end.
-        !matches!(self.stream.try_read(&mut [0]), Err(error) if error.kind() == io::ErrorKind::WouldBlock)
+        tcp::is_closed(&self.stream)
     }
 
     /// Asks, and waits for the answer.
-    pub(super) async fn ask(&mut self, kind: Kind, record: Writer) -> io::Result<Answer> {
+    pub(super) async fn ask(&mut self, kind: OpCode, record: Writer) -> io::Result<Reply> {
         self.last = self.last.wrapping_add(1).max(1);
         let mut request = Writer::default().int(self.last).int(kind as i32).finish();
         request.extend(record.finish());
         send(&mut self.stream, &request).await?;
-        let unreadable = || io::Error::new(io::ErrorKind::InvalidData, "an answer that can't be read");
+        let unreadable = || tcp::malformed(Completion::UNCLEAR);
         loop {
             let answer = receive(&mut self.stream).await?;
             let mut reader = Reader(&answer);
@@ -86,7 +85,7 @@ impl Session {
                     return Err(unreadable());
                 }
                 let record = reader.0.to_vec();
-                return Ok(Answer { error, record });
+                return Ok(Reply { error, record });
             }
         }
     }
@@ -100,10 +99,7 @@ async fn send(stream: &mut TcpStream, record: &[u8]) -> io::Result<()> {
 async fn receive(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
     let length = usize::try_from(stream.read_i32().await?).unwrap_or(usize::MAX);
     if length > ANSWER_BYTES_MAX {
-        return Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            "an answer that is too long",
-        ));
+        return Err(tcp::malformed("an answer that is too long"));
     }
     let mut answer = vec![0; length];
     stream.read_exact(&mut answer).await?;

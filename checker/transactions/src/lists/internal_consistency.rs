@@ -11,7 +11,7 @@ const FEW: usize = 16;
 
 /// The keys that one transaction touched so far. Used again for the next one.
 #[derive(Default)]
-pub(super) struct Own<'a> {
+pub(super) struct TxnState<'a> {
     touched: Vec<Touched<'a>>,
     /// Where the keys are in `touched`, if there are many.
     places: FxHashMap<u32, usize>,
@@ -59,10 +59,10 @@ pub(super) enum Expected {
     /// What it had read before, and what it appended.
     Longer,
     /// Its own elements, at the end.
-    Own,
+    TxnState,
 }
 
-impl<'a> Own<'a> {
+impl<'a> TxnState<'a> {
     /// A new transaction begins.
     pub(super) fn begin(&mut self) {
         self.touched.clear();
@@ -117,7 +117,7 @@ impl<'a> Own<'a> {
                 external: fits.then_some(length),
                 contradiction: Some(match known {
                     Some(_) => Expected::Longer,
-                    None => Expected::Own,
+                    None => Expected::TxnState,
                 }),
             };
         }
@@ -151,7 +151,7 @@ impl Expected {
                 "{who} read {key}, appended to it and read it again: it found {found}, and not what it had read before with \
                  its own elements at the end."
             ),
-            Expected::Own => format!(
+            Expected::TxnState => format!(
                 "{who} appended to {key} and then read {key} = {found}, without its own elements at the end."
             ),
         }
@@ -166,7 +166,7 @@ mod tests {
     fn the_same_list_read_twice_is_no_contradiction_even_if_others_read_another() {
         let [list, other] = [[1, 2], [1, 3]].map(|list| list.map(Value::Int));
         for fits in [true, false] {
-            let mut own = Own::default();
+            let mut own = TxnState::default();
             own.begin();
             assert!(own.read(0, &list, fits).contradiction.is_none());
             assert!(own.read(0, &list, fits).contradiction.is_none());

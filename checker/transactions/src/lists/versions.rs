@@ -1,19 +1,18 @@
 //! The versions of each list, by its longest read; and the anomalies that one key shows by itself.
 
-use partita_history::{OpId, Outcome, Value};
+use partita_history::{History, OpId, Outcome, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Longest, duplicate};
-use crate::graph::Kind;
-use crate::micro_ops::{Micro, elements, micro};
-use crate::version_index::{Act, NONE, Scene, Txn};
+use crate::micro_ops::{MicroOp, elements, micro, micros};
+use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 use crate::{AnomalyKind, Initial, InputError, Objects, display};
 
 /// An act, and whose it is.
 #[derive(Clone, Copy)]
 struct Entry {
     txn: Txn,
-    act: u32,
+    access: u32,
 }
 
 /// By key, reads other than the longest in which an element is twice, and who read them.
@@ -24,19 +23,19 @@ pub(super) type Doubled<'a> = FxHashMap<u32, Vec<(Txn, &'a [Value])>>;
 /// # Errors
 /// If an element was appended to a key twice.
 pub(super) fn order_versions<'a>(
-    scene: &mut Scene<'a>,
+    index: &mut VersionIndex<'a>,
     longest: &[Longest<'a>],
     doubled: &Doubled<'a>,
     initial: &Initial,
 ) -> Result<(), InputError> {
-    let (entries, first) = group_by_key(scene);
+    let (entries, first) = group_by_key(index);
     let mut places = FxHashMap::default();
-    let mut is_seen = vec![false; scene.len()];
+    let mut is_seen = vec![false; index.len()];
     for (key, &longest) in longest.iter().enumerate() {
         let entries = &entries[first[key] as usize..first[key + 1] as usize];
-        let before = before(scene, key, entries, initial)?;
+        let before = before(index, key, entries, initial)?;
         let mut list = List {
-            scene: &mut *scene,
+            index: &mut *index,
             key: key as u32,
             longest,
             before,
@@ -53,26 +52,26 @@ pub(super) fn order_versions<'a>(
         list.look_at_transactions(entries);
         let longest = list.longest;
         let read =
-            scene.first_version[key] as usize..scene.first_version[key] as usize + longest.elements.len();
-        for &writer in scene.writers[read].iter().filter(|&&writer| writer != NONE) {
+            index.first_version[key] as usize..index.first_version[key] as usize + longest.elements.len();
+        for &writer in index.writers[read].iter().filter(|&&writer| writer != NONE) {
             is_seen[writer as usize] = true;
         }
-        let (end, agreed) = (scene.writers.len(), list_length(longest));
-        scene.first_version.push(end as u32);
-        scene.ordered.push(agreed);
+        let (end, agreed) = (index.writers.len(), list_length(longest));
+        index.first_version.push(end as u32);
+        index.ordered.push(agreed);
     }
-    scene.forget_unseen(&is_seen);
+    index.forget_unseen(&is_seen);
     Ok(())
 }
 
 /// What the list of a key held before the first transaction, if somebody knows.
 fn before<'i>(
-    scene: &Scene<'_>,
+    index: &VersionIndex<'_>,
     key: usize,
     entries: &[Entry],
     initial: &'i Initial,
 ) -> Result<Option<&'i [Value]>, InputError> {
-    let name = scene.keys[key];
+    let name = index.keys[key];
     let Some(value) = initial.of(name) else {
         return Ok(None);
     };
@@ -80,7 +79,7 @@ fn before<'i>(
     elements(value).map(Some).ok_or_else(|| {
         let message =
             format!("{name} can't have been {value} before the first transaction: a list was expected");
-        InputError::new(id, &scene.history.operation(id), message)
+        InputError::new(id, &index.history.operation(id), message)
     })
 }
 
@@ -90,20 +89,20 @@ fn list_length(longest: Longest<'_>) -> u32 {
 }
 
 /// The acts on each key, in the order of the transactions; and where those of each key begin.
-fn group_by_key(scene: &Scene<'_>) -> (Vec<Entry>, Vec<u32>) {
-    let mut first = vec![0; scene.keys.len() + 1];
-    for act in &scene.acts {
-        first[act.key() as usize + 1] += 1;
+fn group_by_key(index: &VersionIndex<'_>) -> (Vec<Entry>, Vec<u32>) {
+    let mut first = vec![0; index.keys.len() + 1];
+    for access in &index.accesses {
+        first[access.key() as usize + 1] += 1;
     }
-    for key in 0..scene.keys.len() {
+    for key in 0..index.keys.len() {
         first[key + 1] += first[key];
     }
-    let mut entries = vec![Entry { txn: 0, act: 0 }; scene.acts.len()];
+    let mut entries = vec![Entry { txn: 0, access: 0 }; index.accesses.len()];
     let mut next = first.clone();
-    for txn in 0..scene.len() as Txn {
-        for act in scene.first_act[txn as usize]..scene.first_act[txn as usize + 1] {
-            let next = &mut next[scene.acts[act as usize].key() as usize];
-            entries[*next as usize] = Entry { txn, act };
+    for txn in 0..index.len() as Txn {
+        for access in index.first_access[txn as usize]..index.first_access[txn as usize + 1] {
+            let next = &mut next[index.accesses[access as usize].key() as usize];
+            entries[*next as usize] = Entry { txn, access };
             *next += 1;
         }
     }
@@ -112,7 +111,7 @@ fn group_by_key(scene: &Scene<'_>) -> (Vec<Entry>, Vec<u32>) {
 
 /// One key.
 struct List<'s, 'a> {
-    scene: &'s mut Scene<'a>,
+    index: &'s mut VersionIndex<'a>,
     key: u32,
     longest: Longest<'a>,
     /// What it held before the first transaction, if somebody knows.
@@ -123,34 +122,48 @@ struct List<'s, 'a> {
 
 impl<'a> List<'_, 'a> {
     fn name(&self) -> &'a Value {
-        self.scene.keys[self.key as usize]
+        self.index.keys[self.key as usize]
     }
 
     fn first_version(&self) -> usize {
-        self.scene.first_version[self.key as usize] as usize
+        self.index.first_version[self.key as usize] as usize
     }
 
     fn writer(&self, place: u32) -> Txn {
-        self.scene.writers[self.first_version() + place as usize]
+        self.index.writers[self.first_version() + place as usize]
+    }
+
+    /// Records an anomaly on this key. `story` gets the key, and the names of the transactions with their clients.
+    fn report<const N: usize>(
+        &mut self,
+        kind: AnomalyKind,
+        txns: [Txn; N],
+        story: impl FnOnce(&Value, [String; N]) -> String,
+    ) {
+        let (name, history) = (self.name(), self.index.history);
+        let story = || story(name, txns.map(|txn| display::name_and_client(history, txn)));
+        self.index.findings.add(kind, name, &txns, story);
+    }
+
+    fn invalid(&self, txn: Txn, message: String) -> InputError {
+        InputError::new(txn as OpId, &self.index.history.operation(txn as OpId), message)
     }
 
     /// The element that an append is about.
     fn appended(&self, entry: Entry) -> Result<&'a Value, InputError> {
-        let (id, place) = (entry.txn as OpId, self.scene.acts[entry.act as usize].at);
-        let operation = self.scene.history.operation(id);
+        let (id, place) = (entry.txn as OpId, self.index.accesses[entry.access as usize].at);
+        let operation = self.index.history.operation(id);
         let Value::List(items) = operation.input else {
             return Ok(&Value::Null);
         };
-        Ok(
-            match micro(id, &operation, &items[place as usize], Objects::Lists)? {
-                Micro::Read(_, value) | Micro::Write(_, value) => value,
-            },
-        )
+        let (MicroOp::Read(_, value) | MicroOp::Write(_, value)) =
+            micro(id, &operation, &items[place as usize], Objects::Lists)?;
+        Ok(value)
     }
 
     /// All elements that somebody appended, or tried to. The acts must have their places in their transactions yet.
     fn all_appended(&self, entries: &[Entry]) -> Result<FxHashSet<&'a Value>, InputError> {
-        let is_write = |entry: &&Entry| self.scene.acts[entry.act as usize].is_write();
+        let is_write = |entry: &&Entry| self.index.accesses[entry.access as usize].is_write();
         entries
             .iter()
             .filter(is_write)
@@ -166,14 +179,9 @@ impl<'a> List<'_, 'a> {
         appended: &FxHashSet<&Value>,
     ) -> Option<usize> {
         let at = duplicate(read, |element| appended.contains(element))?;
-        let (name, findings) = (self.name(), &mut self.scene.findings);
-        findings.add(AnomalyKind::DuplicateElements, name, &[reader], || {
-            format!(
-                "{} read {name} = {}: {} is in it twice, and was appended once.",
-                display::name(reader),
-                display::list(read),
-                read[at]
-            )
+        self.report(AnomalyKind::DuplicateElements, [reader], |name, _| {
+            let (who, list, element) = (display::name(reader), display::list(read), &read[at]);
+            format!("{who} read {name} = {list}: {element} is in it twice, and was appended once.")
         });
         Some(at)
     }
@@ -195,19 +203,19 @@ impl<'a> List<'_, 'a> {
             places.extend(elements.iter().zip(0..elements.len() as u32).rev());
         }
         let first = self.first_version();
-        self.scene.writers.resize(first + elements.len(), NONE);
+        self.index.writers.resize(first + elements.len(), NONE);
         for &entry in entries {
-            if !self.scene.acts[entry.act as usize].is_write() {
+            if !self.index.accesses[entry.access as usize].is_write() {
                 continue;
             }
             let element = self.appended(entry)?;
-            if self.before.is_some_and(|before| before.contains(element)) && !self.scene.is_failed(entry.txn)
+            if self.before.is_some_and(|before| before.contains(element)) && !self.index.is_failed(entry.txn)
             {
                 return Err(self.appended_before(element, entry.txn));
             }
-            let next = (self.scene.writers.len() - first) as u32;
-            if self.scene.is_failed(entry.txn) {
-                self.scene.acts[entry.act as usize].at = NONE;
+            let next = (self.index.writers.len() - first) as u32;
+            if self.index.is_failed(entry.txn) {
+                self.index.accesses[entry.access as usize].at = NONE;
                 if let Some(&place) = places
                     .get(element)
                     .filter(|&&place| place < elements.len() as u32)
@@ -218,59 +226,53 @@ impl<'a> List<'_, 'a> {
             }
             let place = *places.entry(element).or_insert(next);
             if place == next {
-                self.scene.writers.push(entry.txn);
+                self.index.writers.push(entry.txn);
             } else {
                 let writer = self.writer(place);
                 if writer != NONE {
                     return Err(self.appended_twice(element, writer, entry.txn));
                 }
-                self.scene.writers[first + place as usize] = entry.txn;
+                self.index.writers[first + place as usize] = entry.txn;
             }
-            self.scene.acts[entry.act as usize].at = place;
+            self.index.accesses[entry.access as usize].at = place;
         }
-        let is_written = |&(place, _): &(u32, Txn)| self.scene.writers[first + place as usize] != NONE;
+        let is_written = |&(place, _): &(u32, Txn)| self.index.writers[first + place as usize] != NONE;
         self.failed = self.failed.iter().copied().filter(|it| !is_written(it)).collect();
         self.failed.sort_unstable();
         Ok(())
     }
 
     fn appended_twice(&self, element: &Value, before: Txn, again: Txn) -> InputError {
-        let id = again as OpId;
         let message = format!(
             "it appends {element} to {}, as transaction {before} does: each element may be appended to a key only once, or \
              nobody can tell whose append was read",
             self.name()
         );
-        InputError::new(id, &self.scene.history.operation(id), message)
+        self.invalid(again, message)
     }
 
     fn appended_before(&self, element: &Value, txn: Txn) -> InputError {
-        let id = txn as OpId;
         let message = format!(
             "it appends {element} to {}, which held that before the first transaction: nobody can tell whose append was read",
             self.name()
         );
-        InputError::new(id, &self.scene.history.operation(id), message)
+        self.invalid(txn, message)
     }
 
     /// How many elements were there before the first transaction. Whoever read less has read what never was.
     fn look_at_beginning(&mut self, before: &[Value], entries: &[Entry]) -> usize {
-        let (elements, name, history) = (self.longest.elements, self.name(), self.scene.history);
+        let elements = self.longest.elements;
         let same = elements.iter().zip(before).take_while(|(a, b)| a == b).count();
-        for &Entry { txn, act } in entries {
-            let act = self.scene.acts[act as usize];
-            if act.is_write() || same == before.len() && act.at as usize >= same {
+        for &Entry { txn, access } in entries {
+            let access = self.index.accesses[access as usize];
+            if access.is_write() || same == before.len() && access.at as usize >= same {
                 continue;
             }
-            let findings = &mut self.scene.findings;
-            findings.add(AnomalyKind::ReadFromNowhere, name, &[txn], || {
-                format!(
-                    "{} read {name} = {}, which was {} before the first transaction, and nothing is ever removed.",
-                    display::name_and_client(history, txn),
-                    display::list(&elements[..(act.at as usize).min(elements.len())]),
-                    display::list(before)
-                )
-            });
+            self.report(AnomalyKind::ReadFromNowhere, [txn], |name, [who]| {
+let read = display::list(&elements[..(access.at as usize).min(elements.len())]);
+let before = display::list(before);
+format!("{who} read {name} = {read}, which was {before} before the first transaction, and nothing is ever removed.")
+});
         }
         same
     }
@@ -284,30 +286,36 @@ impl<'a> List<'_, 'a> {
             .zip(0..)
             .take_while(|&(&place, at)| place == at && !is_failed(place))
             .count();
-        let acts = entries.iter().map(|entry| self.scene.acts[entry.act as usize]);
-        let mut reads = acts.filter(|act| !act.is_write());
-        if left_over == 0 || reads.any(|act| (act.at as usize) < left_over) {
+        let accesses = entries
+            .iter()
+            .map(|entry| self.index.accesses[entry.access as usize]);
+        let mut reads = accesses.filter(|access| !access.is_write());
+        if left_over == 0 || reads.any(|access| (access.at as usize) < left_over) {
             return 0;
         }
         let (name, begin) = (self.name(), display::list(&self.longest.elements[..left_over]));
         let note = format!(
             "{name} is taken to have been {begin} before the first transaction: nobody appended that."
         );
-        self.scene.notes.push(note);
+        self.index.notes.push(note);
         left_over
     }
 
     /// Looks for elements that failed transactions appended, or nobody.
     fn look_for_unwritten(&mut self, entries: &[Entry]) {
-        let (elements, reader, name) = (self.longest.elements, self.longest.reader, self.name());
-        let (history, agreed) = (self.scene.history, list_length(self.longest));
-        if self.longest.other != NONE {
-            let other = self.longest.other;
-            self.scene
-                .findings
-                .add(AnomalyKind::IncompatibleOrder, name, &[reader, other], || {
-                    incompatible(self.scene.history, name, reader, other, agreed as usize)
-                });
+        let Longest {
+            elements,
+            reader,
+            other,
+            ..
+        } = self.longest;
+        let (history, agreed) = (self.index.history, list_length(self.longest));
+        if other != NONE {
+            self.report(AnomalyKind::IncompatibleOrder, [reader, other], |name, [one, two]| {
+let [a, b] = [reader, other].map(|txn| display::list(longest_read(history, txn, name)));
+let at = agreed + 1;
+format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from element {at} on, so the list can't have been both.")
+});
         }
         let unwritten = |place: &u32| self.writer(*place) == NONE;
         let unwritten: Vec<u32> = (0..elements.len() as u32).filter(unwritten).collect();
@@ -321,22 +329,19 @@ impl<'a> List<'_, 'a> {
                 // It is a duplicate, which was told.
                 continue;
             }
-            let who = display::name_and_client(history, reader);
             let read = display::list(&elements[..=place as usize]);
-            match self.failed.iter().find(|&&(failed, _)| failed == place) {
-                Some(&(_, writer)) => {
-                    self.scene.findings.add(AnomalyKind::G1a, name, &[reader, writer], || {
-                        format!(
-                            "{who} read {element} in {name}, which {} had appended; but that transaction had failed, so nobody \
-                             should have seen any of it. The list began with {read}.",
-                            display::name_and_client(history, writer)
-                        )
-                    });
-                    self.look_for_dirty_update(place, writer);
-                }
-                None => self.scene.findings.add(AnomalyKind::ReadFromNowhere, name, &[reader], || {
+            if let Some(&(_, writer)) = self.failed.iter().find(|&&(failed, _)| failed == place) {
+                self.report(AnomalyKind::G1a, [reader, writer], |name, [who, writer]| {
+                    format!(
+                        "{who} read {element} in {name}, which {writer} had appended; but that transaction had failed, so nobody \
+                         should have seen any of it. The list began with {read}."
+                    )
+                });
+                self.look_for_dirty_update(place, writer);
+            } else {
+                self.report(AnomalyKind::ReadFromNowhere, [reader], |name, [who]| {
                     format!("{who} read {element} in {name}, which nobody had appended. The list began with {read}.")
-                }),
+                });
             }
         }
     }
@@ -353,30 +358,20 @@ impl<'a> List<'_, 'a> {
 
     /// A committed append right behind one of a failed transaction.
     fn look_for_dirty_update(&mut self, place: u32, failed: Txn) {
-        let (name, elements, history) = (self.name(), self.longest.elements, self.scene.history);
-        let later = place + 1..elements.len() as u32;
-        let committed = later.clone().find(|&place| {
-            let writer = self.writer(place);
-            writer == NONE || history.operation(writer as OpId).outcome == Outcome::Ok
-        });
-        let Some((next, writer)) = committed
-            .map(|place| (place, self.writer(place)))
-            .filter(|&(_, writer)| writer != NONE)
-        else {
+        let (elements, history) = (self.longest.elements, self.index.history);
+        let mut later = (place + 1..elements.len() as u32).map(|place| (place, self.writer(place)));
+        let committed = later
+            .find(|&(_, writer)| writer == NONE || history.operation(writer as OpId).outcome == Outcome::Ok);
+        let Some((next, writer)) = committed.filter(|&(_, writer)| writer != NONE) else {
             return;
         };
-        self.scene
-            .findings
-            .add(AnomalyKind::DirtyUpdate, name, &[writer, failed], || {
-                format!(
-                    "{} appended {} to {name} behind {}, which the failed transaction {} had appended: a change that was rolled \
-                     back became part of one that was not.",
-                    display::name_and_client(history, writer),
-                    elements[next as usize],
-                    elements[place as usize],
-                    display::name(failed)
-                )
-            });
+        self.report(AnomalyKind::DirtyUpdate, [writer, failed], |name, [who, _]| {
+            let (new, old, failed) = (&elements[next as usize], &elements[place as usize], display::name(failed));
+            format!(
+                "{who} appended {new} to {name} behind {old}, which the failed transaction {failed} had appended: a change \
+                 that was rolled back became part of one that was not."
+            )
+        });
     }
 
     /// Looks at what each transaction read of the key, and where its own appends went.
@@ -386,8 +381,13 @@ impl<'a> List<'_, 'a> {
         // Elements that their writer appended more to.
         let mut inner = Vec::new();
         for mine in entries.chunk_by(|a, b| a.txn == b.txn) {
-            let acts = mine.iter().map(|entry| self.scene.acts[entry.act as usize]);
-            let places: Vec<u32> = acts.filter(|act| act.is_write()).map(|act| act.at).collect();
+            let accesses = mine
+                .iter()
+                .map(|entry| self.index.accesses[entry.access as usize]);
+            let places: Vec<u32> = accesses
+                .filter(|access| access.is_write())
+                .map(|access| access.at)
+                .collect();
             let [before @ .., _] = places.as_slice() else {
                 continue;
             };
@@ -402,27 +402,30 @@ impl<'a> List<'_, 'a> {
         let mut updates = Vec::new();
         for mine in entries.chunk_by(|a, b| a.txn == b.txn) {
             let txn = mine[0].txn;
-            let acts = |is_write: bool| {
-                let acts = mine.iter().map(|entry| self.scene.acts[entry.act as usize]);
-                acts.enumerate()
-                    .filter(move |(_, act)| act.is_write() == is_write)
+            let accesses = |is_write: bool| {
+                let accesses = mine
+                    .iter()
+                    .map(|entry| self.index.accesses[entry.access as usize]);
+                accesses
+                    .enumerate()
+                    .filter(move |(_, access)| access.is_write() == is_write)
             };
-            let reads: Vec<(usize, Act)> = acts(false).collect();
+            let reads: Vec<(usize, Access)> = accesses(false).collect();
             if reads.is_empty() {
                 continue;
             }
-            let writes: Vec<(usize, Act)> = acts(true).collect();
+            let writes: Vec<(usize, Access)> = accesses(true).collect();
             for &(when, read) in &reads {
                 let last = read.at.checked_sub(1).map(|place| (place, self.writer(place)));
                 if let Some((place, writer)) = last
                     && writer != txn
                     && inner.get(place as usize) == Some(&true)
                 {
-                    self.half_done(txn, writer, place);
+                    self.intermediate_read(txn, writer, place);
                 }
-                let from_future = |&&(then, write): &&(usize, Act)| then > when && write.at < read.at;
+                let from_future = |&&(then, write): &&(usize, Access)| then > when && write.at < read.at;
                 if let Some(&(_, write)) = writes.iter().find(from_future) {
-                    self.read_too_early(txn, write.at);
+                    self.future_read(txn, write.at);
                 }
             }
             let Some(&(_, write)) = writes.first() else {
@@ -442,10 +445,10 @@ impl<'a> List<'_, 'a> {
         match updates[..] {
             [] => {}
             [update] => {
-                let loose = self.scene.writers[first + agreed as usize..].iter();
+                let loose = self.index.writers[first + agreed as usize..].iter();
                 let later = loose.filter(|&&writer| writer != NONE && writer != update);
-                let later = later.map(|&writer| (update, writer, Kind::CursorWw));
-                self.scene.extra.extend(later);
+                let later = later.map(|&writer| (update, writer, Dependency::CursorWw));
+                self.index.extra.extend(later);
             }
             [update, other, ..] => self.lost_update(agreed, update, other),
         }
@@ -460,93 +463,45 @@ impl<'a> List<'_, 'a> {
         let Some(&[earlier, later]) = hole else {
             return;
         };
-        let (elements, reader, name) = (self.longest.elements, self.longest.reader, self.name());
-        let history = self.scene.history;
-        self.scene
-            .findings
-            .add(AnomalyKind::G1b, name, &[reader, writer], || {
-                let what = match elements.get(earlier as usize) {
-                    Some(earlier) => format!("{earlier} behind it, which was appended first"),
-                    None => "not what the same transaction had appended before".to_owned(),
-                };
-                format!(
-                    "{} saw a part of {}: it read {name} = {} with {}, and {what}.",
-                    display::name_and_client(history, reader),
-                    display::name_and_client(history, writer),
-                    display::list(elements),
-                    elements[later as usize]
-                )
-            });
+        let Longest { elements, reader, .. } = self.longest;
+        self.report(AnomalyKind::G1b, [reader, writer], |name, [reader, writer]| {
+            let what = match elements.get(earlier as usize) {
+                Some(earlier) => format!("{earlier} behind it, which was appended first"),
+                None => "not what the same transaction had appended before".to_owned(),
+            };
+            let (read, seen) = (display::list(elements), &elements[later as usize]);
+            format!("{reader} saw a part of {writer}: it read {name} = {read} with {seen}, and {what}.")
+        });
     }
 
-    fn half_done(&mut self, reader: Txn, writer: Txn, place: u32) {
-        let (name, history) = (self.name(), self.scene.history);
+    fn intermediate_read(&mut self, reader: Txn, writer: Txn, place: u32) {
         let read = &self.longest.elements[..=place as usize];
-        self.scene
-            .findings
-            .add(AnomalyKind::G1b, name, &[reader, writer], || {
-                format!(
-                    "{} saw {} half done: it read {name} = {}, and {} was not the last element that {} appended.",
-                    display::name_and_client(history, reader),
-                    display::name_and_client(history, writer),
-                    display::list(read),
-                    read[place as usize],
-                    display::name(writer)
-                )
-            });
+        self.report(AnomalyKind::G1b, [reader, writer], |name, [who, whom]| {
+            let (list, last, writer) = (display::list(read), &read[place as usize], display::name(writer));
+            format!("{who} saw {whom} half done: it read {name} = {list}, and {last} was not the last element that {writer} appended.")
+        });
     }
 
-    fn read_too_early(&mut self, txn: Txn, place: u32) {
-        let (name, history) = (self.name(), self.scene.history);
+    fn future_read(&mut self, txn: Txn, place: u32) {
         let element = &self.longest.elements[place as usize];
-        self.scene
-            .findings
-            .add(AnomalyKind::FutureRead, name, &[txn], || {
-                format!(
-                    "{} read {element} in {name} before it appended {element} itself.",
-                    display::name_and_client(history, txn)
-                )
-            });
+        self.report(AnomalyKind::FutureRead, [txn], |name, [who]| {
+            format!("{who} read {element} in {name} before it appended {element} itself.")
+        });
     }
 
     fn lost_update(&mut self, version: u32, first: Txn, second: Txn) {
-        let (name, history) = (self.name(), self.scene.history);
         let read = display::list(&self.longest.elements[..version as usize]);
-        self.scene
-            .findings
-            .add(AnomalyKind::LostUpdate, name, &[first, second], || {
-                format!(
-                    "{} read {name} = {read} and appended to it, without seeing that {} had changed {name} in between.",
-                    display::name_and_client(history, second),
-                    display::name_and_client(history, first)
-                )
-            });
+        self.report(AnomalyKind::LostUpdate, [first, second], |name, [first, second]| {
+            format!("{second} read {name} = {read} and appended to it, without seeing that {first} had changed {name} in between.")
+        });
     }
 }
 
-/// Two reads of a list that don't fit, in words.
-fn incompatible(
-    history: &partita_history::History,
-    key: &Value,
-    reader: Txn,
-    other: Txn,
-    agreed: usize,
-) -> String {
-    let read = |txn: Txn| {
-        let operation = history.operation(txn as OpId);
-        let reads = crate::micro_ops::micros(&operation, Objects::Lists).filter_map(|step| match step {
-            Micro::Read(name, Value::List(elements)) if name == key => Some(elements.as_slice()),
-            _ => None,
-        });
-        reads.max_by_key(|elements| elements.len()).unwrap_or_default()
-    };
-    let (a, b) = (read(reader), read(other));
-    format!(
-        "{} read {key} = {}, and {} read {key} = {}: they differ from element {} on, so the list can't have been both.",
-        display::name_and_client(history, reader),
-        display::list(a),
-        display::name_and_client(history, other),
-        display::list(b),
-        agreed + 1
-    )
+/// The longest list that a transaction read from a key.
+fn longest_read<'a>(history: &'a History, txn: Txn, key: &Value) -> &'a [Value] {
+    let reads = micros(&history.operation(txn as OpId), Objects::Lists).filter_map(|step| match step {
+        MicroOp::Read(name, Value::List(elements)) if name == key => Some(elements.as_slice()),
+        _ => None,
+    });
+    reads.max_by_key(|elements| elements.len()).unwrap_or_default()
 }

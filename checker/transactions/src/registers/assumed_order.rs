@@ -2,12 +2,11 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::graph::Kind;
-use crate::version_index::{NONE, Scene, Txn};
+use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
 use crate::{AnomalyKind, Sources, display};
 
 /// What a transaction shows of a key: the first state that it found or made, and the last one. As in
-/// [`crate::version_index::Act`], 0 is the state before all writes.
+/// [`crate::version_index::Access`], 0 is the state before all writes.
 #[derive(Clone, Copy)]
 struct Visit {
     txn: Txn,
@@ -16,7 +15,7 @@ struct Visit {
 }
 
 /// Adds the order of versions that the sources give. What contradicts itself is an anomaly, and gives no order.
-pub(super) fn add(scene: &mut Scene<'_>, sources: &Sources) {
+pub(super) fn add(index: &mut VersionIndex<'_>, sources: &Sources) {
     let assumptions = [
         (
             sources.writes_follow_reads,
@@ -29,38 +28,36 @@ pub(super) fn add(scene: &mut Scene<'_>, sources: &Sources) {
         (sources.real_time, "each key by itself is linearizable"),
     ];
     for (_, assumption) in assumptions.iter().filter(|(is_made, _)| *is_made) {
-        scene.notes.push(format!("It is assumed that {assumption}."));
+        index.notes.push(format!("It is assumed that {assumption}."));
     }
     if !assumptions.iter().any(|(is_made, _)| *is_made) {
         return;
     }
-    for (key, visits) in visits(scene).into_iter().enumerate() {
+    for (key, visits) in visits(index).into_iter().enumerate() {
         let mut order = Vec::new();
         if sources.writes_follow_reads {
             order.extend(visits.iter().map(|visit| (visit.first, visit.last)));
         }
         if sources.process {
-            order.extend(by_process(scene, &visits));
+            order.extend(by_process(index, &visits));
         }
         if sources.real_time {
-            order.extend(by_time(scene, &visits));
+            order.extend(by_time(index, &visits));
         }
         order.retain(|(earlier, later)| earlier != later);
         order.sort_unstable();
         order.dedup();
-        let writer = |state: u32| scene.writers_of(key as u32)[state as usize - 1];
+        let writer = |state: u32| index.writers_of(key as u32)[state as usize - 1];
         match cycle(&order) {
             None => {
-                let order: Vec<(Txn, Txn)> = order
+                let order: Vec<_> = order
                     .iter()
                     .filter(|&&(earlier, later)| earlier > 0 && later > 0)
-                    .map(|&(earlier, later)| (writer(earlier), writer(later)))
-                    .filter(|&(earlier, later)| earlier != NONE && later != NONE)
+                    .map(|&(earlier, later)| (writer(earlier), writer(later), Dependency::Ww))
+                    .filter(|&(earlier, later, _)| earlier != NONE && later != NONE)
                     .collect();
-                let order = order
-                    .into_iter()
-                    .map(|(earlier, later)| (earlier, later, Kind::Ww));
-                scene.extra.extend(order);
+
+                index.extra.extend(order);
             }
             Some(states) => {
                 let writers: Vec<Txn> = states
@@ -68,8 +65,8 @@ pub(super) fn add(scene: &mut Scene<'_>, sources: &Sources) {
                     .filter(|&state| state > 0)
                     .map(writer)
                     .collect();
-                let name = scene.keys[key];
-                scene.findings.add(AnomalyKind::CyclicVersions, name, &writers, || {
+                let name = index.keys[key];
+                index.findings.add(AnomalyKind::CyclicVersions, name, &writers, || {
                     let writers: Vec<String> = writers.iter().map(|&txn| display::name(txn)).collect();
                     format!(
                         "The values of {name} have no order: what is assumed of each key by itself puts those that {} wrote both \
@@ -83,14 +80,14 @@ pub(super) fn add(scene: &mut Scene<'_>, sources: &Sources) {
 }
 
 /// By key, in the order in which the transactions began.
-fn visits(scene: &Scene<'_>) -> Vec<Vec<Visit>> {
-    let mut visits: Vec<Vec<Visit>> = vec![Vec::new(); scene.keys.len()];
-    for txn in 0..scene.len() as Txn {
-        for act in scene.acts_of(txn).iter().filter(|act| act.at != NONE) {
-            let state = act.at + u32::from(act.is_write());
-            let visits = &mut visits[act.key() as usize];
+fn visits(index: &VersionIndex<'_>) -> Vec<Vec<Visit>> {
+    let mut visits: Vec<Vec<Visit>> = vec![Vec::new(); index.keys.len()];
+    for txn in 0..index.len() as Txn {
+        for access in index.accesses_of(txn).iter().filter(|access| access.at != NONE) {
+            let state = access.at + u32::from(access.is_write());
+            let visits = &mut visits[access.key() as usize];
             match visits.last_mut().filter(|visit| visit.txn == txn) {
-                Some(visit) if act.is_write() => visit.last = state,
+                Some(visit) if access.is_write() => visit.last = state,
                 Some(_) => {}
                 None => visits.push(Visit {
                     txn,
@@ -103,11 +100,11 @@ fn visits(scene: &Scene<'_>) -> Vec<Vec<Visit>> {
     visits
 }
 
-fn by_process(scene: &Scene<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
+fn by_process(index: &VersionIndex<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
     let mut last: FxHashMap<u64, Visit> = FxHashMap::default();
     let mut order = Vec::new();
     for &visit in visits {
-        let operation = scene.history.operation(visit.txn as usize);
+        let operation = index.history.operation(visit.txn as usize);
         if let Some(before) = last.get(&operation.process) {
             order.push((before.last, visit.first));
         }
@@ -118,13 +115,13 @@ fn by_process(scene: &Scene<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
     order
 }
 
-fn by_time(scene: &Scene<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
+fn by_time(index: &VersionIndex<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
     // Those that had ended, and nothing that ended had begun after them.
     let mut latest: Vec<(u32, Visit)> = Vec::new();
     let mut open: Vec<(u32, u32, Visit)> = Vec::new();
     let mut order = Vec::new();
     for &visit in visits {
-        let operation = scene.history.operation(visit.txn as usize);
+        let operation = index.history.operation(visit.txn as usize);
         let began = operation.invoked.position;
         let (mut ended, still): (Vec<_>, Vec<_>) = open.into_iter().partition(|&(end, ..)| end < began);
         open = still;

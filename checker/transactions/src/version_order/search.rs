@@ -2,62 +2,59 @@
 
 use rustc_hash::FxHashMap;
 
-use super::Question;
-use super::topological_order::{Added, Line, Way};
+use super::topological_order::{Added, Path, TopologicalOrder};
 use crate::EdgeKind;
 use crate::cycle::{self, Link};
-use crate::graph::Kind;
 use crate::graph_view::{Shape, Vertex, View};
-use crate::version_index::{NONE, Scene, Txn};
+use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
 
 /// One of two writes comes first. A decision is twice the number of a choice, plus one for the second way.
 pub(super) struct Choice {
     writers: [Txn; 2],
     /// What follows from each way.
-    edges: [Vec<(Txn, Txn, Kind)>; 2],
+    edges: [Vec<(Txn, Txn, Dependency)>; 2],
 }
 
 /// All choices that some keys leave; none if there are too many.
 pub(super) fn choices(
-    scene: &Scene<'_>,
-    question: Question,
+    index: &VersionIndex<'_>,
+    kinds: u8,
     keys: &[u32],
     pairs_max: usize,
 ) -> Option<Vec<Choice>> {
-    let has_anti = question.kinds & Kind::Rw.bit() != 0;
+    let has_anti = kinds & Dependency::Rw.bit() != 0;
     // Who read each version, and whether they changed the key.
     let mut readers: FxHashMap<(u32, u32), Vec<(Txn, bool)>> = FxHashMap::default();
-    for txn in 0..scene.len() as Txn {
-        let acts = scene.acts_of(txn);
-        for read in acts
-            .iter()
-            .filter(|act| !act.is_write() && keys.binary_search(&act.key()).is_ok())
+    for txn in 0..index.len() as Txn {
+        for read in index
+            .reads(txn)
+            .filter(|read| keys.binary_search(&read.key()).is_ok())
         {
-            let changes = acts.iter().any(|act| act.is_write() && act.key() == read.key());
+            let changes = index.writes(txn).any(|write| write.key() == read.key());
             let readers = readers.entry((read.key(), read.at)).or_default();
             readers.push((txn, changes));
         }
     }
     let mut choices = Vec::new();
     for &key in keys {
-        let ordered = scene.ordered[key as usize];
-        let writers = &scene.writers_of(key)[ordered as usize..];
+        let ordered = index.ordered[key as usize];
+        let writers = &index.writers_of(key)[ordered as usize..];
         if choices.len() + writers.len() * writers.len() / 2 > pairs_max {
             return None;
         }
         let follow = |first: usize, second: usize| {
             let (first_writer, second) = (writers[first], writers[second]);
-            let mut edges = vec![(first_writer, second, Kind::Ww)];
+            let mut edges = vec![(first_writer, second, Dependency::Ww)];
             let readers = readers
                 .get(&(key, ordered + first as u32 + 1))
                 .into_iter()
                 .flatten();
             for &(reader, changes) in readers.filter(|(reader, _)| *reader != second) {
                 if has_anti {
-                    edges.push((reader, second, Kind::Rw));
+                    edges.push((reader, second, Dependency::Rw));
                 }
                 if changes {
-                    edges.push((reader, second, Kind::CursorWw));
+                    edges.push((reader, second, Dependency::CursorWw));
                 }
             }
             edges
@@ -78,7 +75,7 @@ pub(super) fn choices(
 }
 
 /// What came of a search.
-pub(super) enum Answer {
+pub(super) enum SearchResult {
     /// The places of the transactions in an order that fits.
     Order(Vec<u32>),
     /// There is no order; a cycle that the likeliest one has.
@@ -88,15 +85,15 @@ pub(super) enum Answer {
 }
 
 /// How clear a cycle is, the lesser the better: decisions that are unlikely, decisions, whether nothing was missed, length.
-type Clearness = (usize, usize, bool, usize);
+type Clarity = (usize, usize, bool, usize);
 
 struct Search<'c, 'g> {
     choices: &'c [Choice],
     likely: &'c [u64],
-    line: Line<'g>,
+    line: TopologicalOrder<'g>,
     only_skew: bool,
     /// By choice.
-    made: Vec<Option<Made>>,
+    made: Vec<Option<Assignment>>,
     /// The decisions in the order in which they were made, and how many of their edges are in the line.
     trail: Vec<(u32, usize)>,
     /// Decisions that don't go together; and in which of these lists each decision is.
@@ -104,11 +101,11 @@ struct Search<'c, 'g> {
     within: Vec<Vec<u32>>,
     /// How many free decisions were made.
     free: u32,
-    shown: Option<(Clearness, Vec<Link>)>,
+    shown: Option<(Clarity, Vec<Link>)>,
 }
 
 /// A decision that was made.
-struct Made {
+struct Assignment {
     decision: u32,
     /// How many free decisions there were then.
     free: u32,
@@ -126,7 +123,7 @@ pub(super) fn solve(
     likely: &[u64],
     steps_max: u64,
     stop: &dyn Fn() -> bool,
-) -> Answer {
+) -> SearchResult {
     let view = match only_skew {
         // That a read was overwritten gives no order by itself.
         true => View {
@@ -139,7 +136,7 @@ pub(super) fn solve(
     let mut search = Search {
         choices,
         likely,
-        line: Line::new(view),
+        line: TopologicalOrder::new(view),
         only_skew,
         made: choices.iter().map(|_| None).collect(),
         trail: Vec::new(),
@@ -151,7 +148,7 @@ pub(super) fn solve(
     let mut next = 0;
     loop {
         if search.line.steps > steps_max || stop() {
-            return Answer::Unknown;
+            return SearchResult::Unknown;
         }
         let open = (next..choices.len()).find(|&choice| search.made[choice].is_none());
         let result = match open {
@@ -164,7 +161,7 @@ pub(super) fn solve(
             None => match search.skew() {
                 None => {
                     let place = |txn: u32| search.line.place(txn);
-                    return Answer::Order((0..view.graph.txns).map(place).collect());
+                    return SearchResult::Order((0..view.graph.txns).map(place).collect());
                 }
                 Some(conflict) => Err(conflict),
             },
@@ -174,10 +171,10 @@ pub(super) fn solve(
             next = 0;
             match search.learn(together) {
                 Some(result) => conflict = result.err(),
-                None => return Answer::None(search.shown.map(|shown| shown.1).unwrap_or_default()),
+                None => return SearchResult::None(search.shown.map(|shown| shown.1).unwrap_or_default()),
             }
             if search.line.steps > steps_max {
-                return Answer::Unknown;
+                return SearchResult::Unknown;
             }
         }
     }
@@ -190,7 +187,7 @@ impl Search<'_, '_> {
     }
 
     /// Where an edge between transactions begins and ends in the view.
-    fn ends(&self, (from, to, kind): (Txn, Txn, Kind)) -> (u32, u32) {
+    fn ends(&self, (from, to, kind): (Txn, Txn, Dependency)) -> (u32, u32) {
         let view = &self.line.view;
         match (view.shape, kind.is_anti()) {
             (Shape::Whole, _) => (from, to),
@@ -200,7 +197,7 @@ impl Search<'_, '_> {
     }
 
     /// The edges that a decision puts into the line.
-    fn edges(&self, decision: u32) -> impl Iterator<Item = (Txn, Txn, Kind)> + use<'_> {
+    fn edges(&self, decision: u32) -> impl Iterator<Item = (Txn, Txn, Dependency)> + use<'_> {
         let edges = &self.choices[(decision / 2) as usize].edges[(decision % 2) as usize];
         let only_skew = self.only_skew;
         edges
@@ -228,7 +225,7 @@ impl Search<'_, '_> {
                 reason.push(decision ^ 1);
                 return Err(reason);
             }
-            self.made[(decision / 2) as usize] = Some(Made {
+            self.made[(decision / 2) as usize] = Some(Assignment {
                 decision,
                 free: self.free,
                 place: self.trail.len(),
@@ -253,7 +250,7 @@ impl Search<'_, '_> {
     }
 
     fn connect(&mut self, decision: u32) -> Result<(), Vec<u32>> {
-        let edges: Vec<(Txn, Txn, Kind)> = self.edges(decision).collect();
+        let edges: Vec<(Txn, Txn, Dependency)> = self.edges(decision).collect();
         for edge in edges {
             let (from, to) = self.ends(edge);
             let added = Added {
@@ -261,8 +258,8 @@ impl Search<'_, '_> {
                 choice: decision,
                 kind: edge.2,
             };
-            if let Err(way) = self.line.add(from, added) {
-                return Err(self.blame(way, from, added));
+            if let Err(path) = self.line.add(from, added) {
+                return Err(self.blame(path, from, added));
             }
             if let Some((_, count)) = self.trail.last_mut() {
                 *count += 1;
@@ -272,27 +269,27 @@ impl Search<'_, '_> {
     }
 
     /// The decisions that a cycle rests on: a way, and an edge from its end to its beginning.
-    fn blame(&mut self, way: Way, from: u32, closing: Added) -> Vec<u32> {
-        let mut added: Vec<Option<Added>> = way
+    fn blame(&mut self, path: Path, from: u32, closing: Added) -> Vec<u32> {
+        let mut added: Vec<Option<Added>> = path
             .windows(2)
             .map(|pair| self.line.added(pair[0], pair[1]))
             .collect();
         added.push(Some(closing));
-        debug_assert_eq!(way.last(), Some(&from));
+        debug_assert_eq!(path.last(), Some(&from));
         let decided = added.iter().flatten().filter(|edge| edge.choice != NONE);
         let mut together: Vec<u32> = decided.map(|edge| edge.choice).collect();
         together.sort_unstable();
         together.dedup();
         let kind = |at: usize| added[at].map(|edge| edge.kind);
-        let links = cycle::links(&self.line.view, &way, &kind);
-        let links = cycle::told(links, self.line.view.shape);
+        let links = cycle::links(&self.line.view, &path, &kind);
+        let links = cycle::simplify(links, self.line.view.shape);
         let unlikely = together
             .iter()
             .filter(|&&decision| decision != self.likely((decision / 2) as usize));
         let misses = links.iter().any(|link| link.kind == EdgeKind::ReadWrite);
-        let clearness = (unlikely.count(), together.len(), !misses, links.len());
-        if self.shown.as_ref().is_none_or(|(shown, _)| clearness < *shown) {
-            self.shown = Some((clearness, links));
+        let clarity = (unlikely.count(), together.len(), !misses, links.len());
+        if self.shown.as_ref().is_none_or(|(shown, _)| clarity < *shown) {
+            self.shown = Some((clarity, links));
         }
         together
     }
@@ -326,7 +323,7 @@ impl Search<'_, '_> {
         while let Some(&(decision, count)) = self.trail.last()
             && made(self, decision).0 > free
         {
-            let edges: Vec<(Txn, Txn, Kind)> = self.edges(decision).take(count).collect();
+            let edges: Vec<(Txn, Txn, Dependency)> = self.edges(decision).take(count).collect();
             for edge in edges.into_iter().rev() {
                 let (from, _) = self.ends(edge);
                 self.line.remove(from);
@@ -352,15 +349,8 @@ impl Search<'_, '_> {
         }
         let graph = self.line.view.graph;
         for reader in 0..graph.txns {
-            let mut open: Vec<u32> = graph
-                .edges(reader)
-                .filter(|(_, kind)| kind.is_anti())
-                .map(|it| it.0)
-                .collect();
-            while let Some(writer) = open.pop() {
-                if writer >= graph.txns {
-                    open.extend(graph.edges(writer).map(|(to, _)| to));
-                } else if let Some(together) = self.depends(reader, writer, NONE) {
+            for writer in graph.overwriters(reader) {
+                if let Some(together) = self.depends(reader, writer, NONE) {
                     return Some(together);
                 }
             }
@@ -379,12 +369,12 @@ impl Search<'_, '_> {
 
     /// Does a reader depend on who overwrote what it read?
     fn depends(&mut self, reader: Txn, writer: Txn, choice: u32) -> Option<Vec<u32>> {
-        let way = self.line.way(writer, reader)?;
+        let path = self.line.path(writer, reader)?;
         let missed = Added {
             to: writer,
             choice,
-            kind: Kind::Rw,
+            kind: Dependency::Rw,
         };
-        Some(self.blame(way, reader, missed))
+        Some(self.blame(path, reader, missed))
     }
 }

@@ -2,19 +2,19 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::graph::Kind;
 use crate::graph_view::{View, components};
+use crate::version_index::Dependency;
 
 /// An edge that was added: where it leads, and what for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Added {
     pub(super) to: u32,
     pub(super) choice: u32,
-    pub(super) kind: Kind,
+    pub(super) kind: Dependency,
 }
 
 /// All vertices in a line that all edges keep to.
-pub(super) struct Line<'g> {
+pub(super) struct TopologicalOrder<'g> {
     pub(super) view: View<'g>,
     place: Vec<u32>,
     line: Vec<u32>,
@@ -26,18 +26,18 @@ pub(super) struct Line<'g> {
 }
 
 /// The vertices of a way.
-pub(super) type Way = Vec<u32>;
+pub(super) type Path = Vec<u32>;
 
-impl<'g> Line<'g> {
+impl<'g> TopologicalOrder<'g> {
     /// The view must have no cycle.
-    pub(super) fn new(view: View<'g>) -> Line<'g> {
+    pub(super) fn new(view: View<'g>) -> TopologicalOrder<'g> {
         let mut line = components(&view, true).backwards;
         line.reverse();
         let mut place = vec![0; view.len() as usize];
         for (at, &vertex) in line.iter().enumerate() {
             place[vertex as usize] = at as u32;
         }
-        Line {
+        TopologicalOrder {
             view,
             parent: vec![0; place.len()],
             mark: vec![0; place.len()],
@@ -66,11 +66,11 @@ impl<'g> Line<'g> {
     }
 
     /// Adds an edge, unless it closes a cycle: then the way that leads back from its end to its beginning.
-    pub(super) fn add(&mut self, from: u32, edge: Added) -> Result<(), Way> {
+    pub(super) fn add(&mut self, from: u32, edge: Added) -> Result<(), Path> {
         let (least, greatest) = (self.place(edge.to), self.place(from));
         if least <= greatest {
-            if let Some(way) = self.way(edge.to, from) {
-                return Err(way);
+            if let Some(path) = self.path(edge.to, from) {
+                return Err(path);
             }
             // What was reached from the end moves behind the beginning.
             let mut moved = Vec::new();
@@ -107,7 +107,7 @@ impl<'g> Line<'g> {
     }
 
     /// A way from one vertex to a later one. If there is none, all that was reached before that one is marked.
-    pub(super) fn way(&mut self, from: u32, to: u32) -> Option<Way> {
+    pub(super) fn path(&mut self, from: u32, to: u32) -> Option<Path> {
         self.round += 1;
         let last = self.place(to);
         if self.place(from) > last {
@@ -117,15 +117,15 @@ impl<'g> Line<'g> {
         self.mark[from as usize] = self.round;
         while let Some(vertex) = open.pop() {
             if vertex == to {
-                let mut way = vec![to];
-                while way.last() != Some(&from) {
-                    way.push(self.parent[way[way.len() - 1] as usize]);
+                let mut path = vec![to];
+                while path.last() != Some(&from) {
+                    path.push(self.parent[path[path.len() - 1] as usize]);
                 }
-                way.reverse();
-                return Some(way);
+                path.reverse();
+                return Some(path);
             }
             let mut cursor = 0;
-            let mut reach = |next: u32, line: &mut Line<'_>| {
+            let mut reach = |next: u32, line: &mut TopologicalOrder<'_>| {
                 line.steps += 1;
                 if line.mark[next as usize] != line.round && line.place[next as usize] <= last {
                     line.mark[next as usize] = line.round;

@@ -30,7 +30,7 @@ fn call(object: &str, f: &str, keys: &str) -> Call {
     calls[object][f].clone()
 }
 
-fn tried(call: &Call, (object, f): (&str, &str), answer: &Answer) -> Try {
+fn tried(call: &Call, (object, f): (&str, &str), answer: &HttpResponse) -> Attempt {
     let argument = match f {
         "cas" => "[1,2]",
         "txn" => r#"[["r","x",null],["append","x",3]]"#,
@@ -43,11 +43,12 @@ fn tried(call: &Call, (object, f): (&str, &str), answer: &Answer) -> Try {
         key: Some(&key),
         value: &value,
     };
-    call.judge(object, request, answer)
+    call.interpret(object, request, answer)
 }
 
-fn came(call: &Call, of: (&str, &str), answer: &Answer) -> Came {
-    let (Try::Done(done) | Try::Gone(done) | Try::Elsewhere(done)) = tried(call, of, answer);
+fn came(call: &Call, of: (&str, &str), answer: &HttpResponse) -> Came {
+    let (Attempt::Done(done) | Attempt::Unreachable(done) | Attempt::Redirect(done)) =
+        tried(call, of, answer);
     let error = done.error.unwrap_or_default();
     match (done.outcome, done.value.as_unreadable()) {
         _ if error.starts_with(Completion::NO_RESULT) => Came::NoResult,
@@ -59,8 +60,8 @@ fn came(call: &Call, of: (&str, &str), answer: &Answer) -> Came {
     }
 }
 
-fn framed(status: u16, body: impl AsRef<[u8]>) -> Answer {
-    Answer {
+fn framed(status: u16, body: impl AsRef<[u8]>) -> HttpResponse {
+    HttpResponse {
         status,
         body: body.as_ref().to_vec(),
         is_framed: true,
@@ -146,7 +147,7 @@ fn a_write_in_doubt_is_info() {
 fn another_node_is_asked_only_where_nothing_can_have_happened() {
     let goes_on = |of: (&str, &str), status, body: &str| {
         let call = call(of.0, of.1, "null = 404\nfail = 409");
-        matches!(tried(&call, of, &framed(status, body)), Try::Elsewhere(_))
+        matches!(tried(&call, of, &framed(status, body)), Attempt::Redirect(_))
     };
     assert!(goes_on(WRITE, 421, "not the leader") && goes_on(READ, 421, "not the leader"));
     assert!(goes_on(READ, 500, "") && !goes_on(WRITE, 500, ""));
@@ -227,7 +228,7 @@ fn a_read_is_understood_absent_unreadable_or_an_error() {
 #[test]
 fn the_beginning_of_an_answer_is_no_damaged_value() {
     for (keys, body) in [("null = 404", ""), ("value = \"/value\"", r#"{"value":"#)] {
-        let answer = Answer {
+        let answer = HttpResponse {
             is_framed: false,
             ..framed(200, body)
         };

@@ -19,8 +19,8 @@ impl Source<'_> {
         nodes: &BTreeMap<String, Spanned<String>>,
     ) -> Result<Vec<(String, SocketAddr)>, String> {
         let read = |(name, address): (&String, &Spanned<String>)| {
-            let told = "write an IP address and a port, as in n1 = \"127.0.0.1:8000\"";
-            let address = self.parse(address, |text| text.parse().map_err(|_| told.to_owned()))?;
+            let message = "write an IP address and a port, as in n1 = \"127.0.0.1:8000\"";
+            let address = self.parse(address, |text| text.parse().map_err(|_| message.to_owned()))?;
             Ok((name.clone(), address))
         };
         nodes.iter().map(read).collect()
@@ -35,9 +35,9 @@ impl Source<'_> {
         for (name, fault) in tables {
             let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
             if name.get_ref().is_empty() || !name.get_ref().chars().all(plain) {
-                let told =
+                let message =
                     "a fault has a name of lower-case letters, digits and `-`, as in [fault.stop-container]";
-                return Err(self.wrong(name.span(), told));
+                return Err(self.wrong(name.span(), message));
             }
             let summary = || format!("Runs `{}`.", fault.inject.get_ref().0.join(" "));
             faults.push(CommandFault {
@@ -86,7 +86,7 @@ write = { put = "/{key}", body = "{value}" }
 
     #[test]
     fn mistakes_are_told_with_their_line() {
-        for (right, wrong, line, told) in [
+        for (right, wrong, line, message) in [
             ("127.0.0.1:8000", "localhost", 3, "write an IP address and a port"),
             (
                 "[attach]\nn1 = \"127.0.0.1:8000\"",
@@ -104,8 +104,8 @@ write = { put = "/{key}", body = "{value}" }
             let wrong = read(Path::new("kv.toml"), &text).err().unwrap_or_default();
             let expected = format!("kv.toml:{line}: ");
             assert!(
-                wrong.starts_with(&expected) && wrong.contains(told),
-                "{wrong:?}, not {expected}{told}"
+                wrong.starts_with(&expected) && wrong.contains(message),
+                "{wrong:?}, not {expected}{message}"
             );
         }
     }

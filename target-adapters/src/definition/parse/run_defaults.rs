@@ -15,7 +15,7 @@ impl Source<'_> {
 
     pub(super) fn run_defaults(&self, table: &toml_schema::Run) -> Result<RunDefaults, String> {
         let time = |text: &Option<Text>| {
-            let time = self.limit(text.as_ref())?.zip(text.as_ref());
+            let time = self.optional(text, partita_history::duration)?.zip(text.as_ref());
             self.positive(time.map(|(time, text)| Spanned::new(text.span(), time)).as_ref())
         };
         let mut defaults = RunDefaults::default();

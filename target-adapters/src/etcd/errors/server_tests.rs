@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
-use super::super::{Answer, encode};
-use super::{ERRORS, Stage, refusal};
+use super::super::{GatewayResponse, encode};
+use super::{ERRORS, refusal};
 use crate::http;
 use crate::tcp::tests::{PATIENCE, Process, free_address, program};
 
@@ -91,7 +91,7 @@ impl Server {
         if status.is_success() {
             return Ok(serde_json::from_slice(&bytes).unwrap());
         }
-        let answer: Answer = serde_json::from_slice(&bytes).unwrap_or_default();
+        let answer: GatewayResponse = serde_json::from_slice(&bytes).unwrap_or_default();
         Err(answer.refusal().to_owned())
     }
 
@@ -121,11 +121,11 @@ impl Seen {
     /// This error was to come.
     fn take(&mut self, expected: &str, answer: Result<Value, String>) {
         let text = answer.expect_err(expected);
-        let error = ERRORS.iter().find(|error| text.contains(error.text));
+        let error = ERRORS.iter().find(|error| text.contains(error.code));
         let error = error.unwrap_or_else(|| panic!("{expected}: unknown: {text}"));
-        assert!(error.text.contains(expected), "{expected}: {text}");
-        assert_eq!(refusal(&text).is_some(), error.stage != Stage::Unknown, "{text}");
-        self.0.insert(error.text);
+        assert!(error.code.contains(expected), "{expected}: {text}");
+        assert_eq!(refusal(&text).is_some(), error.is_definite, "{text}");
+        self.0.insert(error.code);
     }
 }
 
@@ -198,7 +198,7 @@ async fn errors_come_at_the_stage_that_the_table_names() {
         small.ask("/v3/kv/put", &put(), &[]).await,
     );
 
-    let all: BTreeSet<_> = ERRORS.iter().map(|error| error.text).collect();
+    let all: BTreeSet<_> = ERRORS.iter().map(|error| error.code).collect();
     let not_seen: Vec<_> = all.difference(&seen.0).copied().collect();
     assert_eq!(
         not_seen.iter().collect::<BTreeSet<_>>(),

@@ -7,9 +7,9 @@ use std::path::Path;
 use partita_history::{Outcome, Value};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::super::connection::{Connection, Trouble};
-use super::super::protocol::Answer;
-use super::super::startup::{DATABASE_FOLDER, Starting};
+use super::super::connection::{Connection, MariaDbError};
+use super::super::protocol::QueryResult;
+use super::super::startup::{DATABASE_FOLDER, Startup};
 use super::super::{GALERA, MariaDb, SERVER, create_tables};
 use super::{ERROR_DURING_COMMIT, ERRORS, NOT_READY};
 use crate::tcp::tests::{PATIENCE, Process, free_address, node_at, program};
@@ -48,16 +48,16 @@ impl Server {
             Start::Member,
         );
         // What the helper does, without the helper.
-        let (starting, mut server) = Starting::parse(&command[3..]).unwrap();
-        starting.install(&folder.path().join(DATABASE_FOLDER)).unwrap();
+        let (startup, mut server) = Startup::parse(&command[3..]).unwrap();
+        startup.install(&folder.path().join(DATABASE_FOLDER)).unwrap();
         if target.is_cluster {
             server.push("--wsrep-new-cluster".into());
         }
         let arguments: Vec<&str> = server[1..].iter().map(String::as_str).collect();
         let process = Process::start(Path::new(&server[0]), &arguments, folder.path());
         let deadline = Instant::now() + PATIENCE;
-        while let Err(trouble) = create_tables(node.client, None).await {
-            assert!(Instant::now() < deadline, "{trouble}");
+        while let Err(failure) = create_tables(node.client, None).await {
+            assert!(Instant::now() < deadline, "{failure}");
             sleep(std::time::Duration::from_millis(50)).await;
         }
         Some(Server {
@@ -82,19 +82,19 @@ impl Server {
     }
 }
 
-async fn ask(connection: &mut Connection, statement: &str) -> Result<Answer, Trouble> {
+async fn ask(connection: &mut Connection, statement: &str) -> Result<QueryResult, MariaDbError> {
     timeout(PATIENCE, connection.query(statement)).await.unwrap()
 }
 
-async fn done(connection: &mut Connection, statement: &str) -> Answer {
+async fn done(connection: &mut Connection, statement: &str) -> QueryResult {
     let answer = ask(connection, statement).await;
-    answer.unwrap_or_else(|trouble| panic!("{statement}: {trouble}"))
+    answer.unwrap_or_else(|failure| panic!("{statement}: {failure}"))
 }
 
 /// The number of the error that a statement ends with.
 async fn error(connection: &mut Connection, statement: &str) -> u16 {
     match ask(connection, statement).await {
-        Err(Trouble::Refused(error)) => error.number,
+        Err(MariaDbError::Refused(error)) => error.number,
         other => panic!("{statement}: {other:?}"),
     }
 }
@@ -116,7 +116,7 @@ async fn errors_are_as_the_table_has_them() {
     seen.extend(errors_of_a_cluster(&server).await);
     // That takes a transaction that is on its way to the others when they are lost.
     seen.insert(ERROR_DURING_COMMIT);
-    assert_eq!(seen, ERRORS.iter().map(|error| error.number).collect());
+    assert_eq!(seen, ERRORS.iter().map(|error| error.code).collect());
 }
 
 async fn errors_of_one(server: &Server) -> BTreeSet<u16> {
@@ -134,8 +134,8 @@ async fn errors_of_one(server: &Server) -> BTreeSet<u16> {
     let (write_y, write_x) = (write("y", 3), write("x", 3));
     let both = tokio::join!(ask(&mut one, &write_y), ask(&mut other, &write_x));
     let (loser, refused) = match both {
-        (Err(Trouble::Refused(error)), Ok(_)) => (&mut one, error),
-        (Ok(_), Err(Trouble::Refused(error))) => (&mut other, error),
+        (Err(MariaDbError::Refused(error)), Ok(_)) => (&mut one, error),
+        (Ok(_), Err(MariaDbError::Refused(error))) => (&mut other, error),
         both => panic!("{both:?}"),
     };
     seen.insert(refused.number);
@@ -290,13 +290,13 @@ async fn every_object_works() {
                 value: &value,
             };
             let done = client.perform(request).await;
-            let told = (done.outcome, done.observed.as_ref().unwrap_or(&done.value));
+            let reported = (done.outcome, done.observed.as_ref().unwrap_or(&done.value));
             let expected = match expected {
                 "" => value.clone(),
                 expected => Value::from_json(expected).unwrap(),
             };
             assert_eq!(
-                told,
+                reported,
                 (outcome, &expected),
                 "{isolation} {object} {f} {argument}: {done:?}"
             );

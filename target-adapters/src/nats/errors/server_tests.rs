@@ -7,11 +7,12 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::super::client::NatsClient;
-use super::super::connection::{Answer, Connection};
+use super::super::connection::{Connection, Reply};
 use super::super::{PROGRAM, make_stream};
-use super::{REFUSALS, Trouble, acknowledged, found};
+use super::{Ack, REFUSALS, parse_ack, parse_message};
+use crate::Request;
+use crate::client_skeleton::{Driver, OpError};
 use crate::tcp::tests::{PATIENCE, Process, free_address, node_at, program};
-use crate::{Client, Request};
 
 /// What comes up between servers of 2.11 and later only.
 const NOT_PROVOKED: &[u32] = &[10164, 10167];
@@ -48,12 +49,12 @@ async fn a_refused_condition_is_certain_once_something_else_follows() {
     let expecting = |sequence: u64| Some(("Nats-Expected-Last-Subject-Sequence", sequence.to_string()));
     for (text, expected) in [("1", expecting(0)), ("2", None)] {
         let answer = connection.ask(subject, expected, text.as_bytes()).await.unwrap();
-        assert_eq!(acknowledged(answer), Ok(()), "{text}");
+        assert_eq!(parse_ack(answer), Ok(Ack::Stored), "{text}");
     }
     let mut provoked = Vec::new();
     for sequence in [0, 1, 9] {
         let answer = connection.ask(subject, expecting(sequence), b"3").await.unwrap();
-        let Err(Trouble::Refused(why)) = acknowledged(answer) else {
+        let Ok(Ack::Refused(why)) = parse_ack(answer) else {
             panic!("the condition does not hold");
         };
         provoked.extend(
@@ -67,24 +68,25 @@ async fn a_refused_condition_is_certain_once_something_else_follows() {
     let table: Vec<u32> = REFUSALS.iter().map(|refusal| refusal.code).collect();
     assert_eq!([&provoked, NOT_PROVOKED].concat(), table);
 
-    let mut client = NatsClient::new(at, "client", PATIENCE);
+    let mut client = NatsClient::new(at, "client");
     let mut settled = async |sequence, text| {
         let deadline = Instant::now() + PATIENCE;
         client
-            .settle(subject, sequence, text, "refused".into(), deadline)
+            .resolve_refusal(subject, sequence, text, "refused".into(), deadline)
             .await
     };
-    assert_eq!(settled(1, "3").await, Trouble::NoEffect("refused".into()));
-    assert!(matches!(settled(1, "2").await, Trouble::Perhaps(why) if why.contains("has such a message")));
-    assert!(matches!(settled(2, "3").await, Trouble::Perhaps(why) if why.contains("nothing newer")));
+    assert_eq!(settled(1, "3").await, OpError::Unavailable("refused".into()));
+    assert!(matches!(settled(1, "2").await, OpError::Indefinite(why) if why.contains("has such a message")));
+    assert!(matches!(settled(2, "3").await, OpError::Indefinite(why) if why.contains("nothing newer")));
 
     let nobody = connection.ask("elsewhere.x", None, b"3").await.unwrap();
-    assert_eq!(nobody, Answer::NobodyThere);
+    assert_eq!(nobody, Reply::NoResponders);
     let question = json!({ "last_by_subj": "partita.none" }).to_string();
     let api = "$JS.API.STREAM.MSG.GET.partita";
     let none = connection.ask(api, None, question.as_bytes()).await.unwrap();
-    assert_eq!(found(none), Ok(None));
+    assert_eq!(parse_message(none), Ok(None));
 
+    let mut client = client.into_client(PATIENCE);
     let key = Value::from("k");
     for (f, value, outcome) in [
         ("cas", Value::pair(Value::Null, 1.into()), Outcome::Ok),

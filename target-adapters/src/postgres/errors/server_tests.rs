@@ -7,8 +7,8 @@ use std::time::Duration;
 use partita_history::{Outcome, Value};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::super::connection::{Connection, Trouble, USER};
-use super::super::operations::functions;
+use super::super::connection::{Connection, PostgresError, USER};
+
 use super::super::{PLAIN, executable};
 use super::refusal;
 use crate::tcp::tests::{PATIENCE, Process, free_address, listens, node_at};
@@ -89,7 +89,7 @@ impl Server {
 
     /// One operation of a new client.
     async fn perform(&self, f: &str, value: Value, patience: Duration) -> Completion {
-        assert!(functions("register").contains(&f));
+        assert!(PLAIN.functions("register").contains(&f));
         let options = ClientOptions {
             object: "register",
             reads: Reads::Linearizable,
@@ -117,7 +117,7 @@ async fn run(connection: &Connection, statements: &[&str]) {
 /// The code by which `COMMIT` is refused.
 async fn refused(connection: &Connection) -> String {
     let answer = timeout(PATIENCE, connection.run("COMMIT")).await.unwrap();
-    let Err(Trouble { code: Some(code), .. }) = answer else {
+    let Err(PostgresError { code: Some(code), .. }) = answer else {
         panic!("{answer:?}")
     };
     assert!(refusal(&code).is_some(), "{code}");

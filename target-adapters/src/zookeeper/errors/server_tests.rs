@@ -8,9 +8,9 @@ use tokio::time::{Instant, sleep};
 
 use super::super::executable::{self, JAR};
 use super::super::jute::Writer;
-use super::super::session::{Kind, Session};
+use super::super::session::{OpCode, Session};
 use super::super::{ZooKeeper, status};
-use super::{ERRORS, is_certain};
+use super::{ERRORS, is_definite};
 use crate::tcp::tests::{PATIENCE, Process, free_address, node_at, program as find};
 use crate::{Options, Start, Target};
 
@@ -114,44 +114,44 @@ async fn errors_are_as_the_table_has_them_on_an_unpacked_archive() {
 
     let mut seen = BTreeSet::new();
     for (expected, kind, request) in [
-        (0, Kind::Create, creation("/a", "1", ALL, 0)),
-        (-110, Kind::Create, creation("/a", "1", ALL, 0)),
-        (-103, Kind::SetData, setting("/a", "2", 7)),
-        (-101, Kind::SetData, setting("/b", "2", -1)),
-        (-8, Kind::Create, creation("b", "1", ALL, 0)),
-        (-6, Kind::Create, creation("/b", "1", ALL, WITH_TIME_TO_LIVE)),
-        (0, Kind::Create, creation("/short", "1", ALL, EPHEMERAL)),
-        (-108, Kind::Create, creation("/short/b", "1", ALL, 0)),
-        (0, Kind::Create, creation("/guarded", "1", READ_ONLY, 0)),
-        (-102, Kind::SetData, setting("/guarded", "2", -1)),
+        (0, OpCode::Create, creation("/a", "1", ALL, 0)),
+        (-110, OpCode::Create, creation("/a", "1", ALL, 0)),
+        (-103, OpCode::SetData, setting("/a", "2", 7)),
+        (-101, OpCode::SetData, setting("/b", "2", -1)),
+        (-8, OpCode::Create, creation("b", "1", ALL, 0)),
+        (-6, OpCode::Create, creation("/b", "1", ALL, WITH_TIME_TO_LIVE)),
+        (0, OpCode::Create, creation("/short", "1", ALL, EPHEMERAL)),
+        (-108, OpCode::Create, creation("/short/b", "1", ALL, 0)),
+        (0, OpCode::Create, creation("/guarded", "1", READ_ONLY, 0)),
+        (-102, OpCode::SetData, setting("/guarded", "2", -1)),
         (
             -114,
-            Kind::Create,
+            OpCode::Create,
             Writer::default().bytes(b"/b").bytes(b"1").int(0).int(0),
         ),
-        (0, Kind::Create, creation("/zookeeper/quota/a", "", ALL, 0)),
+        (0, OpCode::Create, creation("/zookeeper/quota/a", "", ALL, 0)),
         (
             0,
-            Kind::Create,
+            OpCode::Create,
             creation("/zookeeper/quota/a/zookeeper_limits", "byteHardLimit=3", ALL, 0),
         ),
         (
             0,
-            Kind::Create,
+            OpCode::Create,
             creation("/zookeeper/quota/a/zookeeper_stats", "count=1,bytes=1", ALL, 0),
         ),
-        (-125, Kind::SetData, setting("/a", "too much", -1)),
+        (-125, OpCode::SetData, setting("/a", "too much", -1)),
     ] {
         let answer = session.ask(kind, request).await.unwrap();
         assert_eq!(answer.error, expected);
         if expected != 0 {
-            assert!(is_certain(expected));
+            assert!(is_definite(expected));
             seen.insert(expected);
         }
     }
     // None of them had an effect.
     let kept = session
-        .ask(Kind::GetData, Writer::default().bytes(b"/a").flag(false))
+        .ask(OpCode::GetData, Writer::default().bytes(b"/a").flag(false))
         .await;
     assert!(kept.unwrap().record.starts_with(&[0, 0, 0, 1, b'1']));
     seen.extend(NOT_PROVOKED);

@@ -1,0 +1,202 @@
+//! The types of objects that clients operate on, each declared once.
+//!
+//! Workloads and targets name these constants. Definition files accept a table for each type in [`ALL`], and
+//! `partita check-target` runs its example. A new type is one entry at the end of this file.
+
+/// A type of object, such as a register or a queue.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct ObjectType {
+    /// Its name in workloads, targets and definition files.
+    pub name: &'static str,
+    /// The names of its functions.
+    pub functions: &'static [&'static str],
+    /// What a read returns.
+    pub contents: Contents,
+    /// Operations on a new object, to be run in this order.
+    pub example: &'static [Step],
+    /// In the order of `functions`.
+    signatures: &'static [Signature],
+}
+
+/// The shape of what a read of an object returns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Contents {
+    /// One item; null if there is none.
+    Item,
+    /// A list of items.
+    Items,
+    /// A number that starts at 0.
+    Count,
+    /// A balance for each account.
+    Balances,
+}
+
+/// A function, its argument as JSON, and its result as JSON. The result is empty if any will do, and `None` if the
+/// operation must fail.
+pub type Step = (&'static str, &'static str, Option<&'static str>);
+
+/// What a function takes, changes and returns. It is the same in every type that has a function of that name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Signature {
+    /// It never changes the object.
+    pub is_read_only: bool,
+    /// The history needs its result.
+    pub has_result: bool,
+    /// Its result shows what clients wrote.
+    pub returns_written: bool,
+    /// Its argument is one item to store or to look for.
+    pub takes_item: bool,
+}
+
+const UPDATE: Signature = Signature {
+    is_read_only: false,
+    has_result: false,
+    returns_written: false,
+    takes_item: false,
+};
+const STORE: Signature = Signature {
+    takes_item: true,
+    ..UPDATE
+};
+const ALLOCATE: Signature = Signature {
+    has_result: true,
+    ..UPDATE
+};
+const EXCHANGE: Signature = Signature {
+    returns_written: true,
+    ..ALLOCATE
+};
+const QUERY: Signature = Signature {
+    is_read_only: true,
+    ..EXCHANGE
+};
+
+/// The type with this name.
+pub fn find(name: &str) -> Option<&'static ObjectType> {
+    ALL.iter().find(|object| object.name == name)
+}
+
+/// The signature of the function with this name. An unknown function counts as an update without a result.
+pub fn signature(f: &str) -> Signature {
+    let mut all = ALL
+        .iter()
+        .flat_map(|object| object.functions.iter().zip(object.signatures));
+    all.find(|(name, _)| **name == f)
+        .map_or(UPDATE, |(_, signature)| *signature)
+}
+
+macro_rules! object_types {
+    ($($(#[$doc:meta])* $constant:ident = $name:literal of $contents:ident {
+        $($f:literal: $signature:expr),*;
+        $($step:expr),*
+    })*) => {
+        $($(#[$doc])* pub const $constant: ObjectType = ObjectType {
+            name: $name,
+            functions: &[$($f),*],
+            contents: Contents::$contents,
+            example: &[$($step),*],
+            signatures: &[$($signature),*],
+        };)*
+
+        /// All types of objects.
+        pub const ALL: &[ObjectType] = &[$($constant),*];
+    };
+}
+
+const ANY: Option<&str> = Some("");
+
+object_types! {
+    /// A value that can be read, overwritten, and compared and set.
+    REGISTER = "register" of Item {
+        "read": QUERY, "write": STORE, "cas": UPDATE;
+        ("read", "null", Some("null")), ("write", "1", ANY), ("read", "null", Some("1")),
+        ("cas", "[1,2]", ANY), ("cas", "[1,3]", None)
+    }
+    /// A register that keeps the first value proposed.
+    WRITE_ONCE_REGISTER = "write-once-register" of Item {
+        "propose": Signature { takes_item: true, ..EXCHANGE }, "read": QUERY;
+        ("read", "null", Some("null")), ("propose", "1", Some("1")), ("read", "null", Some("1"))
+    }
+    /// A list that only grows at its end.
+    LIST = "list" of Items {
+        "append": STORE, "read": QUERY;
+        ("read", "null", Some("[]")), ("append", "1", ANY), ("read", "null", Some("[1]"))
+    }
+    /// A set.
+    SET = "set" of Items {
+        "add": STORE, "remove": STORE, "contains": Signature { takes_item: true, ..QUERY }, "read": QUERY;
+        ("add", "1", ANY), ("read", "null", Some("[1]")), ("remove", "1", ANY)
+    }
+    /// A counter.
+    COUNTER = "counter" of Count {
+        "add": STORE, "read": QUERY;
+        ("read", "null", Some("0")), ("add", "2", ANY), ("read", "null", Some("2"))
+    }
+    /// A first-in, first-out queue.
+    QUEUE = "queue" of Item {
+        "enqueue": STORE, "dequeue": EXCHANGE, "peek": QUERY;
+        ("enqueue", "1", ANY), ("dequeue", "null", Some("1")), ("dequeue", "null", Some("null"))
+    }
+    /// A lock with fencing tokens. It has no example, because a release needs the token of its acquisition.
+    LOCK = "lock" of Item {
+        "acquire": ALLOCATE, "release": UPDATE;
+    }
+    /// Registers that are read and written in transactions.
+    MULTI_REGISTER = "multi-register" of Item {
+        "txn": EXCHANGE;
+        ("txn", r#"[["w","x",1]]"#, Some(r#"[["w","x",1]]"#)),
+        ("txn", r#"[["r","x",null]]"#, Some(r#"[["r","x",1]]"#))
+    }
+    /// Lists that are read and appended to in transactions.
+    MULTI_LIST = "multi-list" of Items {
+        "txn": EXCHANGE;
+        ("txn", r#"[["append","l",1]]"#, Some(r#"[["append","l",1]]"#)),
+        ("txn", r#"[["r","l",null]]"#, Some(r#"[["r","l",[1]]]"#))
+    }
+    /// Bank accounts.
+    ACCOUNTS = "accounts" of Balances {
+        "transfer": UPDATE, "read": QUERY;
+        ("read", "null", ANY)
+    }
+    /// A source of unique ids.
+    IDS = "ids" of Item {
+        "generate": ALLOCATE;
+        ("generate", "null", ANY)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Value;
+
+    #[test]
+    fn a_name_means_one_thing_and_examples_call_declared_functions() {
+        for object in ALL {
+            assert_eq!(ALL.iter().filter(|other| other.name == object.name).count(), 1);
+            for (f, declared) in object.functions.iter().zip(object.signatures) {
+                assert_eq!(signature(f), *declared, "{} {f}", object.name);
+            }
+            for (f, argument, _) in object.example {
+                assert!(object.functions.contains(f), "{} {f}", object.name);
+                assert!(Value::from_json(argument).is_ok(), "{argument}");
+            }
+        }
+    }
+
+    /// Clients retry these at other nodes, and record their errors as `fail`.
+    #[test]
+    fn only_reads_are_read_only() {
+        let functions = ALL
+            .iter()
+            .flat_map(|object| object.functions)
+            .chain(&["unheard-of"]);
+        let mut read_only: Vec<_> = functions.copied().filter(|f| signature(f).is_read_only).collect();
+        read_only.sort_unstable();
+        read_only.dedup();
+        assert_eq!(read_only, ["contains", "peek", "read"]);
+    }
+}
