@@ -66,6 +66,7 @@
 //! | re-check the proof of a pass | [`verify`], which shares no code with the search |
 //! | find mistakes in the test itself | [`lint()`] |
 //! | measure how far a history is from linearizable | [`severity`] |
+//! | count the faults and outages of a test run, and find whether a pass is weak | [`run`] |
 //! | specify your own object | [`model::Specification`] and `examples/own_model.rs` |
 //! | check your own property of a whole history | [`HistoryChecker`] |
 //!
@@ -84,7 +85,7 @@
 //! | `engine` | runs the cheapest algorithm for each key, in parallel |
 //! | `minimise`, `severity`, `explain`, `lints` | what is said about a violation, and about the test |
 //! | `registry` | pairs each model with its algorithms and explanations |
-//! | `checking`, `online`, `interpret`, `assertion` | the entry points |
+//! | `checking`, `online`, `interpret`, `assertion`, `run` | the entry points |
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
@@ -113,6 +114,7 @@ mod monitor;
 pub mod online;
 mod prose;
 mod registry;
+pub mod run;
 mod search;
 pub mod severity;
 mod specification;

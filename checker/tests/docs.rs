@@ -10,7 +10,9 @@ use partita_checker::{Model, Options, Verdict, assert_linearizable, check};
 fn the_histories_in_the_docs_are_valid() {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");
     let pages = ["checking.md", "histories.md", "transactions.md"];
-    let page = pages.map(|name| std::fs::read_to_string(docs.join(name)).unwrap()).concat();
+    let page = pages
+        .map(|name| std::fs::read_to_string(docs.join(name)).unwrap())
+        .concat();
     let blocks = page.split("\n```").skip(1).step_by(2);
     let histories = blocks.filter_map(|block| block.strip_prefix("json\n").or(block.strip_prefix("csv\n")));
     let mut judged = 0;

@@ -1,11 +1,11 @@
 //! What can be measured of a run, for whoever compares it with another.
 
+use partita_checker::run::all_and_write_outages;
+
 use std::path::Path;
 
 use crate::load::{LoadError, Run, load};
-use crate::outages::{Outages, outages};
 use crate::roles::roles;
-use crate::write_ops::Writes;
 
 /// How well a cluster was led, in numbers.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -29,15 +29,11 @@ pub struct Availability {
 
 /// How well the cluster of a run served and was led until a time, in nanoseconds.
 pub fn availability(run: &Run, until_ns: u64) -> Availability {
-    let writes = Writes::of(&run.summary.checks, &run.history);
-    let longest = |served: Outages| served.longest_ns;
+    let (all, writes) = all_and_write_outages(&run.summary.checks, &run.history, until_ns, u64::MAX);
     let led = crate::leadership::leadership(run, &roles(run), until_ns);
     Availability {
-        longest_without_success_ns: longest(outages(run.history.operations(), until_ns, u64::MAX)),
-        longest_without_write_ns: writes.map(|writes| {
-            let operations = run.history.operations().filter(|operation| writes.has(operation));
-            longest(outages(operations, until_ns, u64::MAX))
-        }),
+        longest_without_success_ns: all.longest_ns,
+        longest_without_write_ns: writes.map(|writes| writes.longest_ns),
         leadership: led.map(|led| Leadership {
             changes: led.changes.len(),
             longest_without_ns: led.longest_ns(),

@@ -1,4 +1,4 @@
-//! Whether faults that hit the leader ever made another node lead. If not, a pass says nothing of failovers, which is where
+//! Notes when faults hit the leader and no other node ever took over. A pass then says nothing about failovers, which is where
 //! replicated systems lose data.
 
 use partita_checker::Verdict;
@@ -8,8 +8,8 @@ use crate::leadership::{End, Gap, leadership};
 use crate::load::Run;
 use crate::roles::roles;
 
-/// A note for beside the verdict, if faults took the leader away and no other node ever led. None of a run that found a
-/// violation or broke: that has more urgent things to tell.
+/// A note to show beside the verdict, if faults took the leader away and no other node ever led. Returns `None` for a run
+/// that found a violation or failed, which has more urgent news.
 pub fn no_failover(run: &Run) -> Option<String> {
     if matches!(run.verdict(), Verdict::Invalid | Verdict::HarnessFailure) || run.summary.nodes.len() < 2 {
         return None;

@@ -7,7 +7,7 @@ use partita_checker::Verdict;
 use partita_history::{History, Outcome};
 
 use crate::events;
-use crate::run::{Rate, Summary, count_faults};
+use crate::run::{Rate, Summary};
 
 /// The summary of a run without a `verdict.json`: counts from the history, and a verdict of unknown.
 pub(crate) fn summary(directory: &Path, history: &History) -> Summary {
@@ -27,7 +27,7 @@ pub(crate) fn summary(directory: &Path, history: &History) -> Summary {
         ..Summary::default()
     };
     count_operations(history, &mut summary);
-    summary.faults = count_faults(&history.faults);
+    summary.faults = partita_checker::run::count_faults(&history.faults);
     summary
 }
 

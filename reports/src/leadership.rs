@@ -14,6 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
+use partita_checker::run::Writes;
 use partita_history::{FaultEvent, FaultPhase, Operation, Outcome};
 
 use crate::events::{began, injected};
@@ -21,7 +22,6 @@ use crate::evidence::{self, Alone};
 use crate::load::Run;
 use crate::roles::{RoleSamples, is_pause, leads};
 use crate::run::Metric;
-use crate::write_ops::Writes;
 
 /// Why a leadership ended.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultP
 
 use crate::events::{injected, phase_of};
 use crate::log_timestamps;
-use crate::run::{Metric, Summary};
+use crate::run::Summary;
 
 /// The name of the fact that says which wall-clock time the run's clock calls 0. [`Summary::time_zero_us`] says the same
 /// as a number.
@@ -61,22 +61,4 @@ fn effect(faults: &[FaultEvent], fault: &FaultEvent) -> Option<FaultEffect> {
         }
         _ => None,
     }
-}
-
-/// `... now role="leader" term=2 leader=n4 ...`, as our own servers logged a change of their role.
-pub(crate) fn role(line: &str) -> Option<Metric> {
-    let (before, role) = line.split_once("role=\"")?;
-    if !before.ends_with("now ") {
-        return None;
-    }
-    let (role, rest) = role.split_once('"')?;
-    let mut words = rest.split_whitespace();
-    let digits = words.next()?.strip_prefix("term=")?;
-    let leader = words.next().and_then(|word| word.strip_prefix("leader="));
-    Some(Metric {
-        role: Some(role.to_owned()),
-        term: digits.parse().ok(),
-        leader: leader.filter(|leader| *leader != "nobody").map(str::to_owned),
-        ..Metric::default()
-    })
 }

@@ -13,7 +13,6 @@ use crate::from_history;
 use crate::legacy;
 use crate::run::{Metric, Summary};
 use crate::sequence::Diagram;
-use crate::tested::tested;
 
 /// How many lines of the end of a node's log are kept.
 const LOG_LINES_MAX: usize = 50_000;
@@ -161,7 +160,10 @@ fn read_rest(
     let plan = read_text(&at("plan.toml"))?;
     if summary.tested.is_none() {
         // That of an older build, or of a run that was killed.
-        summary.tested = tested(&summary, &history);
+        summary.tested = summary
+            .effort()
+            .strength(&summary.checks, &history)
+            .map(Into::into);
     }
     let messages = read_messages(&at("messages.json"))?;
     check_references(&summary, &history, &mut notes);

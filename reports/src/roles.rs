@@ -3,13 +3,14 @@
 
 use std::collections::BTreeSet;
 
+use partita_checker::run::RoleChange;
+pub(crate) use partita_checker::run::is_leader as leads;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
-use serde::Deserialize;
 
 use crate::events::{began, phase_of};
 use crate::load::Run;
+use crate::log_timestamps;
 use crate::run::Metric;
-use crate::{legacy, log_timestamps};
 
 /// How long an answer may be on its way, in nanoseconds: about until the next question.
 const ANSWER_NS_MAX: u64 = 200_000_000;
@@ -109,69 +110,16 @@ fn bent(run: &Run) -> BTreeSet<&str> {
         .collect()
 }
 
-/// Whether this is what a node calls itself that leads.
-pub(crate) fn leads(role: &str) -> bool {
-    matches!(role, "leader" | "primary" | "leading")
-}
-
-/// The term that a node leads, if this line of its log says so.
-pub fn elected(line: &str) -> Option<u64> {
-    let said = role(line)?;
-    said.role.is_some_and(|role| leads(&role)).then_some(said.term)?
-}
-
-/// What a line of a log says of the node's role.
-fn role(line: &str) -> Option<Metric> {
-    structured(line)
-        .or_else(|| etcd(line))
-        .or_else(|| legacy::role(line))
-}
-
-/// The same, and when.
+/// The change of role that a line of a log reports, on the run's clock.
 fn change(line: &str, zero_us: i64) -> Option<Metric> {
-    let said = role(line)?;
+    let change = RoleChange::parse(line)?;
     let at_us = log_timestamps::stamp(line)?.at_us.checked_sub(zero_us)?;
     Some(Metric {
         time: u64::try_from(at_us).ok()?.checked_mul(1_000)?,
         up: true,
-        ..said
-    })
-}
-
-/// `... {"role":"leader","term":2,"leader":"n4"}`, as our own servers log it. Any other may, too.
-fn structured(line: &str) -> Option<Metric> {
-    #[derive(Deserialize)]
-    struct Record {
-        role: String,
-        term: u64,
-        leader: Option<String>,
-    }
-    // Most lines need not be parsed.
-    let record = line.contains("\"role\":").then(|| line.find('{'))??;
-    let Record { role, term, leader } = serde_json::from_str(&line[record..]).ok()?;
-    Some(Metric {
-        role: Some(role),
-        term: Some(term),
-        leader,
-        ..Metric::default()
-    })
-}
-
-/// `... 8e9e05c52164694d became leader at term 2"...`, as etcd's Raft library logs it of the node itself.
-fn etcd(line: &str) -> Option<Metric> {
-    let (_, role) = line.split_once(" became ")?;
-    let (role, term) = role.split_once(" at term ")?;
-    let role = match role {
-        "pre-candidate" => "candidate",
-        "leader" | "follower" | "candidate" => role,
-        _ => return None,
-    };
-    let digits = term
-        .find(|char: char| !char.is_ascii_digit())
-        .unwrap_or(term.len());
-    Some(Metric {
-        role: Some(role.to_owned()),
-        term: term[..digits].parse().ok(),
+        role: Some(change.role),
+        term: change.term,
+        leader: change.leader,
         ..Metric::default()
     })
 }

@@ -16,9 +16,12 @@
 
 use std::collections::BTreeMap;
 
+use partita_checker::run::FaultTally;
 use partita_checker::{Analysis, Verdict};
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 use serde::{Deserialize, Serialize};
+
+#[expect(deprecated, reason = "its released path")]
+pub use crate::deprecated::count_faults;
 
 /// The version of every JSON form: `verdict.json`, `run --json`, `check --json`. It grows when a member changes its
 /// meaning or goes away; members may be added at any time.
@@ -136,7 +139,7 @@ impl Summary {
     pub fn weakness(&self) -> Option<String> {
         let tested = self.tested.as_ref().filter(|tested| tested.weakly)?;
         (self.verdict == Verdict::Valid).then(|| {
-            let remedy = crate::tested::remedy(self, tested);
+            let remedy = crate::weak_pass::remedy(self, tested);
             format!("{}. To test more, {remedy}", tested.why.join(", "))
         })
     }
@@ -195,38 +198,30 @@ pub struct Coverage {
     pub healed: u64,
 }
 
-/// Counts faults by name, from their events.
-pub fn count_faults(events: &[FaultEvent]) -> BTreeMap<String, FaultCount> {
-    let mut counts: BTreeMap<String, FaultCount> = BTreeMap::new();
-    for event in events {
-        let (count, value) = (counts.entry(event.f.clone()).or_default(), &event.value);
-        let took = value.outcome == Some(FaultOutcome::Took);
-        let column = match value.phase {
-            FaultPhase::Planned => &mut count.planned,
-            FaultPhase::Injected if took => &mut count.took,
-            FaultPhase::Injected if value.outcome == Some(FaultOutcome::Skipped) => &mut count.skipped,
-            FaultPhase::Injected => &mut count.uncertain,
-            FaultPhase::Healed if took => &mut count.healed,
-            FaultPhase::Healed => continue,
+impl From<FaultTally> for FaultCount {
+    fn from(tally: FaultTally) -> FaultCount {
+        let mut count = FaultCount {
+            planned: tally.planned,
+            took: tally.all.confirmed,
+            skipped: tally.skipped,
+            uncertain: tally.all.uncertain,
+            healed: tally.all.healed,
+            ..FaultCount::default()
         };
-        *column += 1;
-        if value.phase == FaultPhase::Planned {
-            continue;
+        for (role, effects) in tally.by_role {
+            let (took, uncertain, healed) = (effects.confirmed, effects.uncertain, effects.healed);
+            count.roles.extend((took > 0).then(|| (role.clone(), took)));
+            count.coverage.insert(
+                role,
+                Coverage {
+                    took,
+                    uncertain,
+                    healed,
+                },
+            );
         }
-        for node in &value.nodes {
-            let role = value.roles.get(node).map_or("unknown", String::as_str);
-            let cell = count.coverage.entry(role.to_owned()).or_default();
-            match (value.phase, took) {
-                (FaultPhase::Healed, _) => cell.healed += 1,
-                (_, true) => {
-                    cell.took += 1;
-                    *count.roles.entry(role.to_owned()).or_default() += 1;
-                }
-                (_, false) => cell.uncertain += 1,
-            }
-        }
+        count
     }
-    counts
 }
 
 /// One line of `metrics.jsonl`: what a node said of itself at a moment.
@@ -258,7 +253,7 @@ pub struct Metric {
 
 #[cfg(test)]
 mod tests {
-    use partita_history::FaultValue;
+    use partita_history::{FaultEvent, FaultOutcome, FaultPhase, FaultValue};
 
     use super::*;
 
@@ -293,7 +288,7 @@ mod tests {
         };
         use FaultOutcome::{Skipped, Took, Uncertain};
         use FaultPhase::{Healed, Injected, Planned};
-        let counts = count_faults(&[
+        let counts = partita_checker::run::count_faults::<FaultCount>(&[
             event(Planned, None, &[]),
             event(Injected, Some(Took), &["n1", "n2"]),
             event(Healed, Some(Took), &["n1", "n2"]),

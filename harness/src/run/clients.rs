@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
+use partita_checker::run::is_answer;
 use partita_history::{Outcome, Value};
 use partita_targets::{Client, ClientOptions, ClusterTarget, Node, Request};
 use tokio::sync::watch;
@@ -13,7 +14,6 @@ use tokio::task::JoinSet;
 
 use super::lock;
 use super::operations::Operations;
-use super::outages::is_answer;
 
 /// Creates clients of one cluster.
 pub(super) struct ClientFactory {

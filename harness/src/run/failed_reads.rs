@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use partita_checker::run::is_answer;
 use partita_history::{EventType, History, OpEvent, Operation, Outcome, Value};
-
-use super::outages::is_answer_event;
 
 /// How many keys are named.
 const KEYS_MAX: usize = 3;
@@ -38,7 +37,8 @@ impl FailedReads {
                 let failures = self.keys.entry(event.key.clone()).or_default();
                 failures.functions.insert(event.f.clone());
                 failures.nodes.extend(event.node.clone());
-                let error = match is_answer_event(event) {
+                let (observed, error) = (event.observed.is_some(), event.error.is_some());
+                let error = match event.kind == EventType::Fail && is_answer(Outcome::Fail, observed, error) {
                     true => format!("`{}` was refused", event.f),
                     false => event.error.clone().unwrap_or_else(|| "no answer".into()),
                 };

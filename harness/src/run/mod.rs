@@ -4,7 +4,7 @@
 //! |---|---|
 //! | before anything starts | [`context`], [`programs`], [`directory`] |
 //! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`operator`]: starts and reconfigures nodes |
-//! | clients work under faults | [`load`], [`clients`], [`operations`], [`recorder`]; [`pacing`] and [`outages`]: when faults come |
+//! | clients work under faults | [`load`], [`clients`], [`operations`], [`recorder`]; [`pacing`]: when faults come |
 //! | meanwhile | [`online_checker`], [`node_status`], [`timings`]; all that is seen goes into [`observations`] |
 //! | the cluster recovers | [`recovery`], [`failed_reads`], [`teardown`] |
 //! | the verdict | [`offline_checker`] and [`checks`], joined by [`crate::verdict`] |
@@ -29,7 +29,6 @@ mod offline_checker;
 mod online_checker;
 mod operations;
 mod operator;
-mod outages;
 mod pacing;
 pub(crate) mod phases;
 pub(crate) mod programs;

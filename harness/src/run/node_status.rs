@@ -19,7 +19,7 @@ use super::checks::leaders::Leaders;
 use super::checks::replicas::AppliedBlocks;
 use super::lock;
 use super::recorder::Recorder;
-use crate::verdict::CheckResult;
+use crate::verdict::CheckOutcome;
 
 /// How often nodes are asked: several times within an election timeout.
 const PERIOD: Duration = Duration::from_millis(200);
@@ -107,7 +107,7 @@ impl StatusPoller {
     pub(super) fn check_leaders(
         &self,
         log: impl Fn(usize) -> Option<PathBuf>,
-    ) -> anyhow::Result<Option<CheckResult>> {
+    ) -> anyhow::Result<Option<CheckOutcome>> {
         let leaders = &mut lock(&self.seen).leaders;
         let mut applies = self.unique_leader_by_status;
         for (at, node) in self.cluster.iter().enumerate() {
@@ -493,7 +493,7 @@ mod tests {
                 }
             }
             match poller.check_leaders(|_| None).unwrap() {
-                Some(CheckResult::Invalid(why)) => Some(why),
+                Some(CheckOutcome::Invalid(why)) => Some(why),
                 _ => None,
             }
         };

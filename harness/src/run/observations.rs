@@ -6,7 +6,7 @@ use partita_targets::Remark;
 
 use super::failed_reads::FailedReads;
 use crate::progress::Counts;
-use crate::verdict::{CheckResult, EndReason};
+use crate::verdict::{CheckOutcome, EndReason};
 
 /// The phases fill this in, and the [checks](super::checks) read it.
 #[derive(Debug, Default)]
@@ -33,9 +33,9 @@ pub(super) struct Observations {
     /// What was still unread when the final reads were given up, because the run was invalid anyway.
     pub(super) given_up: Option<String>,
     /// The results of the checks that need the running nodes, where they apply.
-    pub(super) replicas: Option<CheckResult>,
-    pub(super) invariants: Option<CheckResult>,
-    pub(super) leaders: Option<CheckResult>,
+    pub(super) replicas: Option<CheckOutcome>,
+    pub(super) invariants: Option<CheckOutcome>,
+    pub(super) leaders: Option<CheckOutcome>,
     /// For the report only: the verdict does not depend on these.
     pub(super) facts: BTreeMap<String, String>,
 }

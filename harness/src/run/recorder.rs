@@ -6,10 +6,10 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use partita_checker::run::OutageTracker;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 
 use super::lock;
-use super::outages::OutageTracker;
 use crate::progress::Counts;
 
 /// Records events, and counts them.

@@ -126,7 +126,7 @@ impl From<String> for CheckKind {
 
 /// The result of one check of a run, with its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum CheckResult {
+pub(crate) enum CheckOutcome {
     Valid(String),
     Invalid(String),
     /// The check could not be made, so the run can't pass.
@@ -147,12 +147,12 @@ pub(crate) struct Findings {
 }
 
 impl Findings {
-    pub(crate) fn add(&mut self, kind: CheckKind, result: CheckResult) {
+    pub(crate) fn add(&mut self, kind: CheckKind, result: CheckOutcome) {
         let (verdict, reason) = match result {
-            CheckResult::Valid(reason) => (Verdict::Valid, reason),
-            CheckResult::Invalid(reason) => (Verdict::Invalid, reason),
-            CheckResult::Undecided(reason) => (Verdict::NotExercised, reason),
-            CheckResult::Missing(work) => return self.not_exercised.extend(work),
+            CheckOutcome::Valid(reason) => (Verdict::Valid, reason),
+            CheckOutcome::Invalid(reason) => (Verdict::Invalid, reason),
+            CheckOutcome::Undecided(reason) => (Verdict::NotExercised, reason),
+            CheckOutcome::Missing(work) => return self.not_exercised.extend(work),
         };
         self.checks.push(Analysis {
             checker: kind.name().to_owned(),

@@ -10,11 +10,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::Verdict;
+use partita_checker::run::count_faults;
 use partita_history::{History, Outcome, counted};
 use partita_reports::Run;
-use partita_reports::run::{Outcomes, Rate, Summary, count_faults};
+use partita_reports::run::{Outcomes, Rate, Summary, Tested};
 
-pub(crate) use self::kinds::{CheckKind, CheckResult, EndReason, Findings};
+pub(crate) use self::kinds::{CheckKind, CheckOutcome, EndReason, Findings};
 use crate::files;
 
 /// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.
@@ -54,7 +55,10 @@ pub(crate) fn decide(summary: &mut Summary, history: &History, findings: Finding
         let ended_ms = operation.completed.map_or(0, |end| end.time / 1_000_000);
         summary.duration_ms = summary.duration_ms.max(ended_ms);
     }
-    summary.tested = partita_reports::tested(summary, history);
+    summary.tested = summary
+        .effort()
+        .strength(&summary.checks, history)
+        .map(Tested::from);
     let exercised = match summary.not_exercised.is_empty() {
         true => Verdict::Valid,
         false => Verdict::NotExercised,
@@ -177,7 +181,7 @@ mod tests {
     fn a_history_and_its_findings_become_a_verdict_and_a_report_without_a_cluster() {
         let lines = "{\"time\":0,\"process\":1,\"type\":\"invoke\",\"f\":\"write\",\"value\":1}\n\
                      {\"time\":7000000,\"process\":1,\"type\":\"ok\",\"f\":\"write\",\"value\":1}\n";
-        let concluded = |results: &[(CheckKind, CheckResult)]| {
+        let concluded = |results: &[(CheckKind, CheckOutcome)]| {
             let directory = tempfile::tempdir().unwrap();
             std::fs::write(directory.path().join("history.jsonl"), lines).unwrap();
             let mut findings = Findings {
@@ -195,14 +199,17 @@ mod tests {
             (summary.exit_code, summary.checks.len(), summary.reason)
         };
         let results = [
-            (CheckKind::Processes, CheckResult::Valid("none exited".into())),
-            (CheckKind::Exercised, CheckResult::Missing(vec!["no kill".into()])),
+            (CheckKind::Processes, CheckOutcome::Valid("none exited".into())),
+            (
+                CheckKind::Exercised,
+                CheckOutcome::Missing(vec!["no kill".into()]),
+            ),
             (
                 CheckKind::Recovery,
-                CheckResult::Undecided("not waited for".into()),
+                CheckOutcome::Undecided("not waited for".into()),
             ),
-            (CheckKind::Answers, CheckResult::Undecided("no result".into())),
-            (CheckKind::Leaders, CheckResult::Invalid("two".into())),
+            (CheckKind::Answers, CheckOutcome::Undecided("no result".into())),
+            (CheckKind::Leaders, CheckOutcome::Invalid("two".into())),
         ];
         let expected = [
             (

@@ -240,7 +240,7 @@ const FLOORS: &[(&str, &[&str])] = &[
             "engine",
             "minimise severity explain lints",
             "registry",
-            "checking online interpret assertion",
+            "checking online interpret assertion run",
             "deprecated fuzzing",
         ],
     ),

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use partita_history::{History, Operation, Outcome};
+use partita_checker::run::{OUTAGE_NS_MIN, Outages, all_and_write_outages};
+use partita_history::{History, Outcome};
 use serde::Serialize;
 
 use super::latency::quantile_ms;
@@ -10,11 +11,8 @@ use super::leaders::{self, Leaders};
 use super::seconds;
 use crate::display;
 use crate::load::Run;
-use crate::outages::{Outages, outages};
 use crate::roles::RoleSamples;
 use crate::run::Metric;
-use crate::tested::STRETCH_NS_MIN;
-use crate::write_ops::Writes;
 
 /// How many stretches of each kind are listed.
 const STRETCHES_MAX: usize = 200;
@@ -120,17 +118,11 @@ fn latencies(history: &History) -> Vec<Latencies> {
 }
 
 fn unavailable(run: &Run) -> Unavailable {
-    let served = |operations: &mut dyn Iterator<Item = Operation<'_>>| {
-        stretches(&outages(operations, u64::MAX, STRETCH_NS_MIN))
-    };
-    let writes = Writes::of(&run.summary.checks, &run.history);
+    let (all, writes) = all_and_write_outages(&run.summary.checks, &run.history, u64::MAX, OUTAGE_NS_MIN);
     Unavailable {
-        from_s: seconds(STRETCH_NS_MIN),
-        all: served(&mut run.history.operations()),
-        writes: writes.map(|writes| {
-            let mut operations = run.history.operations().filter(|operation| writes.has(operation));
-            served(&mut operations)
-        }),
+        from_s: seconds(OUTAGE_NS_MIN),
+        all: stretches(&all),
+        writes: writes.as_ref().map(stretches),
     }
 }
 

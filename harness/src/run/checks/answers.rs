@@ -10,9 +10,9 @@ use partita_history::{History, Operation, Outcome, Value, counted};
 use partita_targets::Completion;
 
 use super::Evidence;
-use crate::verdict::{CheckKind, CheckResult};
+use crate::verdict::{CheckKind, CheckOutcome};
 
-pub(super) fn check(run: &Evidence<'_>) -> Option<CheckResult> {
+pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
     if run
         .earlier
         .iter()
@@ -23,7 +23,7 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckResult> {
     let mut reads = without_result(run.history);
     let (f, first) = reads.next()?;
     let count = 1 + reads.filter(|(other, _)| *other == f).count();
-    Some(CheckResult::Undecided(format!(
+    Some(CheckOutcome::Undecided(format!(
         "the definition is at fault, or its client: no result was found in {} to `{f}`. The first was `{first}`. Say where \
          the result stands (`value`, `observed`), or that such an answer means that there is nothing (`null`) or is an \
          error (`info`); `partita check-target` shows what is sent and answered",

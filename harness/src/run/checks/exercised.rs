@@ -6,7 +6,7 @@ use partita_generator::faults::PlannedFault;
 use partita_history::{FaultOutcome, FaultPhase};
 
 use super::Evidence;
-use crate::verdict::{CheckResult, EndReason};
+use crate::verdict::{CheckOutcome, EndReason};
 
 pub(super) fn check(
     &Evidence {
@@ -15,7 +15,7 @@ pub(super) fn check(
         observed,
         ..
     }: &Evidence<'_>,
-) -> Option<CheckResult> {
+) -> Option<CheckOutcome> {
     let mut missing = Vec::new();
     if observed.ended == EndReason::Interrupted {
         // This comes first, because it may be why anything else is missing.
@@ -57,5 +57,5 @@ pub(super) fn check(
         }
     }
     missing.extend(plan.no_time());
-    Some(CheckResult::Missing(missing))
+    Some(CheckOutcome::Missing(missing))
 }

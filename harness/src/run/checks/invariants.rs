@@ -17,7 +17,7 @@ use partita_simulator::Violation;
 use tokio::sync::watch;
 
 use crate::plan::Plan;
-use crate::verdict::CheckResult;
+use crate::verdict::CheckOutcome;
 
 /// The steps, in the run directory. Like all that is of use only while a run goes on, its name begins with a dot.
 const FILE: &str = ".steps";
@@ -31,7 +31,7 @@ pub(crate) struct InvariantChecker {
     is_broken: watch::Receiver<bool>,
     /// Dropped when no more steps come.
     running: mpsc::Sender<()>,
-    thread: JoinHandle<anyhow::Result<CheckResult>>,
+    thread: JoinHandle<anyhow::Result<CheckOutcome>>,
 }
 
 impl InvariantChecker {
@@ -50,7 +50,7 @@ impl InvariantChecker {
         let (alarm, is_broken) = watch::channel(false);
         let work = move || {
             let result = check(protocol, steps, &ended)?;
-            alarm.send_replace(matches!(result, CheckResult::Invalid(_)));
+            alarm.send_replace(matches!(result, CheckOutcome::Invalid(_)));
             Ok(result)
         };
         let thread = thread::Builder::new().name("invariants".into()).spawn(work);
@@ -74,7 +74,7 @@ impl InvariantChecker {
     ///
     /// # Errors
     /// When the steps can't be read or repeated.
-    pub(crate) async fn finish(self) -> anyhow::Result<CheckResult> {
+    pub(crate) async fn finish(self) -> anyhow::Result<CheckOutcome> {
         drop(self.running);
         fs::remove_file(&self.file).with_context(|| format!("can't remove {}", self.file.display()))?;
         let joined = tokio::task::spawn_blocking(|| self.thread.join()).await?;
@@ -83,7 +83,7 @@ impl InvariantChecker {
     }
 }
 
-fn check(protocol: ProtocolKind, steps: File, ended: &mpsc::Receiver<()>) -> anyhow::Result<CheckResult> {
+fn check(protocol: ProtocolKind, steps: File, ended: &mpsc::Receiver<()>) -> anyhow::Result<CheckOutcome> {
     let mut steps = Reader::new(BufReader::new(steps));
     let mut cluster = partita_simulator::repeat(protocol);
     loop {
@@ -91,13 +91,13 @@ fn check(protocol: ProtocolKind, steps: File, ended: &mpsc::Receiver<()>) -> any
         while let Some(bytes) = steps.read()? {
             if let Some(Violation { property, what, .. }) = cluster.take(&bytes)? {
                 let why = format!("the invariant `{property}` is broken: {what}");
-                return Ok(CheckResult::Invalid(why));
+                return Ok(CheckOutcome::Invalid(why));
             }
         }
         if is_whole {
             let steps = counted(cluster.steps(), "step");
             let why = format!("the protocol's invariants held after each of {steps}");
-            return Ok(CheckResult::Valid(why));
+            return Ok(CheckOutcome::Valid(why));
         }
     }
 }

@@ -9,9 +9,10 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
+use partita_checker::run::RoleChange;
 use partita_targets::Status;
 
-use crate::verdict::CheckResult;
+use crate::verdict::CheckOutcome;
 
 /// So many statuses in a row, two seconds' worth, show more than a change that is under way.
 const LASTING: u32 = 10;
@@ -94,15 +95,15 @@ impl Leaders {
     }
 
     /// The result, once no more statuses come.
-    pub(crate) fn check(&mut self) -> CheckResult {
+    pub(crate) fn check(&mut self) -> CheckOutcome {
         for (node, claim) in std::mem::take(&mut self.claims) {
             if claim.counts(Then::Nothing) {
                 self.note(&node, claim.term);
             }
         }
         match self.conflict.clone() {
-            Some(conflict) => CheckResult::Invalid(conflict),
-            None => CheckResult::Valid("no term had two leaders".into()),
+            Some(conflict) => CheckOutcome::Invalid(conflict),
+            None => CheckOutcome::Valid("no term had two leaders".into()),
         }
     }
 
@@ -129,7 +130,7 @@ impl Leaders {
         };
         let mut line = Vec::new();
         while lines.read_until(b'\n', &mut line)? > 0 {
-            if let Some(term) = partita_reports::elected(&String::from_utf8_lossy(&line)) {
+            if let Some(term) = RoleChange::elected(&String::from_utf8_lossy(&line)) {
                 self.note(node, term);
             }
             line.clear();
@@ -160,7 +161,7 @@ mod tests {
                     }
                 }
             }
-            matches!(leaders.check(), CheckResult::Invalid(_))
+            matches!(leaders.check(), CheckOutcome::Invalid(_))
         };
         let (led, follows) = (("leader", 3, 5, true), ("follower", 5, 1, true));
         assert!(!is_apart(&[led, ("leader", 4, 1, false), follows]));
@@ -200,8 +201,8 @@ mod tests {
             |role: &str, term: u64| format!("now {{\"role\":\"{role}\",\"term\":{term},\"leader\":null}}\n");
         let first = ours("leader", 3) + &ours("follower", 4);
         let fine = [("n1", first.as_str()), ("n2", &ours("leader", 4))];
-        assert!(matches!(read(&fine), CheckResult::Valid(_)));
-        let apart = CheckResult::Invalid("n1 and n2 both reported being the leader of term 3".to_owned());
+        assert!(matches!(read(&fine), CheckOutcome::Valid(_)));
+        let apart = CheckOutcome::Invalid("n1 and n2 both reported being the leader of term 3".to_owned());
         assert_eq!(read(&[("n1", &first), ("n2", &ours("leader", 3))]), apart);
         let etcd = |id: &str| format!("{{\"level\":\"info\",\"msg\":\"{id} became leader at term 3\"}}\n");
         assert_eq!(read(&[("n1", &etcd("8e9e")), ("n2", &etcd("91bc"))]), apart);

@@ -18,10 +18,10 @@ use partita_reports::run::Summary;
 use super::observations::Observations;
 use super::remarks;
 use crate::plan::Plan;
-use crate::verdict::{self, CheckKind, CheckResult, Findings};
+use crate::verdict::{self, CheckKind, CheckOutcome, Findings};
 
 /// Returns `None` if it does not apply to the run.
-type Check = fn(&Evidence<'_>) -> Option<CheckResult>;
+type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
 const CHECKS: [(CheckKind, Check); 7] = [

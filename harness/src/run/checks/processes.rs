@@ -3,15 +3,15 @@
 use partita_nemesis::{Cluster, UnexpectedExit};
 
 use super::Evidence;
-use crate::verdict::CheckResult;
+use crate::verdict::CheckOutcome;
 
-pub(super) fn check(run: &Evidence<'_>) -> Option<CheckResult> {
+pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
     Some(match run.observed.unexpected_exits.as_deref()? {
-        [] => CheckResult::Valid("no node ended by itself".into()),
-        [only] => CheckResult::Invalid(format!("a node ended by itself: {only}")),
+        [] => CheckOutcome::Valid("no node ended by itself".into()),
+        [only] => CheckOutcome::Invalid(format!("a node ended by itself: {only}")),
         several => {
             let (count, exits) = (several.len(), several.join("; and "));
-            CheckResult::Invalid(format!("nodes ended by themselves, {count} times: {exits}"))
+            CheckOutcome::Invalid(format!("nodes ended by themselves, {count} times: {exits}"))
         }
     })
 }

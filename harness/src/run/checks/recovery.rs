@@ -4,10 +4,10 @@ use partita_history::FaultPhase;
 
 use super::{Evidence, answers};
 use crate::run::{broken_clients, remarks};
-use crate::verdict::CheckResult::{self, Invalid, Undecided, Valid};
+use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
 use crate::verdict::EndReason;
 
-pub(super) fn check(run: &Evidence<'_>) -> Option<CheckResult> {
+pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
     let observed = run.observed;
     if remarks::breach(&observed.remarks).is_some() {
         return Some(Undecided(

@@ -7,7 +7,7 @@ use std::time::Duration;
 use partita_targets::Checksum;
 
 use crate::run::node_status::StatusPoller;
-use crate::verdict::CheckResult;
+use crate::verdict::CheckOutcome;
 
 /// How long nodes may take to reach the same position after the last operation.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -45,7 +45,7 @@ impl AppliedBlocks {
 }
 
 /// Compares all nodes once they are at the same position; `None` if the target has no checksums.
-pub(crate) async fn compare(status: &StatusPoller, names: &[String]) -> Option<CheckResult> {
+pub(crate) async fn compare(status: &StatusPoller, names: &[String]) -> Option<CheckOutcome> {
     let deadline = tokio::time::Instant::now() + LIMIT;
     loop {
         let sums = status.checksums().await;
@@ -58,8 +58,8 @@ pub(crate) async fn compare(status: &StatusPoller, names: &[String]) -> Option<C
             .filter_map(|(name, sums)| Some((name.as_str(), sums.as_ref().ok()?.as_ref()?)));
         let result = status
             .divergence()
-            .map_or_else(|| judge(names.len(), known), CheckResult::Invalid);
-        if !matches!(result, CheckResult::Undecided(_)) || tokio::time::Instant::now() >= deadline {
+            .map_or_else(|| judge(names.len(), known), CheckOutcome::Invalid);
+        if !matches!(result, CheckOutcome::Undecided(_)) || tokio::time::Instant::now() >= deadline {
             return Some(result);
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -67,7 +67,7 @@ pub(crate) async fn compare(status: &StatusPoller, names: &[String]) -> Option<C
 }
 
 /// Compares the checksums of the nodes that answered.
-fn judge<'a>(nodes: usize, known: impl Iterator<Item = (&'a str, &'a Checksum)>) -> CheckResult {
+fn judge<'a>(nodes: usize, known: impl Iterator<Item = (&'a str, &'a Checksum)>) -> CheckOutcome {
     let mut positions: BTreeMap<u64, BTreeMap<&str, Vec<&str>>> = BTreeMap::new();
     for (node, Checksum { position, sum }) in known {
         let sums = positions.entry(*position).or_default();
@@ -77,14 +77,14 @@ fn judge<'a>(nodes: usize, known: impl Iterator<Item = (&'a str, &'a Checksum)>)
         let mut groups: Vec<String> = sums.values().map(|nodes| nodes.join(", ")).collect();
         groups.sort();
         let groups = groups.join(" against ");
-        return CheckResult::Invalid(format!(
+        return CheckOutcome::Invalid(format!(
             "nodes at the same position {position} have different states: {groups}"
         ));
     }
     if let Some((position, sums)) = positions.first_key_value()
         && sums.values().flatten().count() == nodes
     {
-        return CheckResult::Valid(format!(
+        return CheckOutcome::Valid(format!(
             "all {nodes} nodes have the same state at position {position}"
         ));
     }
@@ -96,7 +96,7 @@ fn judge<'a>(nodes: usize, known: impl Iterator<Item = (&'a str, &'a Checksum)>)
                 .map(|node| format!("{node} at {position}")),
         );
     }
-    CheckResult::Undecided(format!(
+    CheckOutcome::Undecided(format!(
         "the nodes could not be compared, because after {} s without operations they were still at different positions ({})",
         LIMIT.as_secs(),
         at.join(", ")
@@ -107,7 +107,7 @@ fn judge<'a>(nodes: usize, known: impl Iterator<Item = (&'a str, &'a Checksum)>)
 mod tests {
     use super::*;
 
-    fn judged(sums: &[(&str, u64, &str)]) -> CheckResult {
+    fn judged(sums: &[(&str, u64, &str)]) -> CheckOutcome {
         let sums: Vec<(&str, Checksum)> = sums
             .iter()
             .map(|&(node, position, sum)| {
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn nodes_are_compared_where_they_have_applied_as_much() {
-        use CheckResult::{Invalid, Undecided, Valid};
+        use CheckOutcome::{Invalid, Undecided, Valid};
         let same = judged(&[("n1", 7, "a"), ("n2", 7, "a"), ("n3", 7, "a")]);
         assert!(matches!(same, Valid(_)), "{same:?}");
         let apart = judged(&[("n1", 7, "a"), ("n2", 7, "b"), ("n3", 7, "a")]);

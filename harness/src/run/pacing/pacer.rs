@@ -5,9 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use partita_checker::run::OutageTracker;
 use partita_generator::faults::{PlannedFault, hits_leader};
-
-use crate::run::outages::OutageTracker;
 
 /// The election that drawn times are meant for.
 const DRAWN_ELECTION: u64 = 1_000;

@@ -1,18 +1,20 @@
-//! Which functions change objects, as the checker's model says.
+//! Which functions change objects, as the model says.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use partita_checker::{Analysis, Model, Options};
 use partita_history::{History, Operation};
 
-/// So many operations of a function that only looked are enough to say that it only looks.
+use crate::{Analysis, Model, Options};
+
+/// A function counts as read-only after this many of its operations changed nothing.
 const LOOKED_AT_MAX: u32 = 200;
 
-/// The functions that change objects; none where no check names a model that knows.
-pub(crate) struct Writes(BTreeSet<String>);
+/// The functions that change objects.
+pub struct Writes(BTreeSet<String>);
 
 impl Writes {
-    pub(crate) fn of(checks: &[Analysis], history: &History) -> Option<Writes> {
+    /// Classifies the functions of a history. Returns `None` if no check names a known model.
+    pub fn of(checks: &[Analysis], history: &History) -> Option<Writes> {
         let model = checks.iter().find_map(|check| Model::by_name(&check.model))?;
         let specification = (model.specification)(&Options::default());
         let mut writes = BTreeSet::new();
@@ -33,7 +35,8 @@ impl Writes {
         Some(Writes(writes))
     }
 
-    pub(crate) fn has(&self, operation: &Operation<'_>) -> bool {
+    /// Whether the function of this operation changes objects.
+    pub fn has(&self, operation: &Operation<'_>) -> bool {
         self.0.contains(operation.f)
     }
 }

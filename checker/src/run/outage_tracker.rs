@@ -1,15 +1,17 @@
-//! Whether the system serves writes, while the run goes on. `partita_reports::tested` measures the same afterwards.
+//! Tracks outages of writes while a run goes on, so that faults can keep the system's pace.
+//!
+//! It shares its threshold and its notion of an answer with [`outages`](super::outages()), and agrees with it under a steady
+//! load. It can't recognise pauses of the load, which takes the whole history.
 
 use std::collections::BTreeMap;
 
 use partita_history::{EventType, OpEvent, Outcome};
 
-/// From this length on, a time in which writes wait is an outage, in milliseconds.
-const OUTAGE_MS_MIN: u64 = 500;
+use super::{OUTAGE_NS_MIN, is_answer};
 
 /// How writes were served so far. Times are in milliseconds since the start of the run.
 #[derive(Clone, Debug, Default)]
-pub(super) struct OutageTracker {
+pub struct OutageTracker {
     /// Writes that have not ended.
     open: u32,
     /// Since when writes were asked for and none was answered.
@@ -26,7 +28,7 @@ pub(super) struct OutageTracker {
 
 impl OutageTracker {
     /// An operation began or ended.
-    pub(super) fn note(&mut self, event: &OpEvent) {
+    pub fn note(&mut self, event: &OpEvent) {
         let now = event.time / 1_000_000;
         if matches!(event.f.as_str(), "read" | "peek" | "contains") {
             if let (EventType::Invoke, Some(node)) = (event.kind, &event.node) {
@@ -34,13 +36,18 @@ impl OutageTracker {
             }
             return;
         }
-        if event.kind == EventType::Invoke {
-            self.open += 1;
-            self.waiting_since.get_or_insert(now);
-            return;
-        }
+        let outcome = match event.kind {
+            EventType::Invoke => {
+                self.open += 1;
+                self.waiting_since.get_or_insert(now);
+                return;
+            }
+            EventType::Ok => Outcome::Ok,
+            EventType::Fail => Outcome::Fail,
+            EventType::Info => Outcome::Info,
+        };
         self.open = self.open.saturating_sub(1);
-        if is_answer_event(event) {
+        if is_answer(outcome, event.observed.is_some(), event.error.is_some()) {
             let outage = self.outage(now);
             if outage > 0 {
                 self.past_outages += outage;
@@ -52,28 +59,32 @@ impl OutageTracker {
     }
 
     /// How long the present outage has lasted; 0 if there is none.
-    pub(super) fn outage(&self, now: u64) -> u64 {
+    pub fn outage(&self, now: u64) -> u64 {
         let waited = self.waiting_since.map_or(0, |since| now.saturating_sub(since));
-        if waited < OUTAGE_MS_MIN { 0 } else { waited }
+        if waited < OUTAGE_NS_MIN / 1_000_000 {
+            0
+        } else {
+            waited
+        }
     }
 
     /// All outages together, the present one included.
-    pub(super) fn outages(&self, now: u64) -> u64 {
+    pub fn outages(&self, now: u64) -> u64 {
         self.past_outages + self.outage(now)
     }
 
     /// When the last read was sent to this node, if that is known.
-    pub(super) fn last_read(&self, node: &str) -> Option<u64> {
+    pub fn last_read(&self, node: &str) -> Option<u64> {
         self.last_reads.get(node).copied()
     }
 
     /// Whether any write was ever answered.
-    pub(super) fn has_begun(&self) -> bool {
+    pub fn has_begun(&self) -> bool {
         self.answered.is_some()
     }
 
     /// For how long writes have been served without an outage, counted from `since` at the earliest.
-    pub(super) fn served(&self, since: u64, now: u64) -> u64 {
+    pub fn served(&self, since: u64, now: u64) -> u64 {
         match self.answered {
             Some(answered) if self.outage(now) == 0 => answered.saturating_sub(since.max(self.serving_since)),
             _ => 0,
@@ -81,23 +92,9 @@ impl OutageTracker {
     }
 }
 
-/// Whether the system did its part: it did what it was asked for, or said that the state of the object forbids it.
-pub(super) fn is_answer(outcome: Outcome, has_observed: bool, has_error: bool) -> bool {
-    outcome == Outcome::Ok || outcome == Outcome::Fail && (has_observed || !has_error)
-}
-
-pub(super) fn is_answer_event(event: &OpEvent) -> bool {
-    let outcome = match event.kind {
-        EventType::Ok => Outcome::Ok,
-        EventType::Fail => Outcome::Fail,
-        _ => Outcome::Info,
-    };
-    is_answer(outcome, event.observed.is_some(), event.error.is_some())
-}
-
 #[cfg(test)]
 mod tests {
-    use partita_history::Value;
+    use partita_history::{Event, History, Value};
 
     use super::*;
 
@@ -124,5 +121,24 @@ mod tests {
         let up = note(7_900, EventType::Ok, "write");
         assert_eq!((up.outage(8_000), up.outages(8_000)), (0, 2_500));
         assert_eq!((up.served(0, 8_000), up.served(7_800, 8_000)), (400, 100));
+    }
+
+    #[test]
+    fn it_agrees_with_the_outages_of_the_whole_history() {
+        let (mut tracker, mut history) = (OutageTracker::default(), History::default());
+        for at in (0..4_000).step_by(10) {
+            let is_down = (1_000..1_700).contains(&at) || (3_000..3_300).contains(&at);
+            let ended = if is_down { EventType::Info } else { EventType::Ok };
+            for (kind, ms) in [(EventType::Invoke, at), (ended, at + 2)] {
+                let event = OpEvent {
+                    time: ms * 1_000_000,
+                    ..OpEvent::new(at, kind, "write", Value::Null)
+                };
+                tracker.note(&event);
+                history.push(Event::Op(event)).unwrap();
+            }
+        }
+        let whole = crate::run::outages(history.operations(), u64::MAX, OUTAGE_NS_MIN);
+        assert_eq!((tracker.outages(4_000), whole.without_ns()), (702, 702_000_000));
     }
 }

@@ -1,68 +1,84 @@
-//! When clients asked and were not served: from the history alone.
+//! Finds the times in which clients asked and were not served, from the history alone.
 //!
-//! A *stretch without success* begins when a client waits after the last success, and lasts until the next success, or
-//! until nobody asks any more. A gap between two successes alone says nothing: at two operations a second, a second
-//! without any is ordinary. So a stretch counts only if the load would have filled it: clients waited for at least half
-//! of it, or several operations that began in it were not served.
+//! An *outage* begins when a client waits after the last answer, and lasts until the next answer, or until nobody asks any
+//! more. A gap between two answers means nothing by itself: at two operations a second, a second without any is ordinary.
+//! So a gap counts only if the load would have filled it: clients waited for at least half of it, or several operations
+//! that began in it were not served.
 
-use partita_history::{Operation, Outcome};
+use partita_history::{History, Operation, Outcome};
 
-/// So many operations that were not served make a stretch, however short a time each of them took: one alone between
-/// two successes is an error, and no outage.
+use super::Writes;
+use crate::verdict::Analysis;
+
+/// The shortest outage that counts, in nanoseconds: a little longer than clients of a healthy system ever wait.
+pub const OUTAGE_NS_MIN: u64 = 500_000_000;
+
+/// This many unserved operations make an outage, however quickly each of them ended. A single one is only an error.
 const UNSERVED_MIN: usize = 3;
-/// The share of a stretch in which clients must have waited, where fewer operations than that began in it.
+/// The share of a gap in which clients must have waited, if fewer operations than that began in it.
 const WAITED_SHARE_MIN: f64 = 0.5;
-/// So many times as long as is usual between two operations may pass before nobody asks any more. Where operations
-/// come at random, as in our runs, one pause in a thousand is longer.
+/// The load counts as paused after this many times the median time between operations. With random arrivals, as in our
+/// runs, one interval in a thousand is longer.
 const PAUSE_TIMES: u64 = 10;
-/// So short a time in which nobody asks, in nanoseconds, is no pause at any rate.
+/// The shortest pause of the load, in nanoseconds.
 const PAUSE_NS_MIN: u64 = 50_000_000;
 
-/// How operations of some kind were served.
+/// How some operations were served.
+#[non_exhaustive]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Outages {
+pub struct Outages {
     /// How many were answered.
-    pub(crate) answered: usize,
+    pub answered: usize,
     /// For how long clients asked, in nanoseconds.
-    pub(crate) asked_ns: u64,
-    /// All stretches without success that are at least as long as was asked for, in order.
-    pub(crate) stretches: Vec<(u64, u64)>,
-    /// The longest, however short.
-    pub(crate) longest_ns: u64,
+    pub asked_ns: u64,
+    /// The start and end of each outage that is long enough to be listed, in order.
+    pub stretches: Vec<(u64, u64)>,
+    /// The length of the longest outage, listed or not.
+    pub longest_ns: u64,
 }
 
 impl Outages {
-    /// All stretches together, in nanoseconds.
-    pub(crate) fn without_ns(&self) -> u64 {
+    /// All listed outages together, in nanoseconds.
+    pub fn without_ns(&self) -> u64 {
         self.stretches.iter().map(|(from, to)| to - from).sum()
     }
 }
 
-/// Whether the system did its part: it did what it was asked for, or said why the state of the object forbids it, such
-/// as that a compare-and-set found another value.
-fn is_answered(operation: &Operation<'_>) -> bool {
-    match operation.outcome {
-        Outcome::Ok => true,
-        Outcome::Fail => operation.observed.is_some() || operation.error.is_none(),
-        Outcome::Info => false,
-    }
+/// Whether the system served an operation: it did what was asked, or refused because of the object's state, as when a
+/// compare-and-set finds another value.
+pub fn is_answer(outcome: Outcome, has_observed: bool, has_error: bool) -> bool {
+    outcome == Outcome::Ok || outcome == Outcome::Fail && (has_observed || !has_error)
 }
 
-/// How these operations were served until a time. Stretches shorter than `least_ns` are not listed.
-pub(crate) fn outages<'a>(
-    operations: impl Iterator<Item = Operation<'a>>,
+/// The [`outages`] of all operations, and those of writes if one of the `checks` has a model that says which these are.
+pub fn all_and_write_outages(
+    checks: &[Analysis],
+    history: &History,
     until: u64,
     least_ns: u64,
-) -> Outages {
+) -> (Outages, Option<Outages>) {
+    let writes = Writes::of(checks, history).map(|writes| {
+        let operations = history.operations().filter(|operation| writes.has(operation));
+        outages(operations, until, least_ns)
+    });
+    (outages(history.operations(), until, least_ns), writes)
+}
+
+/// How these operations were served up to the time `until`. Outages shorter than `least_ns` are not listed.
+pub fn outages<'a>(operations: impl Iterator<Item = Operation<'a>>, until: u64, least_ns: u64) -> Outages {
     let mut waits = Vec::new();
     let mut answers = Vec::new();
     let mut unserved = Vec::new();
     for operation in operations.filter(|operation| operation.invoked.time < until) {
         let begun = operation.invoked.time;
-        // For how long somebody waited who never heard again is not known.
+        // It is not known how long a client waited for an operation that never completed.
         let ended = operation.completed.map_or(begun, |completed| completed.time);
         waits.push((begun, ended.min(until)));
-        if !is_answered(&operation) {
+        if !is_answer(
+            operation.outcome,
+            operation.observed.is_some(),
+            operation.error.is_some(),
+        ) {
             unserved.push(begun);
         } else if ended < until {
             answers.push(ended);
@@ -110,7 +126,7 @@ pub(crate) fn outages<'a>(
     served
 }
 
-/// How long nobody may ask until it is taken for a pause of the load.
+/// How long no operation must be open for the load to count as paused.
 fn pause(waits: &[(u64, u64)]) -> u64 {
     let mut between: Vec<u64> = waits.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     if between.is_empty() {
@@ -121,7 +137,7 @@ fn pause(waits: &[(u64, u64)]) -> u64 {
     usual.saturating_mul(PAUSE_TIMES).max(PAUSE_NS_MIN)
 }
 
-/// Joins what is no further apart than that. `spans` are in order of their beginning.
+/// Merges spans that are at most `apart` from each other. `spans` are sorted by their start.
 fn joined(spans: &[(u64, u64)], apart: u64) -> Vec<(u64, u64)> {
     let mut joined: Vec<(u64, u64)> = Vec::new();
     for &(from, to) in spans {
@@ -133,7 +149,7 @@ fn joined(spans: &[(u64, u64)], apart: u64) -> Vec<(u64, u64)> {
     joined
 }
 
-/// Times that are covered, and how much is covered before each.
+/// Disjoint spans of time, each with the total length of those before it.
 struct Covered {
     spans: Vec<(u64, u64)>,
     before: Vec<u64>,
@@ -162,8 +178,8 @@ impl Covered {
         self.until(to) - self.until(from)
     }
 
-    /// Until when it is known that there was no success: until the next one, unless nobody had asked for a while before
-    /// the client came who had it.
+    /// When an outage is known to have lasted until: the next success, or the last wait if the load paused before the
+    /// operation that succeeded.
     fn asked_until(&self, from: u64, success: u64) -> u64 {
         let last = self.spans.partition_point(|span| span.0 < success);
         let Some([before, last]) = last.checked_sub(2).and_then(|at| self.spans.get(at..at + 2)) else {

@@ -1,0 +1,22 @@
+//! What a test run shows apart from whether its history fits a model. The harness bases verdicts on this, and reports
+//! draw it.
+//!
+//! - [`count_faults`]: which faults took effect.
+//! - [`outages()`] and [`OutageTracker`]: when the system did not serve, after the run and during it. [`Writes`]: which
+//!   operations change something.
+//! - [`Effort::strength`]: how hard a run tested, and whether a pass is weak.
+//! - [`RoleChange`]: who led which term, according to the nodes' logs.
+
+mod fault_counts;
+mod outage_tracker;
+mod outages;
+mod role_logs;
+mod strength;
+mod write_ops;
+
+pub use fault_counts::{FaultEffects, FaultTally, count_faults};
+pub use outage_tracker::OutageTracker;
+pub use outages::{OUTAGE_NS_MIN, Outages, all_and_write_outages, is_answer, outages};
+pub use role_logs::{RoleChange, is_leader};
+pub use strength::{Effort, Strength};
+pub use write_ops::Writes;
