@@ -18,6 +18,7 @@ use partita_reports::run::{FaultCount, Outcomes, Rate};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
+use crate::console::STEP_SUMMARY;
 use crate::plan::{Options, Plan};
 use crate::program;
 use crate::verdict::{CheckKind, EndReason};
@@ -30,9 +31,6 @@ const CHECKER_TIME: Duration = Duration::from_secs(60);
 const ASK_EVERY: Duration = Duration::from_millis(100);
 /// How much of what a child complained of is told, in bytes.
 const COMPLAINT_BYTES_MAX: usize = 4_000;
-
-/// The environment variable with the file that GitHub Actions shows as a step's summary.
-pub(crate) const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
 /// What is of interest in the JSON of `partita run`.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -146,11 +144,35 @@ pub(crate) fn patience_with(options: &Options) -> Duration {
         .saturating_add(Duration::from_millis(its_own))
 }
 
-/// Runs a plan once, with these options beside it, and creates its run directory in `runs_dir`. The calling thread must live as long as the run.
-/// Once `is_needless` says so, the run is interrupted.
+/// Runs `partita run` as a child process and returns its result. `program` is [`partita`] or another build, and `words` is
+/// a command line that gives `options`. Once `is_needless` returns true, the run is interrupted.
+///
+/// The calling thread must live as long as the run.
 ///
 /// # Errors
 /// When the run can't be started, or ends without a result.
+pub(crate) fn run_program(
+    mut program: Command,
+    words: &[impl AsRef<OsStr>],
+    options: &Options,
+    runs_dir: &Path,
+    is_needless: &dyn Fn() -> bool,
+) -> anyhow::Result<Outcome> {
+    program.args(words).args(["--json", "--quiet", "--runs-dir"]);
+    program.arg(runs_dir);
+    json_until(program, patience_with(options), is_needless)
+}
+
+/// [`run_program`] with this program, to the end.
+pub(crate) fn run_words(
+    words: &[impl AsRef<OsStr>],
+    options: &Options,
+    runs_dir: &Path,
+) -> anyhow::Result<Outcome> {
+    run_program(partita()?, words, options, runs_dir, &|| false)
+}
+
+/// [`run_program`] with this program, a plan, and more options.
 pub(crate) fn run(
     plan: &Plan,
     runs_dir: &Path,
@@ -162,10 +184,9 @@ pub(crate) fn run(
     // Another process or thread may use the same directory.
     let file = runs_dir.join(format!(".candidate-{}.toml", gettid()));
     fs::write(&file, toml::to_string(plan)?).with_context(cannot)?;
-    let mut command = partita()?;
-    command.args(["run", "--json", "--quiet", "--plan"]).arg(&file);
-    command.arg("--runs-dir").arg(runs_dir).args(options);
-    let outcome = json_until(command, patience_with(plan), is_needless);
+    let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
+    words.extend(options.iter().map(OsStr::new));
+    let outcome = run_program(partita()?, &words, plan, runs_dir, is_needless);
     fs::remove_file(&file).with_context(cannot)?;
     outcome
 }

@@ -7,7 +7,19 @@
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
+use partita_checker::Verdict;
 use partita_history::{is_printable, printable};
+
+/// The environment variable with the file that GitHub Actions shows as the summary of a step.
+pub(crate) const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
+
+/// The object that `--json` prints: these members, and the format, verdict and exit code that every result has.
+pub(crate) fn json_result(verdict: Verdict, mut members: serde_json::Value) -> serde_json::Value {
+    members["format"] = partita_reports::run::FORMAT.into();
+    members["verdict"] = serde_json::json!(verdict);
+    members["exit_code"] = verdict.exit_code().into();
+    members
+}
 
 /// The text without color, with control characters made visible, and without commands for a CI system.
 pub(crate) fn plain(text: &str) -> String {

@@ -16,6 +16,14 @@ pub(crate) enum Failure {
     Harness(anyhow::Error),
 }
 
+/// A [`Failure::Usage`] with a formatted message.
+macro_rules! usage {
+    ($($message:tt)+) => {
+        $crate::failure::Failure::Usage(anyhow::anyhow!($($message)+))
+    };
+}
+pub(crate) use usage;
+
 impl From<anyhow::Error> for Failure {
     fn from(error: anyhow::Error) -> Self {
         Failure::Harness(error)

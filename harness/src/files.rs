@@ -1,14 +1,37 @@
-//! Writes, removes and measures files, in the directories of runs, hunts and nights.
+//! Reads, writes, removes and measures files, in the directories of runs, hunts and nights.
 
+use std::ops::Range;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
+use serde::de::DeserializeOwned;
 
 /// How long a killed process may take to exit. Until then it may create files, and it holds its locks.
 pub(crate) const DYING: Duration = Duration::from_secs(2);
+
+/// Reads a text file.
+pub(crate) fn read(path: &Path) -> anyhow::Result<String> {
+    fs::read_to_string(path).with_context(|| format!("`{}`", path.display()))
+}
+
+/// Reads a JSON file.
+pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
+    serde_json::from_str(&read(path)?).with_context(|| format!("`{}`", path.display()))
+}
+
+/// Writes a file in place.
+pub(crate) fn save(path: &Path, contents: impl AsRef<[u8]>) -> anyhow::Result<()> {
+    fs::write(path, contents).with_context(|| format!("`{}` can't be written", path.display()))
+}
+
+/// An error at a place in the text of a file: `nightly.toml:12: unknown target ...`.
+pub(crate) fn error_at(path: &Path, text: &str, span: Range<usize>, what: &str) -> anyhow::Error {
+    let line = text.get(..span.start).unwrap_or(text).matches('\n').count() + 1;
+    anyhow!("{}:{line}: {what}", path.display())
+}
 
 /// Writes a file so that it is never seen half written.
 pub(crate) fn write(directory: &Path, name: &str, contents: &str) -> anyhow::Result<()> {

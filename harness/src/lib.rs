@@ -45,6 +45,7 @@
 
 mod calibrate;
 mod check;
+mod check_target;
 mod child;
 mod cli;
 mod compare;
@@ -56,10 +57,12 @@ mod formats;
 mod html;
 mod hunt;
 mod matrix;
+mod night;
 mod plan;
 mod program;
 mod progress;
 mod registry;
+mod replay;
 mod run;
 mod serve;
 mod shrink;

@@ -1,5 +1,7 @@
 //! Confidence intervals for proportions and medians.
 
+use partita_history::{History, Outcome};
+
 /// The 97.5th percentile of the normal distribution: for intervals of 95 %.
 pub(crate) const Z: f64 = 1.959_963_984_540_054;
 
@@ -36,6 +38,38 @@ pub(crate) fn median_interval(sorted: &[f64]) -> Option<(f64, f64)> {
     let low = *sorted.get(below.checked_sub(1)?)?;
     let high = *sorted.get(count - below)?;
     Some((low, high))
+}
+
+/// `(95 % confidence: 40 to 89 %)`, for the probability of a hit.
+pub(crate) fn confidence(hits: u64, trials: u64) -> String {
+    let (low, high) = wilson(hits, trials);
+    format!("(95 % confidence: {:.0} to {:.0} %)", 100.0 * low, 100.0 * high)
+}
+
+/// A quantile of sorted numbers, by the nearest rank.
+pub(crate) fn quantile(sorted: &[f64], part: f64) -> Option<f64> {
+    let rank = (part * sorted.len() as f64).ceil() as usize;
+    sorted.get(rank.max(1) - 1).copied()
+}
+
+/// The median and the 99th percentile of [`latencies`].
+pub(crate) fn latency(history: &History, end: u64) -> Option<(f64, f64)> {
+    let mut latencies = latencies(history, end);
+    latencies.sort_by(f64::total_cmp);
+    Some((quantile(&latencies, 0.5)?, quantile(&latencies, 0.99)?))
+}
+
+/// The latencies in milliseconds of operations that began before this time and ended ok.
+pub(crate) fn latencies(history: &History, end: u64) -> Vec<f64> {
+    let ok = history
+        .operations()
+        .filter(|operation| operation.outcome == Outcome::Ok);
+    let ok = ok.filter(|operation| operation.invoked.time < end);
+    ok.filter_map(|operation| {
+        let completed = operation.completed?;
+        Some(completed.time.saturating_sub(operation.invoked.time) as f64 / 1e6)
+    })
+    .collect()
 }
 
 #[cfg(test)]

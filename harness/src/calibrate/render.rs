@@ -1,16 +1,17 @@
 //! The table and the heat map, as Markdown and as one HTML file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use partita_reports::escaped;
+use partita_checker::Verdict;
 use serde::Serialize;
 
 use super::speedup::Speedup;
 use super::trial::Row;
+use crate::html::{Html, html, page};
 
 /// All that was measured.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Calibration {
     /// The version of this format.
     pub(crate) format: u32,
@@ -32,6 +33,15 @@ pub(crate) struct Calibration {
 impl Calibration {
     fn rows(&self) -> impl Iterator<Item = &Row> {
         self.simulated.iter().chain(&self.searched).chain(&self.processes)
+    }
+
+    /// Invalid after a false alarm, and not exercised if a defect was never found.
+    pub(crate) fn verdict(&self) -> Verdict {
+        match (self.false_alarms(), self.never_found().len()) {
+            (0, 0) => Verdict::Valid,
+            (0, _) => Verdict::NotExercised,
+            _ => Verdict::Invalid,
+        }
     }
 
     /// Violations found without a defect.
@@ -144,86 +154,55 @@ fn median_text(row: &Row) -> String {
 
 /// The heat maps: a defect a line, a kind of faults a column.
 pub(crate) fn html(calibration: &Calibration) -> String {
-    let mut out = String::from(
-        "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\
-         <meta name=\"viewport\" content=\"width=device-width\"><title>How well deliberate bugs are found</title>\n\
-         <style>\
-         :root { color-scheme: light dark }\
-         body { font: 15px/1.45 system-ui, sans-serif; margin: 2rem auto; max-width: 70rem; padding: 0 1rem }\
-         table { border-collapse: collapse } th, td { padding: .3rem .6rem; text-align: left }\
-         td.cell { min-width: 6rem; text-align: center; border: 1px solid #8886 }\
-         </style>\n<h1>How well planted bugs are found</h1>\n<p>Each cell: in how many of the trials the defect was found \
-         by what it should lead to. The darker, the more often.</p>\n",
+    let maps = parts(calibration).map(|(title, seconds, rows)| {
+        let faults = distinct(rows.iter().map(|row| &row.faults));
+        let line = |subject: (&str, &str)| {
+            let cells = faults.iter().map(|&fault| {
+                let row = rows.iter().find(|row| (row.protocol, row.subject()) == subject && row.faults == *fault);
+                row.map_or(html!(r#"<td class="cell">"#), |row| cell(row, seconds))
+            });
+            let (protocol, defect) = subject;
+            html!("<tr><th scope=\"row\">{}<th scope=\"row\">{}{}\n", protocol, defect, Html::from_iter(cells))
+        };
+        let subjects = distinct(rows.iter().map(|row| (row.protocol, row.subject())));
+        html!(
+            "<h2>{}</h2>\n<table><thead><tr><th scope=\"col\">protocol<th scope=\"col\">defect{}</thead>\n{}</table>\n",
+            title,
+            Html::from_iter(faults.iter().map(|fault| html!(r#"<th scope="col">{}"#, fault))),
+            Html::from_iter(subjects.into_iter().map(line))
+        )
+    });
+    let body = html!(
+        "<h1>How well deliberate bugs are found</h1>\n<p>Each cell counts the trials that found what the defect should \
+         cause. Darker means more often.</p>\n{}{}",
+        Html::from_iter(maps),
+        Html::from_iter(calibration.speedup.map(|speedup| html!("<p>{}</p>\n", speedup)))
     );
-    for (title, seconds, rows) in parts(calibration) {
-        let mut faults: Vec<&str> = Vec::new();
-        let mut lines: Vec<(&str, &str)> = Vec::new();
-        for row in rows {
-            if !faults.contains(&row.faults.as_str()) {
-                faults.push(&row.faults);
-            }
-            let line = (row.protocol, row.defect.unwrap_or("no defect"));
-            if !lines.contains(&line) {
-                lines.push(line);
-            }
-        }
-        let _ = write!(
-            out,
-            "<h2>{title}</h2>\n<table><thead><tr><th scope=\"col\">protocol<th scope=\"col\">defect"
-        );
-        for fault in &faults {
-            let _ = write!(out, "<th scope=\"col\">{}", escaped(fault));
-        }
-        out.push_str("</thead>\n");
-        for (protocol, defect) in lines {
-            let _ = write!(
-                out,
-                "<tr><th scope=\"row\">{}<th scope=\"row\">{}",
-                escaped(protocol),
-                escaped(defect)
-            );
-            for fault in &faults {
-                let row = rows.iter().find(|row| {
-                    row.protocol == protocol
-                        && row.defect.unwrap_or("no defect") == defect
-                        && row.faults == *fault
-                });
-                out.push_str(&row.map_or_else(|| "<td class=\"cell\">".to_owned(), |row| cell(row, seconds)));
-            }
-            out.push('\n');
-        }
-        out.push_str("</table>\n");
-    }
-    if let Some(speedup) = &calibration.speedup {
-        let _ = writeln!(out, "<p>{speedup}</p>");
-    }
-    out
+    page("how well deliberate bugs are found", &body)
 }
 
-/// One cell. Its colour is one hue of rising strength, which also a colour-blind eye orders; an alarm without a
-/// defect is framed.
-fn cell(row: &Row, seconds: &str) -> String {
-    let hits = if row.defect.is_some() {
-        row.expected
-    } else {
-        row.found
-    };
-    let share = if row.trials == 0 {
-        0.0
-    } else {
-        hits as f64 / row.trials as f64
-    };
-    let alarm = match row.defect {
-        None if row.found > 0 => "; outline: 3px solid #d55e00",
-        _ => "",
-    };
+/// Each item once, in order of first appearance.
+fn distinct<T: Copy + Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut seen = BTreeSet::new();
+    items.filter(|&item| seen.insert(item)).collect()
+}
+
+/// One cell. It has a single hue, so that colour-blind readers can order the cells too. A false alarm is framed.
+fn cell(row: &Row, seconds: &str) -> Html {
+    let strength = 0.75 * row.hits() as f64 / row.trials.max(1) as f64;
+    let mut style = format!("background: rgb(0 114 178 / {strength:.2})");
+    if row.defect.is_none() && row.found > 0 {
+        style += "; outline: 3px solid #d55e00";
+    }
     let title = match row.seconds_median {
         Some(median) => format!("median {} {seconds}", seconds_text(Some(median))),
         None => "nothing was found".to_owned(),
     };
-    format!(
-        "<td class=\"cell\" style=\"background: rgb(0 114 178 / {:.2}){alarm}\" title=\"{title}\">{hits} of {}",
-        0.75 * share,
+    html!(
+        r#"<td class="cell" style="{}" title="{}">{} of {}"#,
+        style,
+        title,
+        row.hits(),
         row.trials
     )
 }
@@ -266,6 +245,7 @@ mod tests {
     #[test]
     fn false_alarms_and_what_was_never_found_are_named() {
         let calibration = calibration();
+        assert_eq!(calibration.verdict(), Verdict::Invalid);
         assert_eq!(calibration.false_alarms(), 1);
         assert_eq!(calibration.never_found(), ["deaf"]);
     }
@@ -291,7 +271,10 @@ mod tests {
         let mut calibration = calibration();
         calibration.processes = calibration.simulated.split_off(1);
         insta::assert_snapshot!("calibration-markdown", markdown(&calibration));
-        insta::assert_snapshot!("calibration-page", html(&calibration));
+        insta::assert_snapshot!(
+            "calibration-page",
+            html(&calibration).replace(crate::html::STYLE, "")
+        );
         let told = serde_json::to_value(&calibration).unwrap();
         assert_documented("calibration.json", &told);
         insta::assert_snapshot!("calibration-json", pretty(&told));

@@ -6,8 +6,7 @@ use nix::time::{ClockId, clock_gettime};
 use partita_protocols::Defect;
 use partita_simulator::{Options, Simulator};
 
-use super::is_expected_in_simulation;
-use super::trial::Trial;
+use super::trial::{Trial, is_expected_in_simulation};
 
 /// So many seeds lie between the first ones of two trials. None needs as many.
 const SEEDS_APART: u64 = 1 << 32;

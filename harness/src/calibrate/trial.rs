@@ -2,9 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use partita_protocols::Defect;
 use serde::Serialize;
 
-use crate::statistics::{median_interval, wilson};
+use crate::statistics::{median_interval, quantile, wilson};
+
+/// Findings of a simulation that are not safety properties. They count for a defect only if it names them.
+const NOT_SAFETY: [&str; 5] = ["progress", "bounded traffic", "assertion", "recovery", "decoding"];
+
+/// Is this a finding that the defect should cause in virtual time? Any safety property is: the protocol's own invariants
+/// are violated before a client sees the effect.
+pub(crate) fn is_expected_in_simulation(defect: Option<&Defect>, found: &str) -> bool {
+    defect.is_some_and(|defect| defect.invariant == Some(found) || !NOT_SAFETY.contains(&found))
+}
 
 /// The result of one trial.
 #[derive(Clone, Debug, PartialEq)]
@@ -51,6 +61,11 @@ impl Row {
         }
     }
 
+    /// The defect, or that there is none.
+    pub(crate) fn subject(&self) -> &'static str {
+        self.defect.unwrap_or("no defect")
+    }
+
     /// Sums up trials. Failed ones are counted separately.
     pub(crate) fn new(
         protocol: &'static str,
@@ -73,6 +88,7 @@ impl Row {
         for name in found.iter().flat_map(|trial| &trial.found) {
             *anomalies.entry(name.clone()).or_default() += 1;
         }
+        let hits = if defect.is_some() { expected } else { found.len() };
         Row {
             protocol,
             defect,
@@ -80,14 +96,7 @@ impl Row {
             trials: trials.len() as u64,
             found: found.len() as u64,
             expected: expected as u64,
-            interval: wilson(
-                if defect.is_some() {
-                    expected as u64
-                } else {
-                    found.len() as u64
-                },
-                trials.len() as u64,
-            ),
+            interval: wilson(hits as u64, trials.len() as u64),
             seconds_median: quantile(&seconds, 0.5),
             seconds_median_interval: median_interval(&seconds),
             seconds_p90: quantile(&seconds, 0.9),
@@ -95,12 +104,6 @@ impl Row {
             failed,
         }
     }
-}
-
-/// A quantile of sorted numbers.
-fn quantile(sorted: &[f64], part: f64) -> Option<f64> {
-    let rank = (part * sorted.len() as f64).ceil() as usize;
-    sorted.get(rank.max(1) - 1).copied()
 }
 
 #[cfg(test)]

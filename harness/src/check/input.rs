@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, bail};
 use partita_checker::transactions::Level;
 use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options};
 use partita_history::History;
@@ -17,7 +17,7 @@ use crate::failure::Failure;
 use crate::registry::{self, unknown};
 
 /// The name that stands for standard input.
-pub(crate) const STDIN: &str = "-";
+const STDIN: &str = "-";
 
 /// How a history is written, and what it means.
 #[derive(clap::Args)]
@@ -65,7 +65,7 @@ pub(crate) struct Reading {
 }
 
 /// A history, and how it was judged before, if it is that of a run.
-pub(crate) struct Recorded {
+struct Recorded {
     history: History,
     judged: Judged,
     /// It is all that a run recorded.
@@ -74,7 +74,7 @@ pub(crate) struct Recorded {
 
 impl Reading {
     /// The model of this name; none if it is to be detected.
-    pub(crate) fn model(&self) -> Result<Option<&'static Model>, Failure> {
+    fn model(&self) -> Result<Option<&'static Model>, Failure> {
         let Some(name) = &self.model else { return Ok(None) };
         Model::by_name(name).map(Some).ok_or_else(|| {
             let names = partita_checker::model::all().map(|model| model.name);
@@ -82,24 +82,28 @@ impl Reading {
         })
     }
 
-    /// What the history means, and what the checker is to assume of it: what the command does not say is as it was for the
-    /// verdict on the run.
-    pub(crate) fn meaning(
+    /// Reads a history, and interprets it. `say` gets notes on how it was found.
+    pub(crate) fn load(&self, path: &Path, say: fn(&str)) -> Result<Meaning, Failure> {
+        // Mistakes in the options are reported before the file is read.
+        let (model, format, options) = (self.model()?, self.format()?, self.options()?);
+        let recorded = self.read(path, format, say).map_err(Failure::Usage)?;
+        let meaning = self.meaning(recorded, model, options);
+        meaning.map_err(|error| Failure::Usage(error.context(format!("`{}`", path.display()))))
+    }
+
+    /// Interprets a history. For that of a run, options that were not given default to the run's.
+    fn meaning(
         &self,
-        Recorded {
-            history,
-            judged,
-            is_of_run,
-        }: Recorded,
-    ) -> Result<Meaning, Failure> {
-        let mut options = Options {
-            consistency: self.consistency.or(judged.consistency).unwrap_or_default(),
-            ..self.options()?
-        };
+        recorded: Recorded,
+        model: Option<&'static Model>,
+        mut options: Options,
+    ) -> anyhow::Result<Meaning> {
+        let (history, judged, is_of_run) = (recorded.history, recorded.judged, recorded.is_of_run);
+        options.consistency = self.consistency.or(judged.consistency).unwrap_or_default();
         if is_of_run && self.initial.is_none() {
             options.before = InitialState::nothing();
         }
-        let mut meaning = match (self.model()?, judged.model) {
+        let mut meaning = match (model, judged.model) {
             (None, Some(model)) if is_of_run && self.independent.is_none() => {
                 Meaning::literal(history, model, options)
             }
@@ -108,16 +112,16 @@ impl Reading {
         let told = judged.told(meaning.model, meaning.options.consistency);
         meaning.notes.extend(told);
         if self.consistency.is_some() && !meaning.model.has_levels() {
-            return Err(Failure::Usage(anyhow!(
+            bail!(
                 "--consistency is for transactions, and the model `{}` has none; leave it out, or name another --model",
                 meaning.model.name
-            )));
+            );
         }
         Ok(meaning)
     }
 
     /// The format of this name; none if it is to be detected.
-    pub(crate) fn format(&self) -> Result<Option<&'static Format>, Failure> {
+    fn format(&self) -> Result<Option<&'static Format>, Failure> {
         match self.format.as_str() {
             "auto" => Ok(None),
             name => format::find(name).map(Some).ok_or_else(|| {
@@ -128,7 +132,7 @@ impl Reading {
     }
 
     /// What the checker is to assume.
-    pub(crate) fn options(&self) -> Result<Options, Failure> {
+    fn options(&self) -> Result<Options, Failure> {
         let (initial, before) = match &self.initial {
             Some(text) => interpret::before(text).map_err(Failure::Usage)?,
             None => Default::default(),
@@ -144,19 +148,13 @@ impl Reading {
                 "any" => NilReads::Any,
                 _ => NilReads::Exact,
             },
-            consistency: self.consistency.unwrap_or_default(),
             ..Options::default()
         })
     }
 
     /// Reads a history: a file, standard input (`-`), or what there is in a directory. In the directory of a run that
     /// was killed, the last line may be cut short.
-    pub(crate) fn read(
-        &self,
-        path: &Path,
-        format: Option<&Format>,
-        say: fn(&str),
-    ) -> anyhow::Result<Recorded> {
+    fn read(&self, path: &Path, format: Option<&Format>, say: fn(&str)) -> anyhow::Result<Recorded> {
         let foreign = |history| Recorded {
             history,
             judged: Judged::default(),

@@ -7,7 +7,6 @@ use partita_checker::interpret::{self, Alternative, Interpreted, ModelMismatch, 
 use partita_checker::{Analysis, InitialState, InputError, Model, Options};
 use partita_history::{History, Value};
 
-use crate::failure::Failure;
 use crate::units;
 
 /// More processes than these are not named.
@@ -33,7 +32,7 @@ impl Meaning {
         model: Option<&'static Model>,
         independent: Option<bool>,
         mut options: Options,
-    ) -> Result<Meaning, Failure> {
+    ) -> anyhow::Result<Meaning> {
         let unknown = model.and_then(|model| {
             let known = (model.specification)(&options).functions();
             let is_known = |f: &&str| {
@@ -48,19 +47,17 @@ impl Meaning {
             model,
             notes,
         } = interpret::interpret(history, model, independent, &options).map_err(|misfit| match misfit {
-            ModelMismatch::Function { ref fitting, .. } => Failure::Usage(anyhow!(
-                "{misfit}{}{}",
-                advice(fitting),
-                unknown.unwrap_or_default()
-            )),
+            ModelMismatch::Function { ref fitting, .. } => {
+                anyhow!("{misfit}{}{}", advice(fitting), unknown.unwrap_or_default())
+            }
             ModelMismatch::None {
                 nearest: Some((ref name, ref why)),
                 ..
-            } => Failure::Usage(anyhow!("{misfit}; `--model {name}` comes nearest, but {why}")),
-            ModelMismatch::None { .. } => Failure::Usage(anyhow!(
-                "{misfit}; {FUNCTIONS}, and --model names the model (see `partita list models`)"
-            )),
-            other => Failure::usage(other),
+            } => anyhow!("{misfit}; `--model {name}` comes nearest, but {why}"),
+            ModelMismatch::None { .. } => {
+                anyhow!("{misfit}; {FUNCTIONS}, and --model names the model (see `partita list models`)")
+            }
+            other => anyhow!(other),
         })?;
         let mut notes = in_words(&notes);
         if let Some(zero) = interpret::zero_value(&history, model, &options) {

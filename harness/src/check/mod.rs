@@ -1,6 +1,80 @@
 //! Checks recorded histories, for `partita check`, `verify` and `shrink`.
+//!
+//! - [`input`]: the options that say how a history is read. [`locate`]: finds it in a directory.
+//! - [`interpret`]: chooses the model and what to assume. [`run_settings`]: a run's history is checked as the run did.
 
 pub(crate) mod input;
 pub(crate) mod interpret;
 mod locate;
 mod run_settings;
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use partita_checker::{Analysis, Engine, Finding, Verdict, Witness};
+
+use crate::failure::Failure;
+use crate::units;
+use interpret::Meaning;
+
+/// How long to look for options that would make an invalid history valid.
+const ALTERNATIVES_MAX: Duration = Duration::from_secs(2);
+
+/// The checker's algorithm and budgets.
+#[derive(clap::Args)]
+pub(crate) struct Limits {
+    /// The algorithm: a `monitor` (near-linear time), the `search`, or `auto`: a monitor where one applies
+    #[arg(long, default_value = "auto", value_parser = ["auto", "monitor", "search"])]
+    engine: String,
+    /// Time limit of the checker per file
+    #[arg(long, default_value = "60s", value_parser = units::duration)]
+    time: Duration,
+    /// Memory limit of the checker
+    #[arg(long, default_value = "4GiB", value_parser = units::bytes)]
+    memory: u64,
+}
+
+/// The result of checking one file.
+pub(crate) struct Judged<'a> {
+    pub(crate) file: &'a Path,
+    pub(crate) operations: usize,
+    pub(crate) analysis: Analysis,
+    /// Weaknesses of the test, not of the system.
+    pub(crate) findings: Vec<Finding>,
+    /// How the history was interpreted, and what would make it valid.
+    pub(crate) notes: Vec<String>,
+}
+
+/// Checks and lints the history that was read from `file`. Also returns the linearization of each valid key.
+pub(crate) fn check<'a>(
+    file: &'a Path,
+    meaning: &mut Meaning,
+    limits: &Limits,
+) -> Result<(Judged<'a>, Vec<Witness>), Failure> {
+    meaning.options.memory_bytes_max = limits.memory;
+    meaning.options.engine = match limits.engine.as_str() {
+        "monitor" => Engine::Monitor,
+        "search" => Engine::Search,
+        _ => Engine::Auto,
+    };
+    let (history, model, options) = (&meaning.history, meaning.model, &meaning.options);
+    // A time too long to be counted is no limit.
+    let deadline = Instant::now().checked_add(limits.time);
+    let stop = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
+    let (analysis, witnesses) = partita_checker::check_with_witness(history, model, options, &stop)
+        .map_err(|error| Failure::Usage(meaning.explain(error).context(format!("`{}`", file.display()))))?;
+    let findings = partita_checker::lint(history, model, options);
+    let mut notes = [&history.notes[..], &meaning.notes, &meaning.assumed(&analysis)].concat();
+    if analysis.verdict == Verdict::Invalid {
+        let enough = Instant::now() + ALTERNATIVES_MAX;
+        notes.extend(meaning.alternatives(&|| stop() || Instant::now() >= enough));
+    }
+    let judged = Judged {
+        file,
+        operations: history.len(),
+        analysis,
+        findings,
+        notes,
+    };
+    Ok((judged, witnesses))
+}

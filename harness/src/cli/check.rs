@@ -1,17 +1,18 @@
 //! `partita check FILE...`: checks recorded histories, and reports weaknesses of the tests that recorded them.
 
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::path::PathBuf;
 
-use anyhow::{Context, anyhow};
 use partita_checker::linter;
-use partita_checker::{Analysis, DescribedStep, Finding, Options, Severity, Verdict, Witness};
+use partita_checker::{DescribedStep, Finding, Severity, Verdict, Witness};
 use partita_history::{History, printable};
 
 use super::terminal::{BOLD, fitted, painted};
-use super::{Failure, print, print_painted, units};
+use super::{Failure, print, print_json, print_painted, say, units};
 use crate::check::input::Reading;
-use crate::check::interpret::Meaning;
+use crate::check::{Judged, Limits, check};
+use crate::console::json_result;
+use crate::failure::usage;
+use crate::files;
 use crate::plan::command;
 use crate::program;
 
@@ -24,15 +25,8 @@ pub(super) struct Arguments {
     files: Vec<PathBuf>,
     #[command(flatten)]
     reading: Reading,
-    /// The algorithm: a `monitor` (near-linear time), the `search`, or `auto`: a monitor where one applies
-    #[arg(long, default_value = "auto", value_parser = ["auto", "monitor", "search"])]
-    engine: String,
-    /// Time limit of the checker per file
-    #[arg(long, default_value = "60s", value_parser = units::duration)]
-    time: Duration,
-    /// Memory limit of the checker
-    #[arg(long, default_value = "4GiB", value_parser = units::bytes)]
-    memory: u64,
+    #[command(flatten)]
+    limits: Limits,
     /// Write the linearization of a valid history to this file, for `partita verify`
     #[arg(long)]
     witness: Option<PathBuf>,
@@ -47,119 +41,40 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-/// How long to look for what would make an invalid history valid.
-const ALTERNATIVES_MAX: Duration = Duration::from_secs(2);
-
-/// A file and what was found in it.
-struct Judged<'a> {
-    file: &'a Path,
-    operations: usize,
-    analysis: Analysis,
-    /// About the test, not the system.
-    findings: Vec<Finding>,
-    /// What the history was taken for, and what would make it valid.
-    notes: Vec<String>,
-}
-
 pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
-    // What is wrong with the command is told before any file is read.
-    arguments.reading.model()?;
-    let format = arguments.reading.format()?;
     let is_single = arguments.files.len() == 1;
-    for (option, given) in [
-        ("--witness", arguments.witness.is_some()),
-        ("--html", arguments.html.is_some()),
-    ] {
-        if given && !is_single {
-            return Err(Failure::usage(anyhow!("{option} is for one history at a time")));
+    for (option, path) in [("--witness", &arguments.witness), ("--html", &arguments.html)] {
+        if path.is_some() && !is_single {
+            return Err(usage!("{option} is for one history at a time"));
         }
     }
-    let options = partita_checker::Options {
-        engine: match arguments.engine.as_str() {
-            "monitor" => partita_checker::Engine::Monitor,
-            "search" => partita_checker::Engine::Search,
-            _ => partita_checker::Engine::Auto,
-        },
-        memory_bytes_max: arguments.memory,
-        ..arguments.reading.options()?
-    };
-    let mut judged = Vec::new();
+    let (mut verdict, mut judged) = (Verdict::Valid, Vec::new());
     for file in &arguments.files {
-        let history = arguments
-            .reading
-            .read(file, format, super::say)
-            .map_err(Failure::Usage)?;
-        let in_file = |error: anyhow::Error| error.context(format!("`{}`", file.display()));
-        let mut meaning = arguments
-            .reading
-            .meaning(history)
-            .map_err(|failure| match failure {
-                Failure::Usage(error) => Failure::Usage(in_file(error)),
-                other => other,
-            })?;
-        meaning.options = Options {
-            initial: meaning.options.initial,
-            before: meaning.options.before,
-            consistency: meaning.options.consistency,
-            ..options.clone()
-        };
-        let Meaning {
-            history,
-            model,
-            options,
-            ..
-        } = &meaning;
-        // A time too long to be counted is no limit.
-        let deadline = Instant::now().checked_add(arguments.time);
-        let stop = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        let (analysis, witnesses) = partita_checker::check_with_witness(history, model, options, &stop)
-            .map_err(|error| Failure::Usage(in_file(meaning.explain(error))))?;
-        let findings = partita_checker::lint(history, model, options);
-        if let Some(path) = arguments
-            .witness
-            .as_ref()
-            .filter(|_| analysis.verdict == Verdict::Valid)
-        {
-            std::fs::write(path, in_json(&witnesses).to_string())
-                .with_context(|| format!("`{}` can't be written", path.display()))?;
+        let mut input = arguments.reading.load(file, say)?;
+        let (result, witnesses) = check(file, &mut input, &arguments.limits)?;
+        if let (Some(path), Verdict::Valid) = (&arguments.witness, result.analysis.verdict) {
+            files::save(path, in_json(&witnesses).to_string())?;
         }
-        let mut notes = [&history.notes[..], &meaning.notes, &meaning.assumed(&analysis)].concat();
-        if analysis.verdict == Verdict::Invalid {
-            let enough = Instant::now() + ALTERNATIVES_MAX;
-            notes.extend(meaning.alternatives(&|| stop() || Instant::now() >= enough));
-        }
-        let result = Judged {
-            file,
-            operations: history.len(),
-            analysis,
-            findings,
-            notes,
-        };
         if !arguments.json {
             print_painted(&fitted(&result.line(is_single)));
         }
         let mut orders = String::new();
         if arguments.order {
             for witness in &witnesses {
-                orders.push_str(&order_in_words(
-                    witness,
-                    &witness.describe(history, model, options),
-                ));
+                let steps = witness.describe(&input.history, input.model, &input.options);
+                orders.push_str(&order_in_words(witness, &steps));
             }
             print(&orders);
         }
         if let Some(path) = &arguments.html {
-            std::fs::write(path, result.page(meaning.history, &orders, &witnesses))
-                .with_context(|| format!("`{}` can't be written", path.display()))?;
+            files::save(path, result.page(input.history, &orders, &witnesses))?;
         }
+        verdict = verdict.join(result.analysis.verdict);
         judged.push(result);
     }
-    let verdict = judged.iter().fold(Verdict::Valid, |verdict, result| {
-        verdict.join(result.analysis.verdict)
-    });
     if arguments.json {
-        print(&json(verdict, &judged));
-    } else if judged.len() > 1 {
+        print_json(&json(verdict, &judged));
+    } else if !is_single {
         print_painted(&total(verdict, &judged));
     }
     Ok(verdict)
@@ -289,25 +204,17 @@ fn in_words(finding: &Finding) -> String {
 }
 
 fn total(verdict: Verdict, judged: &[Judged<'_>]) -> String {
-    let counts: Vec<_> = [
+    let count = |verdict| {
+        let count = judged.iter().filter(|it| it.analysis.verdict == verdict).count();
+        (count > 0).then(|| format!("{count} {verdict}"))
+    };
+    let verdicts = [
         Verdict::Valid,
         Verdict::Invalid,
         Verdict::Unknown,
         Verdict::NotExercised,
-    ]
-    .into_iter()
-    .map(|verdict| {
-        (
-            verdict,
-            judged
-                .iter()
-                .filter(|result| result.analysis.verdict == verdict)
-                .count(),
-        )
-    })
-    .filter(|&(_, count)| count > 0)
-    .map(|(verdict, count)| format!("{count} {verdict}"))
-    .collect();
+    ];
+    let counts: Vec<_> = verdicts.into_iter().filter_map(count).collect();
     format!(
         "{} files: {}; together: {}\n",
         judged.len(),
@@ -322,7 +229,7 @@ fn in_json(witnesses: &[Witness]) -> serde_json::Value {
 }
 
 /// The one object that `--json` prints (docs/FORMATS.md).
-fn json(verdict: Verdict, judged: &[Judged<'_>]) -> String {
+fn json(verdict: Verdict, judged: &[Judged<'_>]) -> serde_json::Value {
     let files: Vec<_> = judged
         .iter()
         .map(|result| {
@@ -336,23 +243,16 @@ fn json(verdict: Verdict, judged: &[Judged<'_>]) -> String {
             })
         })
         .collect();
-    let format = partita_reports::run::FORMAT;
-    // That of the first file with this verdict.
-    let telling = judged.iter().find(|result| result.analysis.verdict == verdict);
-    let reason = telling.map_or("", |result| result.analysis.reason.as_str());
-    let all = serde_json::json!({
-        "format": format,
-        "verdict": verdict,
-        "exit_code": verdict.exit_code(),
-        "reason": reason,
-        "files": files,
-    });
-    format!("{all}\n")
+    let first = judged.iter().find(|result| result.analysis.verdict == verdict);
+    let reason = first.map_or("", |result| result.analysis.reason.as_str());
+    json_result(verdict, serde_json::json!({"reason": reason, "files": files}))
 }
 
 #[cfg(test)]
 pub(super) mod tests {
-    use partita_checker::{Model, Options};
+    use std::path::Path;
+
+    use partita_checker::{Analysis, Model, Options};
 
     use super::*;
     use crate::cli::tests::pretty;
@@ -396,7 +296,7 @@ pub(super) mod tests {
         let lines: String = both.iter().map(|judged| judged.line(false)).collect();
         let told = both[0].line(true) + &lines + &total(Verdict::Invalid, &both);
         insta::assert_snapshot!("checked-text", anstream::adapter::strip_str(&told));
-        let told: serde_json::Value = serde_json::from_str(&json(Verdict::Invalid, &both[..1])).unwrap();
+        let told = json(Verdict::Invalid, &both[..1]);
         assert_documented("partita check --json", &told);
         insta::assert_snapshot!("checked-json", pretty(&told));
     }

@@ -12,11 +12,10 @@
 //! They take the place of the defaults that clap knows, so an option on the command line beats them.
 
 use std::ffi::OsString;
-use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::bail;
 use clap::builder::{ArgPredicate, OsStr, Resettable};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command, ValueHint};
@@ -25,6 +24,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::last_run;
 use super::run::first_line;
+use crate::files;
 use crate::registry::unknown;
 
 const FILE: &str = "partita.toml";
@@ -52,10 +52,7 @@ impl Defaults {
     /// When there is a file that can't be read.
     pub(super) fn read() -> anyhow::Result<Defaults> {
         let here = std::env::current_dir().unwrap_or_default();
-        let read = |path: PathBuf| {
-            let text = fs::read_to_string(&path).with_context(|| format!("`{}`", path.display()))?;
-            Ok::<_, anyhow::Error>(File { path, text })
-        };
+        let read = |path: PathBuf| files::read(&path).map(|text| File { path, text });
         let runs = std::env::var_os(VARIABLE).filter(|path| !path.is_empty());
         Ok(Defaults {
             file: find(&here, std::env::home_dir().as_deref())
@@ -160,9 +157,7 @@ impl File {
     }
 
     fn error(&self, span: Range<usize>, what: &str) -> anyhow::Error {
-        let before = self.text.get(..span.start).unwrap_or(&self.text);
-        let line = before.matches('\n').count() + 1;
-        anyhow!("{}:{line}: {what}", self.path.display())
+        files::error_at(&self.path, &self.text, span, what)
     }
 
     fn table(&self) -> anyhow::Result<Spanned<DeTable<'_>>> {

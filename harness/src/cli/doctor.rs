@@ -11,7 +11,7 @@ use partita_nemesis::lab::{self, Finding, SearchPath};
 use serde::{Deserialize, Serialize};
 
 use super::terminal::{BAD, BOLD, hanging, is_verbose, table_width};
-use super::{Failure, print};
+use super::{Failure, print, print_json};
 use crate::program;
 
 /// Arguments of `doctor`.
@@ -55,7 +55,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let findings = lab::probe(&SearchPath::from_environment());
     let faults = abilities();
     if arguments.json {
-        print(&format!("{}\n", json(&findings, &faults)));
+        print_json(&json(&findings, &faults));
     } else {
         super::print_painted(&text(&findings, &faults, is_verbose()));
     }

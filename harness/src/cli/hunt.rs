@@ -17,6 +17,7 @@ use crate::hunt::confirm::{Confirmed, confirm};
 use crate::hunt::place::Place;
 use crate::hunt::search::{Finding, Search};
 use crate::hunt::setting::{Hunt, VARIED, common};
+use crate::hunt::{EPISODE, FAULTS};
 use crate::plan::{Options, Plan, command, words};
 use crate::progress::{self, Progress};
 use crate::run::directory;
@@ -24,11 +25,6 @@ use crate::units::stamp;
 
 /// Stands for the time at the end of the directory's default name.
 const TIME: &str = "TIME";
-
-/// The faults to choose from: those that a correct server survives.
-pub(super) const FAULTS: &str = "hard";
-/// How long the load of an episode is.
-const EPISODE: &str = "10s";
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
@@ -62,12 +58,6 @@ pub(super) struct Arguments {
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]
     json: bool,
-}
-
-/// The options that a hunt has if nobody gives any.
-pub(super) fn usual_options() -> Options {
-    let words = ["run", "--nemesis", FAULTS, "--time-limit", EPISODE];
-    Options::parse(words).unwrap_or_default()
 }
 
 /// The options that somebody typed.

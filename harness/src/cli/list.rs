@@ -4,7 +4,6 @@ use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::anyhow;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use partita_checker::Verdict;
 use partita_checker::transactions::Level;
@@ -12,7 +11,8 @@ use partita_nemesis::fault::{self, Allowed, Fault, SETS, Setting};
 use partita_nemesis::lab::NetworkKind;
 
 use super::terminal::{BOLD, hanging, table_width};
-use super::{Failure, check_target, print};
+use super::{Failure, check_target, print, print_json};
+use crate::failure::usage;
 use crate::plan::{self, Plan};
 use crate::registry::{self, LISTS};
 
@@ -56,11 +56,11 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         Some(path) if partita_targets::is_definition(path) => {
             if arguments.json {
                 let why = "--json is for lists, as in `partita list targets --json`";
-                return Err(Failure::usage(anyhow!(why)));
+                return Err(usage!(why));
             }
             print(&offered(path).map_err(Failure::Usage)?);
         }
-        only if arguments.json => print(&format!("{}\n", json(only))),
+        only if arguments.json => print_json(&json(only)),
         Some("defects") => print(&catalogue(partita_protocols::Defect::all())),
         only => super::print_painted(&text(only, table_width())),
     }

@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use clap::CommandFactory as _;
 use clap_mangen::Man;
 use partita_checker::Verdict;
 
 use super::{Failure, print};
+use crate::failure::usage;
 use crate::registry::unknown;
 
 /// Arguments of `man`.
@@ -33,13 +34,8 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if let Some(name) = &arguments.command {
         let known = command.get_subcommands().filter(|it| !it.is_hide_set());
         let found = command.find_subcommand(name).cloned();
-        command = found.ok_or_else(|| {
-            Failure::usage(anyhow!(unknown(
-                "command",
-                name,
-                known.map(clap::Command::get_name)
-            )))
-        })?;
+        command =
+            found.ok_or_else(|| usage!(unknown("command", name, known.map(clap::Command::get_name))))?;
     }
     let mut page = Vec::new();
     Man::new(command)

@@ -74,7 +74,7 @@ enum Verb {
     /// Write a sample of a system of your own, to begin with
     New(new::Arguments),
     /// Try a system of your own: start it, call each function once, and tell what can be tested
-    CheckTarget(check_target::Arguments),
+    CheckTarget(crate::check_target::System),
     /// Check a linearization that `check --witness` wrote
     Verify(verify::Arguments),
     /// Simulate one of our own protocols in virtual time, with clients and faults
@@ -119,7 +119,7 @@ enum Verb {
 /// Parses the arguments and runs the command. Returns its exit code.
 pub(crate) fn main(arguments: Vec<OsString>) -> u8 {
     let arguments = program::set_line(arguments);
-    let wants_json = wants_json(arguments);
+    let wants_json = has(arguments, "--json");
     let done = std::panic::catch_unwind(|| carry_out(arguments));
     let broke = |panic: Box<dyn Any + Send>| {
         let failure = Failure::of_panic(&*panic);
@@ -132,7 +132,7 @@ pub(crate) fn main(arguments: Vec<OsString>) -> u8 {
     };
     // One object: what was printed before something went wrong stands.
     if wants_json && !PRINTED.load(Ordering::Relaxed) {
-        print(&format!("{}\n", failure.json()));
+        print_json(&failure.json());
     }
     failure.exit_code()
 }
@@ -145,11 +145,6 @@ pub(crate) fn is_internal(words: &[OsString]) -> bool {
             .find_subcommand(verb)
             .is_some_and(Command::is_hide_set)
     })
-}
-
-/// Do these words ask for JSON? They may be invalid otherwise.
-fn wants_json(words: &[OsString]) -> bool {
-    has(words, "--json")
 }
 
 fn has(words: &[OsString], option: &str) -> bool {
@@ -240,13 +235,7 @@ fn carry_out(words: &[OsString]) -> Result<u8, Failure> {
         Verb::Helper(arguments) => target_helper::main(&arguments),
         Verb::JoinEtcd(rest) => target_helper::run("etcd", &rest),
     };
-    match done {
-        Ok(verdict) => Ok(verdict.exit_code()),
-        Err(failure) => {
-            complain(&failure);
-            Err(failure)
-        }
-    }
+    done.map(Verdict::exit_code).inspect_err(complain)
 }
 
 /// Whether a result was printed.
@@ -255,6 +244,11 @@ static PRINTED: AtomicBool = AtomicBool::new(false);
 /// Prints a result.
 fn print(text: &str) {
     write_out(&console::plain(text));
+}
+
+/// Prints the result of `--json`.
+fn print_json(result: &serde_json::Value) {
+    print(&format!("{result}\n"));
 }
 
 /// Prints a result that has color. The words of others in it have to be [printable](partita_history::printable).

@@ -4,10 +4,11 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use partita_checker::Verdict;
 
 use super::{Failure, print};
+use crate::failure::usage;
 use crate::plan;
 
 /// Arguments of `new`.
@@ -71,7 +72,7 @@ impl Language {
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let folder = &arguments.folder;
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
-    partita_targets::check_name(&name).map_err(|wrong| Failure::usage(anyhow!(wrong)))?;
+    partita_targets::check_name(&name).map_err(|wrong| usage!(wrong))?;
     let definition = folder.join(format!("{name}.toml"));
     let templates = arguments.language.templates();
     let files: Vec<_> = templates
@@ -82,10 +83,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         })
         .collect();
     if let Some((path, _)) = files.iter().find(|(path, _)| path.symlink_metadata().is_ok()) {
-        return Err(Failure::usage(anyhow!(
-            "`{}` exists already; nothing was written",
-            path.display()
-        )));
+        return Err(usage!("`{}` exists already; nothing was written", path.display()));
     }
     let write = || {
         fs::create_dir_all(folder)?;

@@ -1,15 +1,15 @@
 //! `partita replay RUN`: runs the same plan and seed again.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context, anyhow};
 use partita_checker::Verdict;
-use partita_reports::run::{FORMAT, Summary};
+use serde_json::json;
 
-use super::{Failure, last_run, print, say};
-use crate::child::{self, Outcome};
-use crate::plan::{Plan, quoted};
-use crate::statistics;
+use super::{Failure, last_run, print, print_json, say};
+use crate::child::Outcome;
+use crate::console::json_result;
+use crate::replay::{Counts, Original, replay};
+use crate::statistics::confidence;
 
 /// Arguments of `replay`.
 #[derive(clap::Args)]
@@ -28,172 +28,66 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-/// The result to reproduce.
-pub(super) struct Original {
-    pub(super) verdict: Verdict,
-    /// The names of its anomalies.
-    pub(super) anomalies: Vec<String>,
-}
-
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    // `latest` will soon point to another run.
-    let run = arguments.run.canonicalize();
-    let run = run
-        .with_context(|| format!("`{}`", arguments.run.display()))
-        .map_err(Failure::Usage)?;
-    let scenario = run.join("scenario.json");
-    if scenario.is_file() {
-        return Err(Failure::usage(anyhow!(
-            "`{}` is a simulated run; `partita simulate PROTOCOL --scenario {}` repeats it exactly",
-            run.display(),
-            quoted(&scenario.display().to_string())
-        )));
-    }
-    let file = run.join("plan.toml");
-    let plan = Plan::read(&file).map_err(Failure::Usage)?;
-    let original = original(&run).map_err(Failure::Usage)?;
-    let mut worst = Verdict::Valid;
-    let (mut trials, mut again) = (0, 0);
-    let mut same_anomaly = 0;
-    let mut runs = Vec::new();
-    for number in 1..=arguments.times {
-        let mut command = child::partita()?;
-        command.args(["run", "--json", "--quiet", "--plan"]).arg(&file);
-        command.arg("--runs-dir").arg(&arguments.runs_dir);
-        let outcome: Outcome = match child::json(command, child::patience_with(&plan)) {
-            Ok(outcome) => outcome,
-            Err(error) => Outcome {
-                verdict: Verdict::HarnessFailure,
-                reason: format!("{error:#}"),
-                ..Outcome::default()
-            },
-        };
-        worst = worst.join(outcome.verdict);
-        // A run that broke could have ended either way.
-        let is_trial = outcome.verdict != Verdict::HarnessFailure;
-        trials += u64::from(is_trial);
-        let findings = outcome.findings();
-        let came_again = is_trial && original.as_ref().is_some_and(|it| it.verdict == outcome.verdict);
-        let same = original.as_ref().is_some_and(|it| it.comes_again_in(&findings));
-        again += u64::from(came_again);
-        same_anomaly += u64::from(same);
+    let times = arguments.times;
+    let finished = |number, run: &Outcome| {
         if !arguments.json {
+            let findings = run.findings();
+            let (why, directory) = (findings.first().unwrap_or(&run.reason), run.run_dir.display());
             say(&format!(
-                "{number} of {}: {} ({}), in {}",
-                arguments.times,
-                outcome.verdict,
-                if findings.is_empty() {
-                    &outcome.reason
-                } else {
-                    &findings[0]
-                },
-                outcome.run_dir.display()
+                "{number} of {times}: {} ({why}), in {directory}",
+                run.verdict
             ));
         }
-        last_run::remember(&outcome.run_dir);
-        runs.push(outcome);
-    }
-    let counts = Counts {
-        trials,
-        again,
-        same_anomaly,
+        last_run::remember(&run.run_dir);
     };
-    print(&if arguments.json {
-        format!("{}\n", json(original.as_ref(), &counts, &runs))
+    let (original, counts, runs) = replay(&arguments.run, times, &arguments.runs_dir, &finished)?;
+    if arguments.json {
+        print_json(&json(original.as_ref(), &counts, &runs));
     } else {
-        told(original.as_ref(), &counts)
-    });
-    Ok(worst)
+        print(&text(original.as_ref(), &counts));
+    }
+    Ok(worst(&runs))
 }
 
-/// How often the original result was reproduced.
-struct Counts {
-    /// Runs that did not break.
-    trials: u64,
-    /// Those with the same verdict.
-    again: u64,
-    same_anomaly: u64,
+fn worst(runs: &[Outcome]) -> Verdict {
+    runs.iter()
+        .map(|run| run.verdict)
+        .fold(Verdict::Valid, Verdict::join)
 }
 
-/// For a program (docs/FORMATS.md).
 fn json(original: Option<&Original>, counts: &Counts, runs: &[Outcome]) -> serde_json::Value {
-    let worst = runs
-        .iter()
-        .fold(Verdict::Valid, |worst, run| worst.join(run.verdict));
+    let worst = worst(runs);
     let each = runs.iter().map(|run| {
-        serde_json::json!({
-            "verdict": run.verdict,
-            "reason": run.reason,
-            "findings": run.findings(),
-            "run_dir": run.run_dir,
-        })
+        json!({"verdict": run.verdict, "reason": run.reason, "findings": run.findings(), "run_dir": run.run_dir})
     });
-    let telling = runs.iter().find(|run| run.verdict == worst);
-    let original = original.map(|it| serde_json::json!({"verdict": it.verdict, "anomalies": it.anomalies}));
-    serde_json::json!({
-        "format": FORMAT,
-        "verdict": worst,
-        "exit_code": worst.exit_code(),
-        "reason": telling.map_or("", |run| run.reason.as_str()),
-        "original": original,
+    let members = json!({
+        "reason": runs.iter().find(|run| run.verdict == worst).map_or("", |run| &run.reason),
+        "original": original.map(|it| json!({"verdict": it.verdict, "anomalies": it.anomalies})),
         "times": runs.len(),
         "trials": counts.trials,
-        "verdict_again": counts.again,
+        "verdict_again": counts.same_verdict,
         "anomaly_again": counts.same_anomaly,
         "runs": each.collect::<Vec<_>>(),
-    })
+    });
+    json_result(worst, members)
 }
 
-/// The result of the run; none if it was killed before it had a verdict.
-pub(super) fn original(run: &Path) -> anyhow::Result<Option<Original>> {
-    let path = run.join("verdict.json");
-    let text = match std::fs::read_to_string(&path) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        read => read.with_context(|| format!("`{}`", path.display()))?,
-    };
-    let summary: Summary =
-        serde_json::from_str(&text).map_err(|error| anyhow!("`{}`: {error}", path.display()))?;
-    let anomalies = summary.checks.iter().flat_map(|check| &check.anomalies);
-    let mut anomalies: Vec<_> = anomalies.map(|anomaly| anomaly.name.clone()).collect();
-    anomalies.sort();
-    anomalies.dedup();
-    Ok(Some(Original {
-        verdict: summary.verdict,
-        anomalies,
-    }))
-}
-
-impl Original {
-    /// Does this list have an anomaly of the same name?
-    pub(super) fn comes_again_in(&self, findings: &[String]) -> bool {
-        self.anomalies.iter().any(|name| findings.contains(name))
-    }
-}
-
-fn told(original: Option<&Original>, counts: &Counts) -> String {
-    let Some(original) = original else {
+fn text(original: Option<&Original>, counts: &Counts) -> String {
+    let Some(Original { verdict, anomalies }) = original else {
         return "the run was killed before it had a verdict, so there is none to reproduce\n".into();
     };
-    let how_often = |hits: u64| {
-        let (low, high) = statistics::wilson(hits, counts.trials);
+    let trials = counts.trials;
+    let reproduced = |hits| {
         format!(
-            "in {hits} of {} runs (95 % confidence: {:.0} to {:.0} %)",
-            counts.trials,
-            100.0 * low,
-            100.0 * high
+            "was reproduced in {hits} of {trials} runs {}\n",
+            confidence(hits, trials)
         )
     };
-    let mut text = format!(
-        "the verdict `{}` was reproduced {}\n",
-        original.verdict,
-        how_often(counts.again)
-    );
-    if !original.anomalies.is_empty() {
-        text += &format!(
-            "the anomaly `{}` was reproduced {}\n",
-            original.anomalies.join("` or `"),
-            how_often(counts.same_anomaly)
-        );
+    let mut text = format!("the verdict `{verdict}` {}", reproduced(counts.same_verdict));
+    if !anomalies.is_empty() {
+        let names = anomalies.join("` or `");
+        text += &format!("the anomaly `{names}` {}", reproduced(counts.same_anomaly));
     }
     text
 }
@@ -212,12 +106,12 @@ mod tests {
         };
         let counts = Counts {
             trials: 4,
-            again: 3,
+            same_verdict: 3,
             same_anomaly: 2,
         };
         insta::assert_snapshot!(
             "replayed-text",
-            told(Some(&original), &counts) + &told(None, &counts)
+            text(Some(&original), &counts) + &text(None, &counts)
         );
         let broken = Outcome {
             verdict: Verdict::HarnessFailure,
@@ -227,7 +121,7 @@ mod tests {
         };
         let none = Counts {
             trials: 0,
-            again: 0,
+            same_verdict: 0,
             same_anomaly: 0,
         };
         let again = json(Some(&original), &none, std::slice::from_ref(&broken));

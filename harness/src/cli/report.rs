@@ -7,6 +7,7 @@ use partita_checker::Verdict;
 use partita_reports::{LoadError, Run};
 
 use super::{Failure, print};
+use crate::failure::usage;
 
 /// Arguments of `report`.
 #[derive(clap::Args)]
@@ -37,8 +38,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 }
 
 fn draw(run: &Run, file: &Path) -> Result<(), Failure> {
-    let picture =
-        partita_reports::svg(run).ok_or_else(|| Failure::usage(anyhow!("the run has no anomaly to draw")))?;
+    let picture = partita_reports::svg(run).ok_or_else(|| usage!("the run has no anomaly to draw"))?;
     std::fs::write(file, picture)
         .map_err(|error| Failure::Harness(anyhow!("`{}` can't be written: {error}", file.display())))
 }

@@ -4,10 +4,11 @@ use std::fs::File;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use partita_checker::Verdict;
 
 use super::{Failure, print, say};
+use crate::failure::usage;
 use crate::serve::server;
 
 /// Arguments of `serve`.
@@ -25,7 +26,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let root = Some(&arguments.dir).filter(|dir| dir.is_dir());
     let root = root.and_then(|dir| File::open(dir).ok()).ok_or_else(|| {
         let dir = arguments.dir.display();
-        Failure::usage(anyhow!("`{dir}` is not a readable directory"))
+        usage!("`{dir}` is not a readable directory")
     })?;
     if arguments.dir.join("verdict.json").is_file() {
         say("this is one run: open its report.html, or serve its parent directory");
@@ -36,7 +37,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         .build()
         .context("the server's threads can't be made")?;
     runtime.block_on(async {
-        let listener = server::listen(arguments.listen)
+        let listener = tokio::net::TcpListener::bind(arguments.listen)
             .await
             .with_context(|| format!("can't listen on {}", arguments.listen))
             .map_err(Failure::Usage)?;

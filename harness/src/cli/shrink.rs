@@ -3,20 +3,22 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
-use partita_checker::transactions::AnomalyKind;
+use anyhow::Context;
 use partita_checker::transactions::Level;
-use partita_checker::{Anomaly, InitialState, Model, Verdict};
-use partita_history::{Event, History, OpId, jsonl};
-use partita_reports::run::FORMAT;
+use partita_checker::{Anomaly, Model, Verdict};
+use partita_history::jsonl;
 use partita_simulator::{Scenario, Violation};
 
 use super::simulate::{self, Runs};
-use super::{Failure, print, replay, say, units};
+use super::{Failure, print, print_json, say, units};
 use crate::check::input::Reading;
-use crate::check::interpret::Meaning;
+use crate::console::json_result;
+use crate::failure::usage;
+use crate::files;
 use crate::plan::{Plan, quoted};
-use crate::shrink::{Progress, Shrunk, Trials, history, shrink, transactions};
+use crate::replay::Original;
+use crate::shrink::{Progress, Shrunk, Trials, history, shrink};
+use crate::statistics::confidence;
 
 /// Arguments of `shrink`.
 #[derive(clap::Args)]
@@ -64,10 +66,10 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         return of_run(arguments);
     }
     if !what.exists() {
-        return Err(Failure::usage(anyhow!(
+        return Err(usage!(
             "`{}` is neither a run nor a file; a protocol needs --seed",
             what.display()
-        )));
+        ));
     }
     // The directory of a simulated run contains a scenario. It is a single JSON object, which no history is.
     let in_run = what.join("scenario.json");
@@ -81,7 +83,7 @@ fn of_seed(arguments: &Arguments, seed: u64) -> Result<Verdict, Failure> {
     let name = arguments
         .what
         .to_str()
-        .ok_or_else(|| Failure::usage(anyhow!("that is not a protocol")))?;
+        .ok_or_else(|| usage!("that is not a protocol"))?;
     let simulator = simulate::simulator(name)?;
     let workload = arguments
         .workload
@@ -103,18 +105,12 @@ fn of_scenario(arguments: &Arguments, scenario: Scenario) -> Result<Verdict, Fai
     quiet_panics();
     let runs = simulate::runs_of(&scenario)?;
     let found = runs.minimize(&scenario, simulate::MINIMIZING_RUNS)?;
-    let (small, violation) = found.ok_or_else(|| {
-        Failure::usage(anyhow!(
-            "the scenario has no violation, so there is nothing to shrink"
-        ))
-    })?;
+    let (small, violation) =
+        found.ok_or_else(|| usage!("the scenario has no violation, so there is nothing to shrink"))?;
     let file = out(arguments, "small-scenario.json");
     simulate::save(&small, &file)?;
     if arguments.json {
-        print(&format!(
-            "{}\n",
-            json_of_scenario(&scenario, &small, &violation, &file)
-        ));
+        print_json(&json_of_scenario(&scenario, &small, &violation, &file));
     } else {
         print(&simulate::smaller(&scenario, &small, &violation, &file));
     }
@@ -129,10 +125,7 @@ fn json_of_scenario(
     file: &Path,
 ) -> serde_json::Value {
     let quoted = quoted(&file.display().to_string());
-    serde_json::json!({
-        "format": FORMAT,
-        "verdict": Verdict::Invalid,
-        "exit_code": Verdict::Invalid.exit_code(),
+    let members = serde_json::json!({
         "property": violation.property,
         "what": violation.what,
         "faults": small.schedule.0.len(),
@@ -142,7 +135,8 @@ fn json_of_scenario(
         "operations": small.turns.as_ref().map(Vec::len),
         "file": file,
         "command": format!("partita simulate {} --scenario {quoted}", small.protocol),
-    })
+    });
+    json_result(Verdict::Invalid, members)
 }
 
 fn out(arguments: &Arguments, name: &str) -> PathBuf {
@@ -150,117 +144,56 @@ fn out(arguments: &Arguments, name: &str) -> PathBuf {
 }
 
 fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let format = arguments.reading.format()?;
-    let history = arguments
-        .reading
-        .read(&arguments.what, format, super::say)
-        .map_err(Failure::Usage)?;
-    let Meaning {
-        history,
-        model,
-        mut options,
-        ..
-    } = arguments.reading.meaning(history)?;
-    let analysis = partita_checker::check(&history, model, &options, &|| false)
+    let input = arguments.reading.load(&arguments.what, say)?;
+    let (model, level) = (input.model, input.options.consistency);
+    let analysis = partita_checker::check(&input.history, model, &input.options, &|| false)
         .with_context(|| format!("`{}`", arguments.what.display()))
         .map_err(Failure::Usage)?;
     let Some(anomaly) = analysis.anomalies.first() else {
-        return Err(Failure::usage(anyhow!(
+        return Err(usage!(
             "`{}` is {}, so there is nothing to shrink",
             arguments.what.display(),
             analysis.verdict
-        )));
+        ));
     };
-    // What the transactions that are left out wrote must not come from nowhere.
-    let is_garbage = anomaly.name == AnomalyKind::ReadFromNowhere.name();
-    if options.before == InitialState::nothing() && !is_garbage {
-        options.before = InitialState::Same;
-    }
-    let only = |operations: &[OpId]| {
-        history::only(&history, operations).context("the operations do not form a history")
-    };
-    let check = |small: &History| {
-        partita_checker::check(small, model, &options, &|| false).context("the smaller history")
-    };
-    let (mut small, mut events) = if anomaly.is_unreadable() {
-        // It is the system's fault only beside an answer that was understood.
-        let with = |other: OpId| only(&[other.min(anomaly.culprit), other.max(anomaly.culprit)]);
-        let f = history.operation(anomaly.culprit).f;
-        let mut others =
-            (0..history.len()).filter(|&id| id != anomaly.culprit && history.operation(id).f == f);
-        let other = others.find(|&other| with(other).is_ok_and(|(small, _)| check(&small).is_ok()));
-        with(other.context("no other answer was understood")?)?
-    } else if analysis.isolation.is_some() {
-        let is_alike = |small: &History| {
-            let again = partita_checker::check(small, model, &options, &|| false);
-            again.is_ok_and(|again| again.anomalies.iter().any(|other| other.name == anomaly.name))
-        };
-        transactions::smaller(&history, anomaly, &is_alike)
-            .context("the transactions do not form a history")?
-    } else {
-        only(&anomaly.operations)?
-    };
-    // The smaller history must show the same violation.
-    let mut again = check(&small)?;
-    if again.verdict != Verdict::Invalid && options.before == InitialState::Any {
-        // The other operations on its key show the state before.
-        let keys = history.by_key();
-        let whole = keys.get(&anomaly.key.as_ref());
-        (small, events) = only(whole.map_or(&anomaly.operations, |all| all))?;
-        again = check(&small)?;
-    }
-    if again.verdict != Verdict::Invalid {
-        return Err(Failure::Harness(anyhow!(
-            "the checker does not confirm its own counterexample: {}",
-            again.reason
-        )));
+    let (small, events) = history::smaller(&input, anomaly, analysis.isolation.is_some())?;
+    let mut text = Vec::new();
+    for event in &events {
+        jsonl::write(&mut text, event).context("can't write the history as JSON")?;
     }
     let file = out(arguments, "small-history.jsonl");
-    write_history(&file, &events)?;
-    let counts = (small.len(), history.len());
-    print(&if arguments.json {
-        format!("{}\n", json_of_history(counts, anomaly, &file))
+    files::save(&file, text)?;
+    let counts = (small.len(), input.history.len());
+    if arguments.json {
+        print_json(&json_of_history(counts, anomaly, &file));
     } else {
-        told_of_history(
-            counts,
-            anomaly,
-            &file,
-            model,
-            &asked_level(model, options.consistency),
-        )
-    });
+        print(&told_of_history(counts, anomaly, &file, model, level));
+    }
     Ok(Verdict::Invalid)
 }
 
 /// For a program (docs/FORMATS.md), with the number of operations after and before.
 fn json_of_history((left, before): (usize, usize), anomaly: &Anomaly, file: &Path) -> serde_json::Value {
-    serde_json::json!({
-        "format": FORMAT,
-        "verdict": Verdict::Invalid,
-        "exit_code": Verdict::Invalid.exit_code(),
+    let members = serde_json::json!({
         "anomaly": anomaly.name,
         "operations": left,
         "operations_before": before,
         "file": file,
-    })
+    });
+    json_result(Verdict::Invalid, members)
 }
 
-/// The option that names the isolation level again, if it is not the usual one.
-fn asked_level(model: &Model, level: Level) -> String {
-    match model.has_levels() && level != Level::default() {
-        true => format!(" --consistency {level}"),
-        false => String::new(),
-    }
-}
-
-/// `asked` is what the command needs besides.
 fn told_of_history(
     (left, before): (usize, usize),
     anomaly: &Anomaly,
     file: &Path,
     model: &Model,
-    asked: &str,
+    level: Level,
 ) -> String {
+    let asked = match model.has_levels() && level != Level::default() {
+        true => format!(" --consistency {level}"),
+        false => String::new(),
+    };
     format!(
         "smaller: {left} of {before} operations: {}: {}\n  reproduce: partita check {} --model {}{asked}\n",
         anomaly.name,
@@ -270,25 +203,16 @@ fn told_of_history(
     )
 }
 
-fn write_history(file: &Path, events: &[Event]) -> anyhow::Result<()> {
-    let cannot = || format!("can't write `{}`", file.display());
-    let mut text = Vec::new();
-    for event in events {
-        jsonl::write(&mut text, event).with_context(cannot)?;
-    }
-    std::fs::write(file, text).with_context(cannot)
-}
-
 fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
     let plan = Plan::read(&arguments.what.join("plan.toml")).map_err(Failure::Usage)?;
-    let original = replay::original(&arguments.what).map_err(Failure::Usage)?;
+    let original = Original::read(&arguments.what).map_err(Failure::Usage)?;
     let original = original
         .filter(|it| it.verdict == Verdict::Invalid)
         .ok_or_else(|| {
-            Failure::usage(anyhow!(
+            usage!(
                 "`{}` found no violation, so there is nothing to shrink",
                 arguments.what.display()
-            ))
+            )
         })?;
     let trials = Trials {
         seen_by_clients: !original.anomalies.is_empty(),
@@ -305,16 +229,16 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
     };
     let Some(shrunk) = shrink(&plan, &trials, &tell)? else {
-        return Err(Failure::Usage(anyhow!(
+        return Err(usage!(
             "the failure was not reproduced in {} runs, so it can't be shrunk; try a larger --tries",
             trials.tries
-        )));
+        ));
     };
     let file = out(arguments, "small-plan.toml");
     let text = toml::to_string(&shrunk.plan).context("can't write the plan as TOML")?;
-    std::fs::write(&file, text).with_context(|| format!("can't write `{}`", file.display()))?;
+    files::save(&file, text)?;
     if arguments.json {
-        print(&format!("{}\n", shrunk.json(&plan, &file)));
+        print_json(&shrunk.json(&plan, &file));
     } else {
         print(&told(&shrunk, &plan, &file));
     }
@@ -322,7 +246,6 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
 }
 
 pub(super) fn told(shrunk: &Shrunk, before: &Plan, file: &Path) -> String {
-    let (low, high) = shrunk.interval();
     let faults: Vec<_> = shrunk
         .plan
         .faults
@@ -336,7 +259,7 @@ pub(super) fn told(shrunk: &Shrunk, before: &Plan, file: &Path) -> String {
     };
     format!(
         "smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {} of {} operations per second, {} of {} s\n  \
-         reproduce: partita run --plan {}\n  it fails the same way in {} of {} runs (95 % confidence: {:.0} to {:.0} %)\n",
+         reproduce: partita run --plan {}\n  it fails the same way in {} of {} runs {}\n",
         shrunk.plan.faults.len(),
         before.faults.len(),
         shrunk.plan.nodes.len(),
@@ -350,8 +273,7 @@ pub(super) fn told(shrunk: &Shrunk, before: &Plan, file: &Path) -> String {
         quoted(&file.display().to_string()),
         shrunk.hits,
         shrunk.runs,
-        100.0 * low,
-        100.0 * high
+        confidence(shrunk.hits, shrunk.runs)
     )
 }
 
@@ -379,7 +301,7 @@ mod tests {
         let told = shrunk.json(&before, file);
         assert_documented("partita shrink --json of a run", &told);
         insta::assert_snapshot!("shrunk-json", pretty(&told));
-        let broken = anyhow!("no network");
+        let broken = anyhow::anyhow!("no network");
         let lines = [
             Progress::Tried("without the last fault", Some(2)),
             Progress::Tried("3 nodes", None),
@@ -427,6 +349,9 @@ mod tests {
         let told = json_of_history((1, 80), anomaly, file);
         assert_documented("partita shrink --json of a history", &told);
         insta::assert_snapshot!("history-json", pretty(&told));
-        insta::assert_snapshot!("history-text", told_of_history((1, 80), anomaly, file, model, ""));
+        insta::assert_snapshot!(
+            "history-text",
+            told_of_history((1, 80), anomaly, file, model, Level::default())
+        );
     }
 }

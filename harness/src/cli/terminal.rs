@@ -9,7 +9,7 @@ use clap::builder::styling::{AnsiColor, Style};
 use partita_checker::Verdict;
 use tracing_subscriber::filter::LevelFilter;
 
-use crate::child::STEP_SUMMARY;
+use crate::console::STEP_SUMMARY;
 
 /// The width of the summary where nobody says otherwise, in columns.
 const WIDTH: usize = 100;

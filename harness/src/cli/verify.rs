@@ -10,7 +10,6 @@ use serde::Deserialize;
 
 use super::{Failure, print, units};
 use crate::check::input::Reading;
-use crate::check::interpret::Meaning;
 
 /// Arguments of `verify`.
 #[derive(clap::Args)]
@@ -30,17 +29,7 @@ struct Witnesses {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let format = arguments.reading.format()?;
-    let history = arguments
-        .reading
-        .read(&arguments.history, format, super::say)
-        .map_err(Failure::Usage)?;
-    let Meaning {
-        history,
-        model,
-        options,
-        ..
-    } = arguments.reading.meaning(history)?;
+    let input = arguments.reading.load(&arguments.history, super::say)?;
     let name = arguments.witness.display();
     let text = std::fs::read_to_string(&arguments.witness)
         .with_context(|| format!("`{name}` can't be read"))
@@ -48,7 +37,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let Witnesses { witnesses } = serde_json::from_str(&text)
         .with_context(|| format!("`{name}` is not a witness"))
         .map_err(Failure::Usage)?;
-    match partita_checker::verify(&history, model, &options, &witnesses) {
+    match partita_checker::verify(&input.history, input.model, &input.options, &witnesses) {
         Ok(()) => {
             let operations: usize = witnesses.iter().map(|witness| witness.order.len()).sum();
             print(&format!(

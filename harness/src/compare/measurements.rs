@@ -5,12 +5,14 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use partita_checker::Verdict;
-use partita_history::{History, Outcome};
+use partita_history::History;
 use partita_reports::run::Summary;
 use serde::Deserialize;
 
 use crate::child;
-use crate::matrix::store::NightDir;
+use crate::files;
+use crate::night::store::NightDir;
+use crate::statistics::latency;
 
 const THROUGHPUT: &str = "ok operations per second";
 const MEDIAN: &str = "median latency, ms";
@@ -107,10 +109,7 @@ impl Side {
     /// # Errors
     /// When it can't be read.
     pub(crate) fn of_run(directory: &Path) -> anyhow::Result<Side> {
-        let path = directory.join("verdict.json");
-        let about = || format!("`{}`", path.display());
-        let text = std::fs::read_to_string(&path).with_context(about)?;
-        let summary: Summary = serde_json::from_str(&text).with_context(about)?;
+        let summary: Summary = files::read_json(&directory.join("verdict.json"))?;
         let mut side = Side::new(&directory.display().to_string());
         side.judged(summary.verdict);
         side.measure("the run", directory, summary.rate.ok)?;
@@ -124,23 +123,10 @@ impl Side {
     pub(crate) fn of_night(directory: &Path) -> anyhow::Result<Side> {
         let place = NightDir::read(directory)?;
         let mut side = Side::new(&directory.display().to_string());
-        let mut rates: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
-        for (number, done) in &place.done {
-            let cell = &place.night.cells[*number];
-            if cell.canary.is_some() {
-                continue;
-            }
+        for (_, done) in place.results().filter(|(cell, _)| cell.canary.is_none()) {
             side.judged(done.verdict);
-            // A run that failed may have ended at any moment.
-            if done.verdict == Verdict::Valid {
-                let measured = done.attempts.iter().map(|attempt| attempt.ok_per_second);
-                rates
-                    .entry(&cell.group)
-                    .or_default()
-                    .extend(measured.filter(|rate| *rate > 0.0));
-            }
         }
-        for (group, rates) in rates.into_iter().filter(|(_, rates)| !rates.is_empty()) {
+        for (group, rates) in place.throughput(|cell| &cell.group) {
             let mean = rates.iter().sum::<f64>() / rates.len() as f64;
             side.measured(THROUGHPUT, group, mean);
         }
@@ -157,9 +143,7 @@ struct Load {
 impl Load {
     fn read(directory: &Path) -> anyhow::Result<Load> {
         let path = directory.join("plan.toml");
-        let about = || format!("`{}`", path.display());
-        let text = std::fs::read_to_string(&path).with_context(about)?;
-        toml::from_str(&text).with_context(about)
+        toml::from_str(&files::read(&path)?).with_context(|| format!("`{}`", path.display()))
     }
 }
 
@@ -172,39 +156,12 @@ fn load_end(history: &History, time_limit: u64) -> u64 {
     time_limit.min(last.max().unwrap_or(time_limit))
 }
 
-/// The median and the 99th percentile of latency, in milliseconds, of the operations that began before this time.
-pub(crate) fn latency(history: &History, end: u64) -> Option<(f64, f64)> {
-    quantiles(&mut latencies(history, end))
-}
-
-/// The latencies in milliseconds of operations that began before this time and ended ok.
-fn latencies(history: &History, end: u64) -> Vec<f64> {
-    let ok = history
-        .operations()
-        .filter(|operation| operation.outcome == Outcome::Ok);
-    let ok = ok.filter(|operation| operation.invoked.time < end);
-    ok.filter_map(|operation| {
-        let completed = operation.completed?;
-        Some(completed.time.saturating_sub(operation.invoked.time) as f64 / 1e6)
-    })
-    .collect()
-}
-
-/// The median and the 99th percentile.
-fn quantiles(values: &mut [f64]) -> Option<(f64, f64)> {
-    values.sort_by(f64::total_cmp);
-    let at = |part: f64| {
-        let rank = (part * values.len() as f64).ceil() as usize;
-        values.get(rank.max(1) - 1).copied()
-    };
-    Some((at(0.5)?, at(0.99)?))
-}
-
 #[cfg(test)]
 mod tests {
     use partita_history::{Event, EventType, OpEvent, Value};
 
     use super::*;
+    use crate::statistics::latencies;
 
     /// Writes that are invoked at one time, in milliseconds, and end ok at another.
     fn history(writes: &[(u64, u64)]) -> History {

@@ -21,3 +21,16 @@ pub(crate) mod search;
 pub(crate) mod setting;
 mod templates;
 mod tracks;
+
+use crate::plan::Options;
+
+/// The faults to choose from: those that a correct server survives.
+pub(crate) const FAULTS: &str = "hard";
+/// How long the load of an episode is.
+pub(crate) const EPISODE: &str = "10s";
+
+/// The options that a hunt has if nobody gives any.
+pub(crate) fn usual_options() -> Options {
+    let words = ["run", "--nemesis", FAULTS, "--time-limit", EPISODE];
+    Options::parse(words).unwrap_or_default()
+}

@@ -17,8 +17,8 @@ use rand::seq::SliceRandom;
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::cell::{Cell, Expected, Kind};
 use super::source::Source;
+use crate::night::cell::{Cell, Expected, Kind};
 use crate::plan::{Options, Plan};
 use crate::registry::unknown;
 

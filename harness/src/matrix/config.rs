@@ -30,8 +30,9 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::canary::{self, Canaries};
-use super::cell::{Cell, Kind};
 use super::source::{CheckSimulation, Source};
+use crate::files;
+use crate::night::cell::{Cell, Kind};
 use crate::plan::{Options, Plan, missing_function};
 use crate::registry::{self, unknown};
 use crate::units;
@@ -123,7 +124,7 @@ pub(crate) fn read(
     shard: Option<Shard>,
     check_simulation: CheckSimulation,
 ) -> anyhow::Result<Matrix> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("`{}`", path.display()))?;
+    let text = files::read(path)?;
     parse(path, &text, seed, shard, check_simulation)
 }
 

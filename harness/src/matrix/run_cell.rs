@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use partita_checker::Verdict;
 use serde::Deserialize;
 
-use super::cell::{Attempt, Cell, Done, Kind};
-use crate::child::{self, Outcome};
+use crate::child::{self};
+use crate::night::cell::{Attempt, Cell, Done, Kind};
 use crate::plan::{Options, command};
 use crate::run::directory;
 use crate::units;
@@ -110,13 +110,7 @@ fn attempt(cell: &Cell, words: &[String], runs: &Path) -> Option<Attempt> {
 }
 
 fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Attempt>> {
-    let mut child = child::partita()?;
-    child
-        .args(words)
-        .args(["--json", "--quiet", "--runs-dir"])
-        .arg(runs);
-    let patience = child::patience_with(&Options::parse(words)?);
-    let outcome: Outcome = child::json(child, patience)?;
+    let outcome = child::run_words(words, &Options::parse(words)?, runs)?;
     // A violation found before the interruption counts.
     if outcome.ended == EndReason::Interrupted && outcome.verdict != Verdict::Invalid {
         return Ok(None);
@@ -204,8 +198,8 @@ fn of_seed(words: &[String], seed: u64) -> String {
 mod tests {
     use std::cell::RefCell;
 
-    use super::super::cell::tests::attempt;
     use super::*;
+    use crate::night::cell::tests::attempt;
 
     #[test]
     fn a_failure_is_told_before_it_is_tried_again_and_outlives_a_retry_that_was_broken_off() {

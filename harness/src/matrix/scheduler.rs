@@ -2,13 +2,11 @@
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError, mpsc};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use partita_checker::Verdict;
-
-use super::cell::{Cell, Done, Kind};
 use super::run_cell::perform;
-use super::store::NightDir;
+use crate::night::cell::{Done, Kind};
+use crate::night::store::NightDir;
 
 /// Cores that a cluster and its controller need, so that clusters don't disturb each other's timing.
 const CORES_A_RUN: usize = 4;
@@ -25,7 +23,7 @@ pub(crate) fn jobs_by_default() -> usize {
 ///
 /// # Errors
 /// When the result of a cell can't be stored.
-pub(crate) fn work(place: &mut NightDir, tell: &dyn Fn(usize, &Cell, &Done)) -> anyhow::Result<()> {
+pub(crate) fn work(place: &mut NightDir, tell: &dyn Fn(usize, &Done)) -> anyhow::Result<()> {
     let deadline = place
         .time_left()
         .and_then(|left| Instant::now().checked_add(left));
@@ -51,7 +49,7 @@ fn side_by_side(
     batch: VecDeque<usize>,
     jobs: usize,
     deadline: Option<Instant>,
-    tell: &dyn Fn(usize, &Cell, &Done),
+    tell: &dyn Fn(usize, &Done),
 ) -> anyhow::Result<()> {
     let queue = Mutex::new(batch);
     let (runs, retries) = (place.runs(), place.night.retries);
@@ -84,28 +82,10 @@ fn side_by_side(
         drop(sender);
         for (number, done) in results {
             if !done.unfinished {
-                tell(number, &cells[number], &done);
+                tell(number, &done);
             }
             place.keep(number, done)?;
         }
         Ok(())
     })
-}
-
-/// The result of a cell, in one line.
-pub(crate) fn line(number: usize, of: usize, cell: &Cell, done: &Done) -> String {
-    let sign = match done.verdict {
-        Verdict::Valid => "ok  ",
-        _ => "FAIL",
-    };
-    let seconds = Duration::try_from_secs_f64(done.seconds)
-        .unwrap_or_default()
-        .as_secs();
-    format!(
-        "{sign} [{}/{of}] {}: {} ({}) {seconds} s",
-        number + 1,
-        cell.name,
-        done.verdict,
-        done.reason
-    )
 }

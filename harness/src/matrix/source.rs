@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::path::Path;
 
-use anyhow::anyhow;
+use crate::files;
 
 /// Checks the arguments of a `partita simulate`.
 pub(crate) type CheckSimulation = fn(&[String]) -> anyhow::Result<()>;
@@ -19,9 +19,7 @@ pub(super) struct Source<'a> {
 impl Source<'_> {
     /// A message with the line: `nightly.toml:12: unknown target ...`.
     pub(super) fn error(&self, span: Range<usize>, what: &str) -> anyhow::Error {
-        let before = self.text.get(..span.start).unwrap_or(self.text);
-        let line = before.matches('\n').count() + 1;
-        anyhow!("{}:{line}: {what}", self.path.display())
+        files::error_at(self.path, self.text, span, what)
     }
 }
 

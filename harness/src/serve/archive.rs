@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, Write};
 
-use nix::unistd::{Whence, lseek};
+use rustix::fs::{SeekFrom, seek};
 use tar::{Builder, Header, HeaderMode};
 
 use super::safe_open::{Found, entries, open_in};
@@ -60,7 +60,7 @@ fn each_file(
 fn add(mut file: File, name: &str, archive: &mut Builder<impl Write>) -> io::Result<()> {
     let metadata = file.metadata()?;
     let size = metadata.len();
-    let hole = lseek(&file, 0, Whence::SeekHole).map_or(size, i64::cast_unsigned);
+    let hole = seek(&file, SeekFrom::Hole(0)).unwrap_or(size);
     file.rewind()?;
     if hole < size {
         // Logs are made large before they are written: what is still empty takes no room in the archive either.
@@ -76,12 +76,12 @@ fn add(mut file: File, name: &str, archive: &mut Builder<impl Write>) -> io::Res
 
 /// How much of a file was written, in bytes. Room that was only reserved counts as a hole.
 fn written(file: &File) -> io::Result<u64> {
-    let end = i64::try_from(file.metadata()?.len()).unwrap_or(i64::MAX);
+    let end = file.metadata()?.len();
     let (mut bytes, mut at) = (0, 0);
     // After the last data there is none.
-    while let Ok(data) = lseek(file, at, Whence::SeekData) {
-        at = lseek(file, data, Whence::SeekHole).unwrap_or(end);
-        bytes += (at - data).unsigned_abs();
+    while let Ok(data) = seek(file, SeekFrom::Data(at)) {
+        at = seek(file, SeekFrom::Hole(data)).unwrap_or(end);
+        bytes += at.abs_diff(data);
     }
     Ok(bytes)
 }

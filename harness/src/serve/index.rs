@@ -1,16 +1,14 @@
 //! The index of all runs: searched, filtered, sorted.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
-
-use partita_reports::escaped;
 
 use super::archive;
 use super::runs::{Row, Runs};
-use super::safe_open::{Found, open_beneath};
+use super::safe_open::open_directory;
 use super::trend;
 use super::url::encode;
-use crate::html::{STYLE, mark};
+use crate::html::Column::{Labeled, Long, Name, Number, Short};
+use crate::html::{Html, cells, html, table};
 use crate::units;
 
 /// Rows on a page.
@@ -38,132 +36,109 @@ pub(super) fn page(runs: &Runs, form: &BTreeMap<String, String>) -> String {
         .max(1);
     let pages = rows.len().div_ceil(PAGE).max(1);
     let shown = rows.iter().skip((number - 1).saturating_mul(PAGE)).take(PAGE);
-    let mut out = head("Runs");
-    out.push_str("<h1>Runs</h1>\n");
-    out.push_str(&trend::section(&runs.nights()));
-    out.push_str(&filters(&all, form, sort));
-    let _ = write!(
-        out,
-        "<p>{} of {} runs\n<form action=\"/compare\"><div class=\"wide\"><table class=\"cards\"><thead><tr><th>a<th>b<th scope=\"col\">run\
-         <th scope=\"col\">verdict<th scope=\"col\">why<th scope=\"col\">faults<th scope=\"col\" class=\"number\">ok/s\
-         <th scope=\"col\" class=\"number\">size<th scope=\"col\"></thead>\n",
+    let columns = [
+        Labeled("a"),
+        Labeled("b"),
+        Name("run"),
+        Short("verdict"),
+        Long("why"),
+        Long("faults"),
+        Number("ok/s"),
+        Number("size"),
+        Short(""),
+    ];
+    let fields = form.iter().filter(|(name, _)| *name != "page");
+    let fields: String = fields
+        .map(|(name, value)| format!("{}={}&", encode(name), encode(value)))
+        .collect();
+    let links = (1..=pages).map(|page| html!(r#" <a href="/?{0}page={1}">{1}</a>"#, fields, page));
+    let body = html!(
+        "<h1>Runs</h1>\n{}{}<p>{} of {} runs\n<form action=\"/compare\">{}<button>Compare a with b</button></form>\n{}",
+        trend::section(&runs.nights()),
+        filters(&all, form, sort),
         rows.len(),
-        all.len()
+        all.len(),
+        table(columns, shown.map(|row| line(runs, row))),
+        Html::from_iter((pages > 1).then(|| html!("<p>Pages:{}", Html::from_iter(links)))),
     );
-    for row in shown {
-        line(&mut out, runs, row);
-    }
-    out.push_str("</table></div><button>Compare a with b</button></form>\n");
-    if pages > 1 {
-        out.push_str("<p>Pages:");
-        for page in 1..=pages {
-            let fields = form.iter().filter(|(name, _)| *name != "page");
-            let fields: String = fields
-                .map(|(name, value)| format!("{}={}&", encode(name), encode(value)))
-                .collect();
-            let _ = write!(out, " <a href=\"/?{}page={page}\">{page}</a>", escaped(&fields));
-        }
-    }
-    out
+    crate::html::page("Runs", &body)
 }
 
-/// How every page begins.
-pub(super) fn head(title: &str) -> String {
-    format!(
-        "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width\">\
-         <title>Partita: {}</title>\n<style>{STYLE}</style>\n",
-        escaped(title)
+/// The values of a row that a filter can choose from.
+type Field = fn(&Row) -> Vec<String>;
+
+const FILTERS: [(&str, Field); 4] = [
+    ("verdict", |row| {
+        vec![row.verdict().map_or("none".into(), |it| it.to_string())]
+    }),
+    ("target", |row| vec![row.target.clone()]),
+    ("fault", |row| row.faults.keys().cloned().collect()),
+    ("defect", |row| vec![row.defect.clone().unwrap_or("none".into())]),
+];
+
+fn is_wanted(row: &Row, form: &BTreeMap<String, String>) -> bool {
+    let passes = |(name, field): &(&str, Field)| form.get(*name).is_none_or(|it| field(row).contains(it));
+    let has_words = |words: &String| {
+        let anomalies = row.anomalies().join(" ");
+        let texts = [&row.path, &row.reason, &row.command, &row.workload, &anomalies];
+        let (text, words) = (
+            texts.map(|text| text.to_lowercase()).join("\n"),
+            words.to_lowercase(),
+        );
+        words.split_whitespace().all(|word| text.contains(word))
+    };
+    FILTERS.iter().all(passes) && form.get("q").is_none_or(has_words)
+}
+
+fn filters(rows: &[Row], form: &BTreeMap<String, String>, sort: &str) -> Html {
+    let value = |name: &str| form.get(name).map_or("", String::as_str);
+    let option = |it: &str, chosen: &str| {
+        let selected = if it == chosen { " selected" } else { "" };
+        html!(r#"<option value="{0}"{1}>{0}</option>"#, it, selected)
+    };
+    let filter = |(name, field): (&str, Field)| {
+        let values: BTreeSet<String> = rows.iter().flat_map(field).filter(|it| !it.is_empty()).collect();
+        let options: Html = values.iter().map(|it| option(it, value(name))).collect();
+        html!(
+            r#"<label>{0} <select name="{0}"><option value="">any</option>{1}</select></label>"#,
+            name,
+            options
+        )
+    };
+    html!(
+        "<form action=\"/\"><label>Search <input name=\"q\" type=\"search\" value=\"{}\"></label>{}\
+         <label>sort by <select name=\"sort\">{}</select></label><button>Show</button></form>\n",
+        value("q"),
+        Html::from_iter(FILTERS.map(filter)),
+        Html::from_iter(SORTS.map(|it| option(it, sort))),
     )
 }
 
-/// What the filters call the verdict.
-fn verdict_name(row: &Row) -> String {
-    row.verdict()
-        .map_or_else(|| "none".to_owned(), |verdict| verdict.to_string())
-}
-
-fn is_wanted(row: &Row, form: &BTreeMap<String, String>) -> bool {
-    let is = |name: &str, has: &dyn Fn(&str) -> bool| form.get(name).is_none_or(|wanted| has(wanted));
-    is("verdict", &|wanted| verdict_name(row) == wanted)
-        && is("target", &|wanted| row.target == wanted)
-        && is("fault", &|wanted| row.faults.contains_key(wanted))
-        && is("defect", &|wanted| {
-            row.defect.as_deref().unwrap_or("none") == wanted
-        })
-        && is("q", &|wanted| {
-            let anomalies = row.anomalies().join(" ");
-            let texts = [&row.path, &row.reason, &row.command, &row.workload, &anomalies];
-            let text = texts.map(|text| text.to_lowercase()).join("\n");
-            wanted
-                .to_lowercase()
-                .split_whitespace()
-                .all(|word| text.contains(word))
-        })
-}
-
-fn filters(rows: &[Row], form: &BTreeMap<String, String>, sort: &str) -> String {
-    let value = |name: &str| form.get(name).map_or("", String::as_str);
-    let mut out = format!(
-        "<form action=\"/\"><label>Search <input name=\"q\" type=\"search\" value=\"{}\"></label>",
-        escaped(value("q"))
-    );
-    let all =
-        |field: &dyn Fn(&Row) -> Vec<String>| -> BTreeSet<String> { rows.iter().flat_map(field).collect() };
-    let fields: [(&str, BTreeSet<String>); 4] = [
-        ("verdict", all(&|row| vec![verdict_name(row)])),
-        ("target", all(&|row| vec![row.target.clone()])),
-        ("fault", all(&|row| row.faults.keys().cloned().collect())),
-        (
-            "defect",
-            all(&|row| vec![row.defect.clone().unwrap_or_else(|| "none".into())]),
+fn line(runs: &Runs, row: &Row) -> [Html; 9] {
+    let faults = row.faults.iter().map(|(name, it)| format!("{} {name}", it.took));
+    let size = open_directory(&runs.root, &row.path).and_then(|run| archive::size(&run).ok());
+    let radio = |side| {
+        html!(
+            r#"<input type="radio" name="{0}" value="{1}" aria-label="{0}: {1}">"#,
+            side,
+            row.path
+        )
+    };
+    let path = encode(&row.path);
+    cells![
+        radio("a"),
+        radio("b"),
+        row.link(),
+        row.mark(),
+        row.reason,
+        faults.collect::<Vec<_>>().join(", "),
+        row.rate.ok.round(),
+        size.map_or("?".into(), units::size),
+        html!(
+            r#"<a href="/files/{0}/">files</a> <a href="/archive/{0}.tar">download</a>"#,
+            path
         ),
-    ];
-    for (name, values) in fields {
-        let _ = write!(
-            out,
-            "<label>{name} <select name=\"{name}\"><option value=\"\">any</option>"
-        );
-        for it in values.iter().filter(|it| !it.is_empty()) {
-            let selected = if it == value(name) { " selected" } else { "" };
-            let it = escaped(it);
-            let _ = write!(out, "<option value=\"{it}\"{selected}>{it}</option>");
-        }
-        out.push_str("</select></label>");
-    }
-    out.push_str("<label>sort by <select name=\"sort\">");
-    for it in SORTS {
-        let selected = if it == sort { " selected" } else { "" };
-        let _ = write!(out, "<option{selected}>{it}</option>");
-    }
-    out.push_str("</select></label><button>Show</button></form>\n");
-    out
-}
-
-fn line(out: &mut String, runs: &Runs, row: &Row) {
-    let path = escaped(&encode(&row.path));
-    let faults: Vec<_> = row
-        .faults
-        .iter()
-        .map(|(name, count)| format!("{} {name}", count.took))
-        .collect();
-    let size = open_beneath(&runs.root, &row.path)
-        .ok()
-        .and_then(Found::directory)
-        .and_then(|run| archive::size(&run).ok());
-    let size = size.map_or_else(|| "?".into(), units::size);
-    let verdict = row.verdict().map_or_else(|| "none".to_owned(), mark);
-    let name = escaped(&row.path);
-    let _ = writeln!(
-        out,
-        "<tr><td data-name=\"a\"><input type=\"radio\" name=\"a\" value=\"{name}\" aria-label=\"a: {name}\"><td data-name=\"b\"><input type=\"radio\" name=\"b\" \
-         value=\"{name}\" aria-label=\"b: {name}\"><th scope=\"row\"><a href=\"/files/{path}/report.html\">{name}</a>\
-         <td>{verdict}<td class=\"text\">{}<td class=\"text\">{}<td class=\"number\" data-name=\"ok/s\">{:.0}\
-         <td class=\"number\">{size}<td>\
-         <a href=\"/files/{path}/\">files</a> <a href=\"/archive/{path}.tar\">download</a>",
-        escaped(&row.reason),
-        escaped(&faults.join(", ")),
-        row.rate.ok,
-    );
+    ]
 }
 
 #[cfg(test)]
@@ -172,7 +147,8 @@ mod tests {
 
     use super::super::runs::tests::verdict;
     use super::*;
-    use crate::matrix::summary::tests::place;
+    use crate::html::STYLE;
+    use crate::night::summary::tests::place;
 
     #[test]
     fn an_index_of_runs_and_nights_as_a_page() {

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::BufReader;
+use std::io::{self, BufReader};
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
@@ -11,10 +12,12 @@ use partita_history::format;
 use partita_reports::run::{FaultCount, Outcomes, Rate};
 use serde::Deserialize;
 
-use super::safe_open::{Found, as_path, entries, open_beneath};
-use crate::compare::measurements;
+use super::safe_open::{entries, open_directory, open_file};
+use super::url::encode;
+use crate::html::{Html, html, mark};
 use crate::hunt::place;
-use crate::matrix::store;
+use crate::night::store;
+use crate::statistics;
 
 /// What of `verdict.json` is of interest here.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -68,6 +71,20 @@ impl Row {
     pub(super) fn verdict(&self) -> Option<Verdict> {
         self.judged.then_some(self.verdict)
     }
+
+    /// The verdict, for a page.
+    pub(super) fn mark(&self) -> Html {
+        self.verdict().map_or(html!("none"), mark)
+    }
+
+    /// A link to its report.
+    pub(super) fn link(&self) -> Html {
+        html!(
+            r#"<a href="/files/{}/report.html">{}</a>"#,
+            encode(&self.path),
+            self.path
+        )
+    }
 }
 
 /// All runs below a directory: those in it, and those of the nights and hunts in it.
@@ -111,49 +128,36 @@ impl Runs {
         nights
     }
 
-    /// A night, if it is one, in which nothing is but files where files are to be.
+    /// The night in this directory, if there is one.
     fn night(&self, name: &str) -> Option<store::NightDir> {
-        let directory = open_beneath(&self.root, name).ok()?.directory()?;
-        open_beneath(&directory, store::FILE).ok()?.file()?;
-        let cells = open_beneath(&directory, "cells").ok()?.directory()?;
-        let all = entries(&cells).ok()?;
-        if !all.iter().all(|(_, kind)| kind.is_file()) {
-            return None;
-        }
-        store::NightDir::read(&as_path(&directory)).ok()
+        let directory = open_directory(&self.root, name)?;
+        let read = |file: &str| io::read_to_string(open_file(&directory, file)?);
+        store::NightDir::read_with(Path::new(name), &read).ok()
     }
 
     /// The median and the 99th percentile of a run's latency, in milliseconds, if it has a history.
     pub(super) fn latency(&self, row: &Row) -> Option<(f64, f64)> {
-        let open = |name: &str| {
-            let file = open_beneath(&self.root, &format!("{}/{name}", row.path));
-            file.ok()?.file()
-        };
+        let open = |name: &str| open_file(&self.root, &format!("{}/{name}", row.path)).ok();
         let file = open("history.jsonl").or_else(|| open("history.jsonl.gz"))?;
         let options = format::Options {
             cut_short: true,
             ..format::Options::default()
         };
         let history = format::read(BufReader::new(file), format::find("jsonl"), &options).ok()?;
-        measurements::latency(&history, row.duration_ms.saturating_mul(1_000_000))
+        statistics::latency(&history, row.duration_ms.saturating_mul(1_000_000))
     }
 
     /// One run, by its path below the root.
     pub(super) fn row(&self, path: String) -> Row {
-        let name = path.rsplit('/').next().unwrap_or_default().to_owned();
-        let file = open_beneath(&self.root, &format!("{path}/verdict.json"));
-        let file = file.ok().and_then(Found::file);
-        let found = file.and_then(|file| {
-            let modified = file.metadata().and_then(|metadata| metadata.modified()).ok()?;
-            Some((file, modified))
-        });
-        let Some((file, modified)) = found else {
-            return Row {
-                reason: "no verdict: still running, or killed".into(),
-                started: started(&name),
-                path,
-                ..Row::default()
-            };
+        let without_verdict = |reason| Row {
+            reason,
+            started: started(path.rsplit('/').next().unwrap_or_default()).unwrap_or_default(),
+            path: path.clone(),
+            ..Row::default()
+        };
+        let file = open_file(&self.root, &format!("{path}/verdict.json"));
+        let Ok((modified, file)) = file.and_then(|file| Ok((file.metadata()?.modified()?, file))) else {
+            return without_verdict("no verdict: still running, or killed".into());
         };
         let read = || self.read.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((then, row)) = read().get(&path)
@@ -167,12 +171,7 @@ impl Runs {
                 judged: true,
                 ..row
             },
-            Err(error) => Row {
-                reason: format!("verdict.json can't be read: {error}"),
-                started: started(&name),
-                path: path.clone(),
-                ..Row::default()
-            },
+            Err(error) => without_verdict(format!("verdict.json can't be read: {error}")),
         };
         read().insert(path, (modified, row.clone()));
         row
@@ -180,21 +179,15 @@ impl Runs {
 }
 
 /// When a run began, from its name: `20261121T055728Z-raft-...`.
-fn started(name: &str) -> String {
-    let stamp: Vec<char> = name.chars().take(16).collect();
-    let part = |from: usize, to: usize| stamp.get(from..to).map(|part| part.iter().collect::<String>());
-    let parts = || {
-        Some(format!(
-            "{}-{}-{}T{}:{}:{}Z",
-            part(0, 4)?,
-            part(4, 6)?,
-            part(6, 8)?,
-            part(9, 11)?,
-            part(11, 13)?,
-            part(13, 15)?
-        ))
-    };
-    parts().unwrap_or_default()
+fn started(name: &str) -> Option<String> {
+    let part = |at: usize| name.get(at..at + 2);
+    let (year, month, day) = (name.get(..4)?, part(4)?, part(6)?);
+    Some(format!(
+        "{year}-{month}-{day}T{}:{}:{}Z",
+        part(9)?,
+        part(11)?,
+        part(13)?
+    ))
 }
 
 /// Is this path below the root the directory of a run? One of processes has a plan, a simulated one messages.
@@ -213,15 +206,12 @@ pub(super) fn has_runs(root: &File, path: &str) -> bool {
 }
 
 fn has(root: &File, path: &str, name: &str) -> bool {
-    let directory = open_beneath(root, path).ok().and_then(Found::directory);
-    let file = directory.and_then(|directory| open_beneath(&directory, name).ok()?.file());
-    file.is_some()
+    open_directory(root, path).is_some_and(|directory| open_file(&directory, name).is_ok())
 }
 
 /// The directories in a directory, links and names that are no text left out, in order.
 fn directories(root: &File, path: &str) -> Vec<String> {
-    let directory = open_beneath(root, path).ok().and_then(Found::directory);
-    let entries = directory.and_then(|directory| entries(&directory).ok());
+    let entries = open_directory(root, path).and_then(|directory| entries(&directory).ok());
     let directories = entries.into_iter().flatten().filter(|(_, kind)| kind.is_dir());
     directories
         .filter_map(|(name, _)| name.into_string().ok())

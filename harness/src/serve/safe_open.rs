@@ -1,37 +1,18 @@
 //! From the path of a request to a file.
 
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, File, FileType};
+use std::fs::File;
 use std::io;
-use std::os::fd::AsRawFd;
-use std::path::{Component, Path, PathBuf};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Component, Path};
 
-use nix::fcntl::{OFlag, openat};
-use nix::sys::stat::Mode;
+use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, openat, statat};
 
 /// What was found, open: so it stays what it was when it was looked at.
 #[derive(Debug)]
 pub(super) enum Found {
     Directory(File),
     File(File),
-}
-
-impl Found {
-    /// The directory, if it is one.
-    pub(super) fn directory(self) -> Option<File> {
-        match self {
-            Found::Directory(directory) => Some(directory),
-            Found::File(_) => None,
-        }
-    }
-
-    /// The file, if it is one.
-    pub(super) fn file(self) -> Option<File> {
-        match self {
-            Found::File(file) => Some(file),
-            Found::Directory(_) => None,
-        }
-    }
 }
 
 /// Opens what a decoded path, without its first slash, stands for below a directory. No part of it may be a link: not
@@ -59,7 +40,7 @@ pub(super) fn open_beneath(directory: &File, path: &str) -> io::Result<Found> {
 /// As [`open_beneath`].
 pub(super) fn open_in(directory: &File, name: &OsStr) -> io::Result<Found> {
     // A pipe would wait for a writer.
-    let flags = OFlag::O_RDONLY | OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK | OFlag::O_CLOEXEC;
+    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let found = File::from(openat(directory, name, flags, Mode::empty())?);
     let kind = found.metadata()?.file_type();
     if kind.is_dir() {
@@ -71,28 +52,41 @@ pub(super) fn open_in(directory: &File, name: &OsStr) -> io::Result<Found> {
     }
 }
 
-/// A path to what is open, for those who want one.
-pub(super) fn as_path(open: &File) -> PathBuf {
-    PathBuf::from(format!("/proc/self/fd/{}", open.as_raw_fd()))
+/// [`open_beneath`], if the path leads to a directory.
+pub(super) fn open_directory(directory: &File, path: &str) -> Option<File> {
+    match open_beneath(directory, path).ok()? {
+        Found::Directory(directory) => Some(directory),
+        Found::File(_) => None,
+    }
 }
 
-/// What is in a directory, in order.
-///
-/// # Errors
-/// When it can't be read.
+/// [`open_beneath`], if the path leads to a file.
+pub(super) fn open_file(directory: &File, path: &str) -> io::Result<File> {
+    match open_beneath(directory, path)? {
+        Found::File(file) => Ok(file),
+        Found::Directory(_) => Err(io::ErrorKind::IsADirectory.into()),
+    }
+}
+
+/// The entries of a directory, sorted by name.
 pub(super) fn entries(directory: &File) -> io::Result<Vec<(OsString, FileType)>> {
-    let entries = fs::read_dir(as_path(directory))?;
-    let with_kind = |entry: io::Result<fs::DirEntry>| {
-        let entry = entry?;
-        Ok((entry.file_name(), entry.file_type()?))
-    };
-    let mut entries: Vec<_> = entries.map(with_kind).collect::<io::Result<_>>()?;
+    let mut entries = Vec::new();
+    for entry in Dir::read_from(directory)? {
+        let name = OsStr::from_bytes(entry?.file_name().to_bytes()).to_owned();
+        // A run that is still going on may have removed it by now.
+        let status = statat(directory, &name, AtFlags::SYMLINK_NOFOLLOW).ok();
+        if let Some(status) = status.filter(|_| name != "." && name != "..") {
+            entries.push((name, FileType::from_raw_mode(status.st_mode)));
+        }
+    }
     entries.sort_by(|(a, _), (b, _)| a.cmp(b));
     Ok(entries)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
@@ -104,12 +98,12 @@ mod tests {
         fs::write(home.path().join("secret"), "").unwrap();
         std::os::unix::fs::symlink(home.path().join("secret"), root.join("a/link")).unwrap();
         std::os::unix::fs::symlink("..", root.join("a/up")).unwrap();
-        nix::unistd::mkfifo(&root.join("a/verdict.json"), Mode::S_IRWXU).unwrap();
+        nix::unistd::mkfifo(&root.join("a/verdict.json"), nix::sys::stat::Mode::S_IRWXU).unwrap();
         let root = File::open(root).unwrap();
         let open = |path: &str| open_beneath(&root, path).ok();
         let secret = home.path().join("secret").display().to_string();
-        assert!(open("a/plan.toml").and_then(Found::file).is_some());
-        let a = open("a/").and_then(Found::directory).unwrap();
+        assert!(open_file(&root, "a/plan.toml").is_ok());
+        let a = open_directory(&root, "a/").unwrap();
         let names: Vec<_> = entries(&a).unwrap().into_iter().map(|(name, _)| name).collect();
         assert_eq!(names, ["link", "nodes", "plan.toml", "up", "verdict.json"]);
         for bad in [

@@ -1,10 +1,9 @@
 //! Connections, and which page a request is for.
 
 use std::convert::Infallible;
-use std::fmt::Write as _;
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,14 +17,15 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use partita_reports::escaped;
+use rustix::fs::FileType;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 
 use super::runs::{Runs, has_runs, is_night, is_run};
-use super::safe_open::{Found, entries, open_beneath};
+use super::safe_open::{Found, entries, open_beneath, open_directory};
 use super::url::{decode, encode, form};
 use super::{archive, index, side_by_side};
+use crate::html::{Html, html};
 
 /// How long a client may take to send a request.
 const IDLE: Duration = Duration::from_secs(60);
@@ -92,14 +92,16 @@ async fn answer(
         let broke = |_| refuse(StatusCode::INTERNAL_SERVER_ERROR, "this page failed");
         found.await.unwrap_or_else(broke)
     };
-    let headers = response.headers_mut();
-    headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
-    headers.insert(
-        header::X_CONTENT_TYPE_OPTIONS,
-        HeaderValue::from_static("nosniff"),
-    );
-    headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
-    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    for (name, value) in [
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::REFERRER_POLICY, "no-referrer"),
+        (header::CACHE_CONTROL, "no-store"),
+    ] {
+        response
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
+    }
     Ok(response)
 }
 
@@ -138,7 +140,7 @@ fn find(runs: &Runs, path: &str, query: &str) -> Response {
         .strip_prefix("/archive/")
         .and_then(|name| name.strip_suffix(".tar"))
     {
-        let directory = is_run(&runs.root, name).then(|| open_beneath(&runs.root, name).ok()?.directory());
+        let directory = is_run(&runs.root, name).then(|| open_directory(&runs.root, name));
         return directory.flatten().map_or_else(nothing, |directory| {
             let name = name.rsplit('/').next().unwrap_or(name).to_owned();
             streamed("application/x-tar", move |out| {
@@ -191,30 +193,25 @@ fn is_page(root: &File, path: &str) -> bool {
 
 /// The files of a directory.
 fn listing(directory: &File, path: &str) -> io::Result<String> {
-    let mut names = Vec::new();
-    for (name, kind) in entries(directory)? {
-        let slash = match kind {
-            kind if kind.is_dir() => "/",
-            kind if kind.is_file() => "",
-            _ => continue,
-        };
-        names.extend(name.into_string().map(|name| name + slash));
-    }
     let path = path.trim_end_matches('/');
-    let mut page = index::head(path);
-    let _ = write!(
-        page,
-        "<h1>{}</h1>\n<p><a href=\"/\">All runs</a>\n<ul>\n",
-        escaped(path)
+    let item = |(name, kind): (OsString, FileType)| {
+        let slash = match kind {
+            FileType::Directory => "/",
+            FileType::RegularFile => "",
+            _ => return None,
+        };
+        let name = name.into_string().ok()? + slash;
+        // The path of the root is empty.
+        let link = encode(format!("{path}/{name}").trim_start_matches('/'));
+        Some(html!("<li><a href=\"/files/{}\">{}</a>\n", link, name))
+    };
+    let items: Html = entries(directory)?.into_iter().filter_map(item).collect();
+    let body = html!(
+        "<h1>{}</h1>\n<p><a href=\"/\">All runs</a>\n<ul>\n{}</ul>\n",
+        path,
+        items
     );
-    for name in names {
-        let link = format!("{path}/{name}");
-        // That of the root is empty.
-        let link = escaped(&encode(link.trim_start_matches('/')));
-        let _ = writeln!(page, "<li><a href=\"/files/{link}\">{}</a>", escaped(&name));
-    }
-    page.push_str("</ul>\n");
-    Ok(page)
+    Ok(crate::html::page(path, &body))
 }
 
 fn html(page: String) -> Response {
@@ -227,7 +224,11 @@ fn refuse(status: StatusCode, why: &str) -> Response {
 
 fn whole(status: StatusCode, kind: &'static str, text: String) -> Response {
     let body = Full::new(Bytes::from(text)).map_err(|never| match never {});
-    let mut response = hyper::Response::new(body.boxed_unsync());
+    response(status, kind, body.boxed_unsync())
+}
+
+fn response(status: StatusCode, kind: &'static str, body: Body) -> Response {
+    let mut response = hyper::Response::new(body);
     *response.status_mut() = status;
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
@@ -251,10 +252,7 @@ fn streamed(
         let chunk: io::Result<Bytes> = receiver.recv().await?;
         Some((chunk.map(Frame::data), receiver))
     });
-    let mut response = hyper::Response::new(StreamBody::new(chunks).boxed_unsync());
-    let headers = response.headers_mut();
-    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
-    response
+    response(StatusCode::OK, kind, StreamBody::new(chunks).boxed_unsync())
 }
 
 /// Sends what is written to it.
@@ -270,14 +268,6 @@ impl Write for Chunks {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
-}
-
-/// Listens where it is told.
-///
-/// # Errors
-/// When that can't be.
-pub(crate) async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
-    TcpListener::bind(address).await
 }
 
 #[cfg(test)]

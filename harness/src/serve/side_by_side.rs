@@ -1,93 +1,85 @@
-//! Two runs side by side.
+//! The page that shows two runs side by side.
 
-use std::fmt::Write as _;
+use std::collections::BTreeSet;
 
-use partita_reports::escaped;
-
-use super::index::head;
 use super::runs::Row;
-use super::url::encode;
-use crate::html::mark;
+use crate::html::{Html, html};
 
 /// `/compare?a=...&b=...`.
 pub(super) fn page(a: &Row, b: &Row, latency: impl Fn(&Row) -> Option<(f64, f64)>) -> String {
-    let latencies = [latency(a), latency(b)];
-    let mut out = head("two runs");
-    out.push_str("<h1>Two runs side by side</h1>\n<p><a href=\"/\">All runs</a>\n<div class=\"wide\"><table class=\"pairs\"><thead><tr><td>");
-    for row in [a, b] {
-        let path = escaped(&encode(&row.path));
-        let _ = write!(
-            out,
-            "<th scope=\"col\"><a href=\"/files/{path}/report.html\">{}</a>",
-            escaped(&row.path)
-        );
+    let runs = [a, b];
+    let mut lines = vec![
+        line("verdict", runs.map(Row::mark)),
+        text("why", runs.map(|run| &run.reason)),
+        text("anomalies", runs.map(|run| run.anomalies().join(", "))),
+        text("target", runs.map(|run| &run.target)),
+        text("workload", runs.map(|run| &run.workload)),
+        text("defect", runs.map(|run| run.defect.as_deref().unwrap_or("none"))),
+        text("nodes", runs.map(|run| run.nodes.len())),
+        text("seed", runs.map(|run| run.seed)),
+        text("started", runs.map(|run| &run.started)),
+        text(
+            "seconds",
+            runs.map(|run| format!("{:.1}", run.duration_ms as f64 / 1e3)),
+        ),
+        text(
+            "operations per second, asked",
+            runs.map(|run| run.rate.asked.round()),
+        ),
+        text(
+            "operations per second, invoked",
+            runs.map(|run| run.rate.invoked.round()),
+        ),
+        text("operations per second, ok", runs.map(|run| run.rate.ok.round())),
+    ];
+    let latencies = runs.map(|run| latency(run).map(<[f64; 2]>::from));
+    for (at, name) in ["median latency, ms", "99th percentile of latency, ms"]
+        .iter()
+        .enumerate()
+    {
+        let ms = |it: Option<[f64; 2]>| it.map_or("unknown".into(), |it| format!("{:.1}", it[at]));
+        lines.push(text(name, latencies.map(ms)));
     }
-    out.push_str("</thead>\n");
-    let ms = |latency: Option<f64>| latency.map_or_else(|| "unknown".into(), |ms| format!("{ms:.1}"));
-    let mut line = |name: &str, text: &dyn Fn(&Row) -> String| {
-        let (left, right) = (text(a), text(b));
-        // What differs is what one looks for.
-        let (on, off) = if left == right { ("", "") } else { ("<b>", "</b>") };
-        let _ = writeln!(
-            out,
-            "<tr><th scope=\"row\">{}<td>{on}{left}{off}<td>{on}{right}{off}",
-            escaped(name)
-        );
-    };
-    let text = |text: &str| escaped(text);
-    line("verdict", &|row| {
-        row.verdict().map_or_else(|| "none".into(), mark)
-    });
-    line("why", &|row| text(&row.reason));
-    line("anomalies", &|row| text(&row.anomalies().join(", ")));
-    line("target", &|row| text(&row.target));
-    line("workload", &|row| text(&row.workload));
-    line("defect", &|row| text(row.defect.as_deref().unwrap_or("none")));
-    line("nodes", &|row| row.nodes.len().to_string());
-    line("seed", &|row| row.seed.to_string());
-    line("started", &|row| text(&row.started));
-    line("seconds", &|row| {
-        format!("{:.1}", row.duration_ms as f64 / 1000.0)
-    });
-    line("operations per second, asked", &|row| {
-        format!("{:.0}", row.rate.asked)
-    });
-    line("operations per second, invoked", &|row| {
-        format!("{:.0}", row.rate.invoked)
-    });
-    line("operations per second, ok", &|row| format!("{:.0}", row.rate.ok));
-    let latency = |row: &Row| latencies[usize::from(!std::ptr::eq(row, a))];
-    line("median latency, ms", &|row| ms(latency(row).map(|it| it.0)));
-    line("99th percentile of latency, ms", &|row| {
-        ms(latency(row).map(|it| it.1))
-    });
-    let names = |of: &dyn Fn(&Row) -> Vec<String>| {
-        let mut names = of(a);
-        names.extend(of(b));
-        names.sort();
-        names.dedup();
-        names
-    };
-    for f in names(&|row| row.operations.keys().cloned().collect()) {
-        line(&format!("{f}: ok, failed, unknown"), &|row| {
-            let count = row.operations.get(&f).cloned().unwrap_or_default();
-            format!("{}, {}, {}", count.ok, count.fail, count.info)
-        });
+    for f in BTreeSet::from_iter(a.operations.keys().chain(b.operations.keys())) {
+        let counts = runs.map(|run| run.operations.get(f).cloned().unwrap_or_default());
+        let counts = counts.map(|it| format!("{}, {}, {}", it.ok, it.fail, it.info));
+        lines.push(text(&format!("{f}: ok, failed, unknown"), counts));
     }
-    for fault in names(&|row| row.faults.keys().cloned().collect()) {
-        line(&format!("{fault}: injected of planned"), &|row| {
-            let count = row.faults.get(&fault).cloned().unwrap_or_default();
-            format!("{} of {}", count.took, count.planned)
-        });
+    for fault in BTreeSet::from_iter(a.faults.keys().chain(b.faults.keys())) {
+        let counts = runs.map(|run| run.faults.get(fault).cloned().unwrap_or_default());
+        let counts = counts.map(|it| format!("{} of {}", it.took, it.planned));
+        lines.push(text(&format!("{fault}: injected of planned"), counts));
     }
-    for fact in names(&|row| row.facts.keys().cloned().collect()) {
-        line(&fact, &|row| {
-            text(row.facts.get(&fact).map_or("", String::as_str))
-        });
+    for fact in BTreeSet::from_iter(a.facts.keys().chain(b.facts.keys())) {
+        lines.push(text(
+            fact,
+            runs.map(|run| run.facts.get(fact).map_or("", String::as_str)),
+        ));
     }
-    line("reproduce", &|row| format!("<code>{}</code>", text(&row.command)));
-    out.push_str("</table></div>\n");
-    out
+    lines.push(line(
+        "reproduce",
+        runs.map(|run| html!("<code>{}</code>", run.command)),
+    ));
+    let body = html!(
+        "<h1>Two runs side by side</h1>\n<p><a href=\"/\">All runs</a>\n<div class=\"wide\"><table class=\"pairs\">\
+         <thead><tr><td><th scope=\"col\">{}<th scope=\"col\">{}</thead>\n{}</table></div>\n",
+        a.link(),
+        b.link(),
+        Html::from_iter(lines)
+    );
+    crate::html::page("two runs", &body)
+}
+
+/// A row of the table, in bold if the runs differ in it.
+fn line(name: &str, [a, b]: [Html; 2]) -> Html {
+    match a == b {
+        true => html!("<tr><th scope=\"row\">{}<td>{}<td>{}\n", name, a, b),
+        false => html!("<tr><th scope=\"row\">{}<td><b>{}</b><td><b>{}</b>\n", name, a, b),
+    }
+}
+
+fn text(name: &str, values: [impl std::fmt::Display; 2]) -> Html {
+    line(name, values.map(|value| html!("{}", value)))
 }
 
 #[cfg(test)]

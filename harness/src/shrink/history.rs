@@ -1,59 +1,63 @@
-//! A history reduced to some of its operations.
+//! Shrinks a history to the few operations that show its anomaly.
 
-use partita_history::{Event, EventType, History, OpEvent, OpId, Operation, Outcome, PairingError, Value};
+use anyhow::{Context, bail};
+use partita_checker::transactions::AnomalyKind;
+use partita_checker::{Anomaly, InitialState, Verdict};
+use partita_history::{Event, History, OpId};
 
-/// A history of these operations only, with their original order and times.
-///
-/// # Errors
-/// Never for operations of a history: in a part of it, too, each process does one thing at a time.
-pub(crate) fn only(history: &History, operations: &[OpId]) -> Result<(History, Vec<Event>), PairingError> {
-    only_parts(history, operations, |operation| {
-        (operation.input.clone(), operation.output.clone())
-    })
-}
+use super::subhistory::only;
+use super::transactions;
+use crate::check::interpret::Meaning;
 
-/// The same, with other values in the place of what each was invoked with and what it completed with.
-///
-/// # Errors
-/// As [`only`].
-pub(crate) fn only_parts(
-    history: &History,
-    operations: &[OpId],
-    values: impl Fn(&Operation<'_>) -> (Value, Value),
-) -> Result<(History, Vec<Event>), PairingError> {
-    let mut events = Vec::new();
-    for operation in operations.iter().filter_map(|&id| history.get(id)) {
-        let (input, output) = values(&operation);
-        let event = |kind, time, value: &Value| OpEvent {
-            index: 0,
-            time,
-            process: operation.process,
-            kind,
-            f: operation.f.to_owned(),
-            key: operation.key.cloned(),
-            value: value.clone(),
-            observed: None,
-            node: operation.node.map(str::to_owned),
-            error: None,
-        };
-        let invoked = operation.invoked;
-        events.push((invoked.position, event(EventType::Invoke, invoked.time, &input)));
-        if let Some(completed) = operation.completed {
-            let kind = match operation.outcome {
-                Outcome::Ok => EventType::Ok,
-                Outcome::Fail => EventType::Fail,
-                Outcome::Info => EventType::Info,
-            };
-            let mut event = event(kind, completed.time, &output);
-            event.observed = operation.observed.cloned();
-            event.error = operation.error.map(str::to_owned);
-            events.push((completed.position, event));
-        }
+/// The smallest history found that still has a violation like this one, and its events.
+pub(crate) fn smaller(
+    input: &Meaning,
+    anomaly: &Anomaly,
+    has_transactions: bool,
+) -> anyhow::Result<(History, Vec<Event>)> {
+    let (history, model, mut options) = (&input.history, input.model, input.options.clone());
+    // What the transactions that are left out wrote must not come from nowhere.
+    let is_garbage = anomaly.name == AnomalyKind::ReadFromNowhere.name();
+    if options.before == InitialState::nothing() && !is_garbage {
+        options.before = InitialState::Same;
     }
-    events.sort_by_key(|(position, _)| *position);
-    let events: Vec<Event> = (0..)
-        .zip(events)
-        .map(|(index, (_, event))| Event::Op(OpEvent { index, ..event }))
-        .collect();
-    Ok((History::from_events(events.iter().cloned())?, events))
+    let only =
+        |operations: &[OpId]| only(history, operations).context("the operations do not form a history");
+    let check = |small: &History| {
+        partita_checker::check(small, model, &options, &|| false).context("the smaller history")
+    };
+    let (mut small, mut events) = if anomaly.is_unreadable() {
+        // It is the system's fault only beside an answer that was understood.
+        let with = |other: OpId| only(&[other.min(anomaly.culprit), other.max(anomaly.culprit)]);
+        let f = history.operation(anomaly.culprit).f;
+        let mut others =
+            (0..history.len()).filter(|&id| id != anomaly.culprit && history.operation(id).f == f);
+        let other = others.find(|&other| with(other).is_ok_and(|(small, _)| check(&small).is_ok()));
+        with(other.context("no other answer was understood")?)?
+    } else if has_transactions {
+        let is_alike = |small: &History| {
+            let again = partita_checker::check(small, model, &options, &|| false);
+            again.is_ok_and(|again| again.anomalies.iter().any(|other| other.name == anomaly.name))
+        };
+        transactions::smaller(history, anomaly, &is_alike)
+            .context("the transactions do not form a history")?
+    } else {
+        only(&anomaly.operations)?
+    };
+    // The smaller history must show the same violation.
+    let mut again = check(&small)?;
+    if again.verdict != Verdict::Invalid && options.before == InitialState::Any {
+        // The other operations on its key show the state before.
+        let keys = history.by_key();
+        let whole = keys.get(&anomaly.key.as_ref());
+        (small, events) = only(whole.map_or(&anomaly.operations, |all| all))?;
+        again = check(&small)?;
+    }
+    if again.verdict != Verdict::Invalid {
+        bail!(
+            "the checker does not confirm its own counterexample: {}",
+            again.reason
+        );
+    }
+    Ok((small, events))
 }

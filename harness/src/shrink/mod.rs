@@ -6,12 +6,12 @@
 //!
 //! - [`fn@shrink`]: the search.
 //! - [`steps`]: how a plan is made smaller.
-//! - [`history`]: the few operations of a history that contradict each other; [`transactions`]: and where these have to
-//!   be looked for.
+//! - [`history`], [`transactions`]: shrink a recorded history instead. [`subhistory`]: some operations of a history.
 
 pub(crate) mod history;
 mod steps;
-pub(crate) mod transactions;
+mod subhistory;
+mod transactions;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -21,6 +21,7 @@ use anyhow::bail;
 use partita_checker::Verdict;
 
 use crate::child::{self, Outcome};
+use crate::console::json_result;
 use crate::plan::{OnViolation, Options, Plan, command};
 use crate::statistics::wilson;
 use crate::verdict::EndReason;
@@ -96,10 +97,7 @@ impl Shrunk {
                 "time_limit_ms": plan.time_limit_ms,
             })
         };
-        serde_json::json!({
-            "format": partita_reports::run::FORMAT,
-            "verdict": Verdict::Invalid,
-            "exit_code": Verdict::Invalid.exit_code(),
+        let members = serde_json::json!({
             "before": size(before),
             "after": size(&self.plan),
             "hits": self.hits,
@@ -107,7 +105,8 @@ impl Shrunk {
             "interval": self.interval(),
             "file": file,
             "command": command(&["run".into(), "--plan".into(), file.display().to_string()]),
-        })
+        });
+        json_result(Verdict::Invalid, members)
     }
 }
 

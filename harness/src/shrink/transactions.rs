@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use partita_checker::Anomaly;
 use partita_history::{Event, History, OpId, Operation, Outcome, PairingError, Value};
 
-use super::history::only_parts;
+use super::subhistory::only_parts;
 
 /// So many smaller histories are tried at most.
 const TRIES_MAX: usize = 500;
@@ -59,7 +59,7 @@ pub(crate) fn smaller(
         return reduced(history, &kept, &keys);
     }
     let all: Vec<OpId> = (0..history.len()).collect();
-    super::history::only(history, &all)
+    super::subhistory::only(history, &all)
 }
 
 /// Function, key and value of each part of a transaction.

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_checker::Verdict;
 use serde::Serialize;
 
-use super::cell::Done;
-use super::store::NightDir;
+use crate::console::json_result;
+use crate::night::store::NightDir;
 use crate::units;
 
 /// The result of a night.
@@ -125,13 +125,17 @@ impl Tally {
         }
     }
 
+    /// How many cells ended with each verdict: `3 valid`.
+    pub(crate) fn counts(&self) -> Vec<String> {
+        let counts = self.verdicts.iter();
+        counts
+            .map(|(verdict, count)| format!("{count} {verdict}"))
+            .collect()
+    }
+
     /// The work done, in one line.
     pub(crate) fn work(&self) -> String {
-        let mut parts: Vec<String> = self
-            .verdicts
-            .iter()
-            .map(|(verdict, count)| format!("{count} {verdict}"))
-            .collect();
+        let mut parts = self.counts();
         parts.push(format!(
             "{} of {} canaries caught",
             self.canaries.0, self.canaries.1
@@ -149,17 +153,39 @@ impl Tally {
     }
 }
 
-/// The attempt that explains the verdict of a cell best.
-pub(crate) fn telling(done: &Done) -> Option<&super::cell::Attempt> {
-    let attempts = &done.attempts;
-    attempts.iter().rev().max_by_key(|attempt| attempt.verdict)
+/// The object that `--json` prints; also `result.json`.
+pub(crate) fn json(place: &NightDir, tally: &Tally) -> serde_json::Value {
+    let cells = place.night.cells.iter().enumerate();
+    let cells: Vec<_> = cells
+        .map(|(number, cell)| {
+            let done = place.done.get(&number);
+            serde_json::json!({
+                "name": cell.name,
+                "group": cell.group,
+                "canary": cell.canary.as_ref().map(|canary| &canary.defect),
+                "verdict": done.map(|done| done.verdict),
+                "reason": done.map(|done| &done.reason),
+                "seconds": done.map(|done| done.seconds),
+                "attempts": done.map(|done| &done.attempts),
+            })
+        })
+        .collect();
+    let members = serde_json::json!({
+        "reason": tally.reason,
+        "seed": place.night.seed,
+        "started": place.night.started,
+        "directory": place.directory.display().to_string(),
+        "tally": tally,
+        "cells": cells,
+    });
+    json_result(tally.verdict, members)
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use super::super::cell::tests::{attempt, cell};
-    use super::super::store::tests::night;
     use super::*;
+    use crate::night::cell::tests::{attempt, cell};
+    use crate::night::store::tests::night;
 
     /// A night with a canary and three cells: one passed, one (with `<b>` in its name) failed, and one did not start.
     pub(crate) fn place(home: &std::path::Path) -> NightDir {

@@ -9,19 +9,19 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use partita_checker::Verdict;
 use serde::{Deserialize, Serialize};
 
-use super::cell::{Cell, Done};
 use crate::files;
-use crate::run::directory;
+use crate::night::cell::{Cell, Done};
 
 /// The version of `night.json` and of the cells.
-const FORMAT: u32 = 1;
+pub(crate) const FORMAT: u32 = 1;
 /// The cells to run.
 pub(crate) const FILE: &str = "night.json";
 /// The result, which exists only when the night is over.
@@ -50,6 +50,13 @@ pub(crate) struct Night {
     pub(crate) jobs: usize,
     /// The cells, in the order in which they run.
     pub(crate) cells: Vec<Cell>,
+}
+
+impl Night {
+    /// `, part 3/8`, or nothing.
+    pub(crate) fn part(&self) -> String {
+        self.shard.iter().map(|shard| format!(", part {shard}")).collect()
+    }
 }
 
 /// A night in its directory.
@@ -108,14 +115,9 @@ impl NightDir {
             bail!("the night in `{}` is still running", directory.display());
         }
         let mut place = NightDir::read(directory)?;
-        // The night is not running, so these runs were killed.
-        for run in directory::killed(&directory.join("runs")) {
-            // What stays only takes room.
-            let _ = directory::remove_data(&run);
-        }
         // An old result would make the night look finished.
         match fs::remove_file(directory.join(RESULT)) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(error).with_context(|| format!("`{}`", directory.join(RESULT).display()));
             }
             _ => {}
@@ -129,27 +131,39 @@ impl NightDir {
     /// # Errors
     /// When there is none, or it can't be read.
     pub(crate) fn read(directory: &Path) -> anyhow::Result<NightDir> {
-        let path = directory.join(FILE);
-        let about = || format!("`{}`", path.display());
-        let text = fs::read_to_string(&path).with_context(about)?;
-        let night: Night = serde_json::from_str(&text).with_context(about)?;
+        NightDir::read_with(directory, &|name| fs::read_to_string(directory.join(name)))
+    }
+
+    /// Like [`NightDir::read`], with a function that reads a file by its path within the directory.
+    pub(crate) fn read_with(
+        directory: &Path,
+        read: &dyn Fn(&str) -> io::Result<String>,
+    ) -> anyhow::Result<NightDir> {
+        let about = |name: &str| format!("`{}`", directory.join(name).display());
+        let text = read(FILE).with_context(|| about(FILE))?;
+        let night: Night = serde_json::from_str(&text).with_context(|| about(FILE))?;
         if night.format != FORMAT {
             bail!(
-                "{}: is of format {}, and this program reads {FORMAT}",
-                about(),
+                "{} has format {}, but this program reads {FORMAT}",
+                about(FILE),
                 night.format
             );
         }
         let mut done = BTreeMap::new();
         for (number, cell) in night.cells.iter().enumerate() {
-            let path = cell_path(directory, number);
-            let text = match fs::read_to_string(&path) {
-                Err(error) if error.kind() == std::io::ErrorKind::NotFound => continue,
-                read => read.with_context(|| format!("`{}`", path.display()))?,
+            let name = format!("cells/{}", cell_file(number));
+            let text = match read(&name) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                read => read.with_context(|| about(&name))?,
             };
-            let it: Done = serde_json::from_str(&text).with_context(|| format!("`{}`", path.display()))?;
+            let it: Done = serde_json::from_str(&text).with_context(|| about(&name))?;
             if it.name != cell.name {
-                bail!("`{}` is of `{}`, not of `{}`", path.display(), it.name, cell.name);
+                bail!(
+                    "{} belongs to `{}`, not to `{}`",
+                    about(&name),
+                    it.name,
+                    cell.name
+                );
             }
             done.insert(number, it);
         }
@@ -166,14 +180,8 @@ impl NightDir {
     /// # Errors
     /// When it can't be written.
     pub(crate) fn keep(&mut self, number: usize, done: Done) -> anyhow::Result<()> {
-        let path = cell_path(&self.directory, number);
-        let name = path
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned();
         let text = serde_json::to_string_pretty(&done)?;
-        files::write(&self.directory.join("cells"), &name, &text)?;
+        files::write(&self.directory.join("cells"), &cell_file(number), &text)?;
         self.done.insert(number, done);
         Ok(())
     }
@@ -184,6 +192,26 @@ impl NightDir {
         (0..self.night.cells.len())
             .filter(|number| !is_done(number))
             .collect()
+    }
+
+    /// The cells that have a result, with it.
+    pub(crate) fn results(&self) -> impl Iterator<Item = (&Cell, &Done)> {
+        self.done
+            .iter()
+            .map(|(&number, done)| (&self.night.cells[number], done))
+    }
+
+    /// The ok operations per second of valid runs, grouped by a name of their cells. Canaries and failed runs may have
+    /// ended at any moment, so they are left out.
+    pub(crate) fn throughput(&self, name: fn(&Cell) -> &str) -> BTreeMap<&str, Vec<f64>> {
+        let mut rates: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
+        for (cell, done) in self.results() {
+            let counts = cell.canary.is_none() && done.verdict == Verdict::Valid;
+            for attempt in done.attempts.iter().filter(|it| counts && it.ok_per_second > 0.0) {
+                rates.entry(name(cell)).or_default().push(attempt.ok_per_second);
+            }
+        }
+        rates
     }
 
     /// Where run directories are created.
@@ -200,16 +228,14 @@ impl NightDir {
     }
 }
 
-fn cell_path(directory: &Path, number: usize) -> PathBuf {
-    directory.join("cells").join(format!("{number:05}.json"))
+fn cell_file(number: usize) -> String {
+    format!("{number:05}.json")
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use partita_checker::Verdict;
-
-    use super::super::cell::tests::{attempt, cell};
     use super::*;
+    use crate::night::cell::tests::{attempt, cell};
 
     pub(crate) fn night(cells: Vec<Cell>) -> Night {
         Night {

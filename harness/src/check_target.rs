@@ -1,0 +1,152 @@
+//! Tries out a target: starts it, calls each function once, and gives advice on answers that were not expected.
+
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use partita_checker::Verdict;
+use partita_history::Outcome;
+use partita_targets::{Completion, Options};
+
+use crate::failure::{Failure, usage};
+use crate::plan::{self, Plan};
+use crate::program;
+use crate::progress::OnInterrupt;
+use crate::run::broken_clients;
+use crate::run::context::RunContext;
+use crate::run::deployment;
+use crate::run::programs::Programs;
+use crate::run::smoke_test::{self, Attempt, SmokeTest};
+use partita_nemesis::lab;
+
+/// The system to try.
+#[derive(clap::Args)]
+pub(crate) struct System {
+    /// The definition of a system, as in ./mykv.toml, or the name of a target
+    target: String,
+    /// How many nodes
+    #[arg(long, default_value_t = 3)]
+    nodes: usize,
+    /// Another program for the target's nodes
+    #[arg(long)]
+    binary: Option<PathBuf>,
+    /// How nodes are connected
+    #[arg(long, default_value = "auto", value_parser = ["auto", "netns", "switch", "proxy"])]
+    network: String,
+}
+
+/// What was found out about a target.
+pub(crate) struct TargetCheck {
+    pub(crate) version: String,
+    pub(crate) seen: SmokeTest,
+    /// A plan with every fault that is possible.
+    pub(crate) possible: Plan,
+    complaints: String,
+}
+
+/// Starts the system without faults, and calls each of its functions.
+pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
+    let began = Instant::now();
+    let nodes = system.nodes.to_string();
+    let binary = system.binary.as_ref().map(|path| path.display().to_string());
+    let plan = |nemesis: &str| {
+        let mut words = vec!["run", &system.target, "--network", &system.network];
+        words.extend(["--nodes", &nodes, "--nemesis", nemesis]);
+        words.extend(binary.iter().flat_map(|path| ["--binary", path]));
+        plan::Options::parse(words)
+            .and_then(Plan::new)
+            .map_err(Failure::Usage)
+    };
+    let calm = plan("none")?;
+    let target = calm.target;
+    let own: Vec<_> = target.faults().iter().map(|fault| fault.name).collect();
+    // Asked first, as it tells what is wrong before anything starts.
+    let built_in = (!deployment::of(&calm).is_shared()).then_some("all");
+    let faults: Vec<_> = built_in.into_iter().chain(own).collect();
+    let possible = if faults.is_empty() {
+        plan("none")?
+    } else {
+        plan(&faults.join(","))?
+    };
+    let plan = calm;
+    let options = Options {
+        own_program: program::path()?,
+        binary: plan.binary.clone(),
+        ..Options::default()
+    };
+    let first = deployment::of(&plan).program(target, &options);
+    let programs = Programs {
+        first: first.map_err(|wrong| usage!(wrong))?,
+        options,
+        other: None,
+    };
+    let folder = std::env::temp_dir().join(format!("partita-check-target-{}", std::process::id()));
+    let lab = lab::enter(plan.wishes()).map_err(|error| Failure::Harness(error.into()))?;
+    let run = RunContext::new(&plan, programs, lab, &folder, began, true, |_| OnInterrupt {
+        early: "ending early",
+        at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
+    })?;
+    let seen = run.runtime.block_on(smoke_test::attempt(&run));
+    let complaints = complaints(&run.directory);
+    // What can't be removed is in nobody's way.
+    let _ = std::fs::remove_dir_all(&folder);
+    let version = run.programs.first.version.clone();
+    Ok(TargetCheck {
+        version,
+        seen: seen?,
+        possible,
+        complaints,
+    })
+}
+
+impl TargetCheck {
+    /// Valid, or an error with advice if an operation did not end as expected.
+    pub(crate) fn verdict(&self) -> Result<Verdict, Failure> {
+        let (tried, complaints) = (&self.seen.tried, &self.complaints);
+        match tried.iter().filter(|it| it.expected.is_some()).count() {
+            0 => Ok(Verdict::Valid),
+            wrong => Err(usage!(
+                "{wrong} of {} operations did not end as expected of a system without faults{}{complaints}",
+                tried.len(),
+                advice(tried)
+            )),
+        }
+    }
+}
+
+/// The most likely mistake in the definition.
+fn advice(tried: &[Attempt]) -> &'static str {
+    let any = |test: &dyn Fn(&Completion) -> bool| tried.iter().any(|it| test(&it.completion));
+    let starts =
+        |it: &Completion, start: &str| it.error.as_ref().is_some_and(|error| error.starts_with(start));
+    let is_unknown = |start: &str| any(&|it| it.outcome == Outcome::Info && starts(it, start));
+    if any(&|it| it.value.as_unreadable().is_some() || starts(it, Completion::NO_RESULT)) {
+        "; an answer holds no value that Partita wrote: say where the value is (`value`, `observed`), or which answer means that there is none, as in null = 404"
+    } else if is_unknown(Completion::UNCLEAR) {
+        "; an answer says neither yes nor no: look at `ok`, and if the system leaves out what is false, add missing_is_false = true"
+    } else if is_unknown("HTTP 202") {
+        "; HTTP 202 leaves open whether it happened: if this system has done it by then, add done = 202"
+    } else if is_unknown("HTTP 400") {
+        "; HTTP 400 often means that the request is wrong: compare what was sent with what the system expects"
+    } else if is_unknown("HTTP ") {
+        "; if an answer means that the node did nothing, list it, as in [client] fail = 421, and others are asked"
+    } else if tried
+        .iter()
+        .any(|it| it.expected.is_some() && it.completion.outcome == Outcome::Ok)
+    {
+        "; another value is a mistake in the definition, or a bug of the system, and `partita run` can tell more about it"
+    } else {
+        ""
+    }
+}
+
+/// What the clients' programs complained of.
+fn complaints(run: &Path) -> String {
+    let Some(text) = broken_clients::complaints(run) else {
+        return String::new();
+    };
+    let lines: Vec<_> = text
+        .lines()
+        .map(|line| format!("| {}", partita_history::printable(line)))
+        .collect();
+    format!("; the clients' programs complained:\n{}", lines.join("\n"))
+}

@@ -1,0 +1,108 @@
+//! The page of a night: one HTML file without scripts, with links to the reports of its runs.
+
+use partita_checker::Verdict;
+
+use super::cell::{Attempt, Cell, Done};
+use super::store::NightDir;
+use super::summary::Tally;
+use crate::html::Column::{Long, Name, Number, Short};
+use crate::html::{Html, cells, html, mark, table};
+
+/// `index.html`.
+pub(super) fn page(place: &NightDir, tally: &Tally) -> String {
+    let night = &place.night;
+    let (mut failed, mut canaries, mut passed, mut left) = (vec![], vec![], vec![], vec![]);
+    for (number, cell) in night.cells.iter().enumerate() {
+        let done = place.done.get(&number);
+        match done {
+            _ if cell.canary.is_some() => canaries.push(row(cell, done)),
+            Some(it) if it.verdict == Verdict::Valid => passed.push(row(cell, done)),
+            Some(_) => failed.push(row(cell, done)),
+            None => {}
+        }
+        left.extend(done.is_none().then(|| html!("<li>{}\n", cell.name)));
+    }
+    let section = |heading: &str, rows: Vec<[Html; 6]>| {
+        let columns = [
+            Name("what"),
+            Short("verdict"),
+            Long("why"),
+            Number("ok/s"),
+            Number("seconds"),
+            Long("attempts"),
+        ];
+        html!("<h2>{}</h2>\n{}", heading, table(columns, rows.into_iter()))
+    };
+    let about = format!(
+        "{}, started {}, seed {}{}, {} at a time, Partita {}",
+        night.matrix,
+        night.started,
+        night.seed,
+        night.part(),
+        night.jobs,
+        night.version
+    );
+    let parts = [
+        Some(html!("<h1>{}</h1>\n<p>{}\n", mark(tally.verdict), tally.reason)),
+        Some(html!("<p>{}.\n<p class=\"dim\">{}\n", tally.work(), about)),
+        (!failed.is_empty()).then(|| section("Failed", failed)),
+        Some(section(
+            "Canaries: runs with a deliberate bug that must be found",
+            canaries,
+        )),
+        Some(section("Passed", passed)),
+        (!left.is_empty()).then(|| {
+            html!(
+                "<h2>Not started in time</h2>\n<ul>\n{}</ul>\n",
+                Html::from_iter(left)
+            )
+        }),
+    ];
+    let title = format!("{}, {}", tally.verdict, night.started);
+    crate::html::page(&title, &parts.into_iter().flatten().collect())
+}
+
+fn row(cell: &Cell, done: Option<&Done>) -> [Html; 6] {
+    let Some(done) = done else {
+        return cells![cell.name, "not done", "", "", "", ""];
+    };
+    let attempt = |it: &Attempt| {
+        let link = it
+            .run
+            .iter()
+            .map(|run| html!(r#"<a href="{}/report.html">report</a> "#, run.display()));
+        html!(
+            "<div>{} {}<code>{}</code></div>",
+            mark(it.verdict),
+            Html::from_iter(link),
+            it.command
+        )
+    };
+    let attempts: Html = done.attempts.iter().map(attempt).collect();
+    let (rate, seconds) = (done.rate().unwrap_or_default(), done.seconds.round());
+    cells![
+        cell.name,
+        mark(done.verdict),
+        done.reason,
+        rate,
+        seconds,
+        attempts
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::html::STYLE;
+    use crate::night::summary::tests::place;
+
+    #[test]
+    fn a_night_as_a_page() {
+        let home = tempfile::tempdir().unwrap();
+        let place = place(home.path());
+        let page = page(&place, &Tally::of(&place));
+        assert!(!page.contains("<b>") && !page.contains("<write>"), "{page}");
+        assert!(page.contains("<a href=\"runs/a/report.html\">"), "{page}");
+        insta::assert_snapshot!(page.replace(STYLE, ""));
+    }
+}

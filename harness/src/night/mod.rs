@@ -1,0 +1,26 @@
+//! A night: the stored results of one `partita matrix`, and their reports. Nothing here starts a run.
+//!
+//! - [`cell`]: one entry of the matrix, and its result.
+//! - [`store`]: the directory of a night, from which it can be resumed.
+//! - [`summary`]: the verdict of the night.
+//! - [`html`], [`junit`], [`markdown`]: the result for a browser, a CI system, and the summary of its job.
+
+pub(crate) mod cell;
+mod html;
+mod junit;
+pub(crate) mod markdown;
+pub(crate) mod store;
+pub(crate) mod summary;
+
+use crate::files;
+use store::NightDir;
+use summary::Tally;
+
+/// Writes the reports of a finished night into its directory.
+pub(crate) fn write_reports(place: &NightDir, tally: &Tally) -> anyhow::Result<()> {
+    let write = |name, text: String| files::write(&place.directory, name, &text);
+    write("index.html", html::page(place, tally))?;
+    write("junit.xml", junit::junit(place, tally))?;
+    write("summary.md", markdown::markdown(place, tally))?;
+    write(store::RESULT, format!("{:#}", summary::json(place, tally)))
+}

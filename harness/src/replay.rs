@@ -1,0 +1,90 @@
+//! Runs the plan of a run again, and counts how often its result is reproduced.
+
+use std::path::Path;
+
+use anyhow::Context;
+use partita_checker::Verdict;
+use partita_reports::run::Summary;
+
+use crate::child::{self, Outcome};
+use crate::failure::{Failure, usage};
+use crate::files;
+use crate::plan::{Plan, quoted};
+
+/// The result to reproduce.
+pub(crate) struct Original {
+    pub(crate) verdict: Verdict,
+    /// The names of its anomalies.
+    pub(crate) anomalies: Vec<String>,
+}
+
+impl Original {
+    /// The result of a run; none if it was killed before it had a verdict.
+    pub(crate) fn read(run: &Path) -> anyhow::Result<Option<Original>> {
+        let path = run.join("verdict.json");
+        if path.try_exists().is_ok_and(|exists| !exists) {
+            return Ok(None);
+        }
+        let Summary { verdict, checks, .. } = files::read_json(&path)?;
+        let anomalies = checks.into_iter().flat_map(|check| check.anomalies);
+        let mut anomalies: Vec<_> = anomalies.map(|anomaly| anomaly.name).collect();
+        anomalies.sort();
+        anomalies.dedup();
+        Ok(Some(Original { verdict, anomalies }))
+    }
+
+    /// Whether these findings include one of its anomalies.
+    pub(crate) fn comes_again_in(&self, findings: &[String]) -> bool {
+        self.anomalies.iter().any(|name| findings.contains(name))
+    }
+}
+
+/// How often the original result was reproduced.
+#[derive(Default)]
+pub(crate) struct Counts {
+    /// Runs without a harness failure, which could have hidden either result.
+    pub(crate) trials: u64,
+    pub(crate) same_verdict: u64,
+    pub(crate) same_anomaly: u64,
+}
+
+/// Repeats a run. `finished` is called with the number and the result of each repetition.
+pub(crate) fn replay(
+    run: &Path,
+    times: u64,
+    runs_dir: &Path,
+    finished: &dyn Fn(u64, &Outcome),
+) -> Result<(Option<Original>, Counts, Vec<Outcome>), Failure> {
+    // `latest` will soon point to another run.
+    let run = run.canonicalize().with_context(|| format!("`{}`", run.display()));
+    let run = run.map_err(Failure::Usage)?;
+    let scenario = run.join("scenario.json");
+    if scenario.is_file() {
+        return Err(usage!(
+            "`{}` is a simulated run; `partita simulate PROTOCOL --scenario {}` repeats it exactly",
+            run.display(),
+            quoted(&scenario.display().to_string())
+        ));
+    }
+    let file = run.join("plan.toml");
+    let plan = Plan::read(&file).map_err(Failure::Usage)?;
+    let original = Original::read(&run).map_err(Failure::Usage)?;
+    let words = ["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
+    let (mut counts, mut runs) = (Counts::default(), Vec::new());
+    for number in 1..=times {
+        let outcome = child::run_words(&words, &plan, runs_dir).unwrap_or_else(|error| Outcome {
+            verdict: Verdict::HarnessFailure,
+            reason: format!("{error:#}"),
+            ..Outcome::default()
+        });
+        let is_trial = outcome.verdict != Verdict::HarnessFailure;
+        counts.trials += u64::from(is_trial);
+        if let Some(original) = &original {
+            counts.same_verdict += u64::from(is_trial && original.verdict == outcome.verdict);
+            counts.same_anomaly += u64::from(original.comes_again_in(&outcome.findings()));
+        }
+        finished(number, &outcome);
+        runs.push(outcome);
+    }
+    Ok((original, counts, runs))
+}
