@@ -106,6 +106,13 @@ pub(crate) fn list(items: &[String]) -> String {
     }
 }
 
+/// As [`list`], with at most so many of the items: `a, b and 7 more`.
+pub(crate) fn list_first(items: impl ExactSizeIterator<Item = String>, at_most: usize) -> String {
+    let more = items.len().saturating_sub(at_most);
+    let more = (more > 0).then(|| format!("{more} more"));
+    list(&items.take(at_most).chain(more).collect::<Vec<_>>())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

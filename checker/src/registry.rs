@@ -92,6 +92,17 @@ const fn with_rules(model: Model, rules: Rules, explain: Template) -> Registrati
     }
 }
 
+/// [`with_rules`] for a model whose files in `models/`, `contradiction/` and `explain/` have the same name.
+macro_rules! with_own_rules {
+    ($name:ident) => {
+        with_rules(
+            models::$name::MODEL,
+            contradiction::$name::find,
+            explain::$name::explain,
+        )
+    };
+}
+
 const fn collection(model: Model, monitor: monitor::MakeMonitor, explain: Template) -> Registration {
     Registration {
         monitor: Some(monitor),
@@ -114,44 +125,24 @@ const BUILT_IN: &[Registration] = &[
     Registration {
         monitor: Some(monitor::versioned::versioned_register),
         lints: &[NothingSeen, RefusedWithoutObserved],
-        ..with_rules(
-            models::versioned_register::MODEL,
-            contradiction::versioned_register::find,
-            explain::versioned_register::explain,
-        )
+        ..with_own_rules!(versioned_register)
     },
-    with_rules(
-        models::write_once_register::MODEL,
-        contradiction::write_once_register::find,
-        explain::write_once_register::explain,
-    ),
-    with_rules(
-        models::multi_register::MODEL,
-        contradiction::multi_register::find,
-        explain::multi_register::explain,
-    ),
+    with_own_rules!(write_once_register),
+    with_own_rules!(multi_register),
     whole_history(models::list_append::MODEL, &IsolationChecker(Objects::Lists)),
     whole_history(models::rw_register::MODEL, &IsolationChecker(Objects::Registers)),
-    with_rules(models::kv::MODEL, contradiction::kv::find, explain::kv::explain),
+    with_own_rules!(kv),
     Registration {
         monitor: Some(monitor::counter::monitor),
         online: OnlineEngine::Sweep(monitor::counter::stream),
-        ..with_rules(
-            models::counter::MODEL,
-            contradiction::counter::find,
-            explain::counter::explain,
-        )
+        ..with_own_rules!(counter)
     },
     Registration {
         monitor: Some(monitor::set::monitor),
         online: OnlineEngine::Sweep(monitor::set::stream),
         lints: &[FailedButSeen, NothingSeen],
         items: Some(Items::Set),
-        ..with_rules(
-            models::set::MODEL,
-            contradiction::set::find,
-            explain::set::explain,
-        )
+        ..with_own_rules!(set)
     },
     Registration {
         monitor: Some(monitor::grow_only::grow_only_set),
@@ -169,11 +160,7 @@ const BUILT_IN: &[Registration] = &[
     Registration {
         monitor: Some(monitor::versioned::append_log),
         lints: &[FailedButSeen, NothingSeen],
-        ..with_rules(
-            models::append_log::MODEL,
-            contradiction::append_log::find,
-            explain::append_log::explain,
-        )
+        ..with_own_rules!(append_log)
     },
     Registration {
         search: Some(search::fifo_queue::search),

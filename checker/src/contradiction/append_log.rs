@@ -3,7 +3,7 @@
 use partita_history::Value;
 use rustc_hash::FxHashMap;
 
-use super::Contradiction;
+use super::{Contradiction, HighWaterMark};
 use crate::models::append_log::{APPEND, READ};
 use crate::specification::items_of;
 use crate::subhistory::{CompletedOp, Subhistory};
@@ -39,7 +39,7 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
     // For each item, the offsets at which it was shown.
     let mut places: FxHashMap<&Value, Vec<usize>> = FxHashMap::default();
     // Of what has ended, the highest offset that held something.
-    let mut reached: Vec<(u32, i64, usize)> = Vec::new();
+    let mut reached = HighWaterMark::default();
     for op in &done {
         let Some(says) = says(op) else { continue };
         let begun = ops.begun_by(op.deadline);
@@ -57,9 +57,8 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
                         .take((length + 1).saturating_sub(initial.len()));
                     return Some(Contradiction::new(op.at, enough.map(|&(_, at)| at)));
                 }
-                let before = reached.partition_point(|&(ended, ..)| ended < op.invoked);
-                match before.checked_sub(1).map(|at| reached[at]) {
-                    Some((_, highest, other)) if highest >= offset => {
+                match reached.before(op) {
+                    Some((highest, other)) if highest >= offset => {
                         return Some(Contradiction::new(op.at, among(begun).chain([other])));
                     }
                     _ => continue,
@@ -98,11 +97,7 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
                 }
             }
         }
-        let highest = reached
-            .last()
-            .map_or((i64::MIN, op.at), |&(_, highest, by)| (highest, by));
-        let (highest, by) = highest.max((offset, op.at));
-        reached.push((op.deadline, highest, by));
+        reached.push(op, offset);
     }
     None
 }

@@ -2,7 +2,7 @@
 
 use partita_history::Value;
 
-use super::Contradiction;
+use super::{Contradiction, HighWaterMark};
 use crate::models::lock_common::{ACQUIRE, HELD};
 use crate::subhistory::{CompletedOp, Subhistory};
 
@@ -14,7 +14,7 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
         .collect();
     let released = |begun: usize| releases[..begun].iter().copied();
     // Of those that ended, the highest token.
-    let mut highest: Vec<(u32, i64, usize)> = Vec::new();
+    let mut highest = HighWaterMark::default();
     for (before, op) in acquired.iter().enumerate() {
         // As many as acquired it before have released it by now.
         let begun = releases.partition_point(|&at| ops.entries[at].invoked <= op.deadline);
@@ -25,21 +25,14 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
         let Value::Int(token) = op.class.result else {
             continue;
         };
-        let ended = highest.partition_point(|&(ended, ..)| ended < op.invoked);
-        if let Some(&(_, other, by)) = ended.checked_sub(1).map(|at| &highest[at])
-            && other >= token
-        {
+        if let Some((_, by)) = highest.before(op).filter(|&(other, _)| other >= token) {
             let others = acquired[..before].iter().map(|done| done.at);
             return Some(Contradiction::new(
                 op.at,
                 others.chain(released(begun)).chain([by]),
             ));
         }
-        let last = highest
-            .last()
-            .map_or((token, op.at), |&(_, token, by)| (token, by));
-        let (token, by) = last.max((token, op.at));
-        highest.push((op.deadline, token, by));
+        highest.push(op, token);
     }
     None
 }

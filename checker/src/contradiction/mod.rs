@@ -15,9 +15,10 @@ pub(crate) mod multi_register;
 pub(crate) mod orphan_read;
 pub(crate) mod set;
 pub(crate) mod versioned_register;
+pub(crate) mod write_index;
 pub(crate) mod write_once_register;
 
-use crate::subhistory::Subhistory;
+use crate::subhistory::{CompletedOp, Subhistory};
 
 /// Operations that have no linearization.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,5 +52,26 @@ pub(crate) fn find(ops: Subhistory<'_>, rules: Option<Rules>) -> Option<Contradi
     match orphan_read::find(ops) {
         Some(orphan) => Some(Contradiction::new(orphan.reader, orphan.core())),
         None => rules?(ops),
+    }
+}
+
+/// The highest version, offset or token that completed operations have shown, over time.
+#[derive(Default)]
+struct HighWaterMark(Vec<(u32, (i64, usize))>);
+
+impl HighWaterMark {
+    /// Operations come in the order of their ends.
+    fn push(&mut self, op: &CompletedOp<'_>, number: i64) {
+        let highest = self
+            .0
+            .last()
+            .map_or((number, op.at), |&(_, last)| last.max((number, op.at)));
+        self.0.push((op.deadline, highest));
+    }
+
+    /// The highest number before `op` began, and the operation that showed it.
+    fn before(&self, op: &CompletedOp<'_>) -> Option<(i64, usize)> {
+        let ended = self.0.partition_point(|&(end, _)| end < op.invoked);
+        Some(self.0[ended.checked_sub(1)?].1)
     }
 }

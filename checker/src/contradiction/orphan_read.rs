@@ -9,8 +9,9 @@
 use partita_history::Value;
 use rustc_hash::FxHashMap;
 
+use super::write_index::WriteIndex;
 use crate::specification::Access;
-use crate::subhistory::{Entry, Subhistory};
+use crate::subhistory::{Entry, Subhistory, intern};
 
 /// An operation that found a value which can't have been there.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,10 +36,6 @@ impl Orphan {
     }
 }
 
-/// A time that may lie before all events (the initial value) or after them (an operation that crashed).
-type Time = i64;
-const NEVER: Time = Time::MAX;
-
 /// What an operation asks of, and does to, one register.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Touch<'a> {
@@ -47,12 +44,6 @@ pub(super) struct Touch<'a> {
     pub(super) access: Access<'a>,
     /// Whether the register may have been as the operation needs it from the beginning.
     pub(super) initially: bool,
-}
-
-struct Producer {
-    invoked: Time,
-    returned: Time,
-    entry: usize,
 }
 
 /// The orphan that returns first, if there is one and the model's operations are all accesses to one value.
@@ -82,8 +73,18 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Orphan> {
 
 /// The orphan that returns first among the operations on one register, which are in the order of their invocations.
 pub(super) fn among(entries: &[Entry], touches: &[Touch<'_>]) -> Option<Orphan> {
-    let producers = producers(entries, touches);
-    let overwriters = Overwriters::new(entries, touches);
+    let mut values: FxHashMap<&Value, u32> = FxHashMap::default();
+    let writes = touches.iter().filter_map(|touch| {
+        let value = intern(&mut values, touch.access.produces()?);
+        let entry = &entries[touch.entry];
+        Some((
+            value,
+            entry.invoked,
+            entry.deadline.unwrap_or(u32::MAX),
+            touch.entry as u32,
+        ))
+    });
+    let writes = WriteIndex::new(writes.collect());
     let mut readers: Vec<(u32, &Touch<'_>)> = touches
         .iter()
         .filter_map(|touch| Some((entries[touch.entry].deadline?, touch)))
@@ -101,87 +102,21 @@ pub(super) fn among(entries: &[Entry], touches: &[Touch<'_>]) -> Option<Orphan> 
             }
             access => access.requires()?,
         };
-        let (list, last) = producers
-            .get(value)
-            .map_or((&[][..], &[][..]), |(list, last)| (list, last));
-        let candidates = list.partition_point(|w| w.invoked < Time::from(deadline));
-        let returned = match candidates {
-            0 if touch.initially => Some(-1),
-            0 => None,
-            n => Some(list[last[n - 1]].returned),
+        let value = values.get(value).copied().unwrap_or(u32::MAX);
+        let last_end = writes.last_to_end(value, deadline).map(|(ended, _)| ended);
+        let overwriter = match last_end.or(touch.initially.then_some(-1)) {
+            Some(ended) => Some(writes.first_between(ended, entries[reader].invoked)? as usize),
+            None => None,
         };
-        let mut overwriter = None;
-        if let Some(returned) = returned {
-            let (returned, entry) = overwriters.first_after(returned)?;
-            if returned >= Time::from(entries[reader].invoked) {
-                return None;
-            }
-            overwriter = Some(entry);
-        }
+        let writers = writes
+            .begun(value, deadline)
+            .iter()
+            .map(|&(.., at)| at as usize)
+            .collect();
         Some(Orphan {
             reader,
-            writers: list[..candidates].iter().map(|w| w.entry).collect(),
+            writers,
             overwriter,
         })
     })
-}
-
-/// For each value: what leaves it, by invocation; and for each prefix of that list the one that returned last.
-type Producers<'a> = FxHashMap<&'a Value, (Vec<Producer>, Vec<usize>)>;
-
-fn producers<'a>(entries: &[Entry], touches: &[Touch<'a>]) -> Producers<'a> {
-    let mut producers: Producers<'a> = FxHashMap::default();
-    for touch in touches {
-        if let Some(value) = touch.access.produces() {
-            let entry = &entries[touch.entry];
-            producers.entry(value).or_default().0.push(Producer {
-                invoked: entry.invoked.into(),
-                returned: entry.deadline.map_or(NEVER, Time::from),
-                entry: touch.entry,
-            });
-        }
-    }
-    for (list, last) in producers.values_mut() {
-        list.sort_by_key(|w| w.invoked);
-        let mut best = 0;
-        last.extend((0..list.len()).map(|i| {
-            if list[i].returned > list[best].returned {
-                best = i;
-            }
-            best
-        }));
-    }
-    producers
-}
-
-/// Completed mutators by invocation, and for each suffix the one that returned first.
-struct Overwriters {
-    invoked: Vec<Time>,
-    first: Vec<(Time, usize)>,
-}
-
-impl Overwriters {
-    fn new(entries: &[Entry], touches: &[Touch<'_>]) -> Self {
-        let mut list: Vec<(Time, (Time, usize))> = touches
-            .iter()
-            .filter(|touch| touch.access.produces().is_some())
-            .filter_map(|touch| {
-                let entry = &entries[touch.entry];
-                Some((entry.invoked.into(), (entry.deadline?.into(), touch.entry)))
-            })
-            .collect();
-        list.sort_unstable();
-        let (invoked, mut first): (Vec<Time>, Vec<(Time, usize)>) = list.into_iter().unzip();
-        for i in (0..first.len().saturating_sub(1)).rev() {
-            first[i] = first[i].min(first[i + 1]);
-        }
-        Overwriters { invoked, first }
-    }
-
-    /// Of those that were invoked after `time`, the return and the entry of the one that returned first.
-    fn first_after(&self, time: Time) -> Option<(Time, usize)> {
-        self.first
-            .get(self.invoked.partition_point(|&invoked| invoked <= time))
-            .copied()
-    }
 }

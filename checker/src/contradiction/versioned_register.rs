@@ -3,7 +3,7 @@
 use partita_history::Value;
 use rustc_hash::FxHashMap;
 
-use super::Contradiction;
+use super::{Contradiction, HighWaterMark};
 use crate::models::versioned_register::{CAS, READ, READ_VALUE, WRITE};
 use crate::specification::OpClass;
 use crate::subhistory::{CompletedOp, Subhistory};
@@ -50,7 +50,7 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
         .collect();
     let mut values: FxHashMap<i64, (&Value, usize)> = FxHashMap::default();
     values.insert(*start, (first, usize::MAX));
-    let mut highest: Vec<(u32, i64, usize)> = Vec::new();
+    let mut highest = HighWaterMark::default();
     for op in &done {
         let all = || writes[..begun(&writes, op.deadline)].iter().copied();
         let read = match (op.class.action, shown(op)) {
@@ -69,10 +69,7 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
         };
         let made = i128::from(version) - i128::from(*start);
         let acknowledged = ended.partition_point(|&(ended, _)| ended < op.invoked);
-        if made > begun(&writes, op.deadline) as i128 {
-            return Some(Contradiction::new(op.at, all()));
-        }
-        if made < acknowledged as i128 {
+        if made > begun(&writes, op.deadline) as i128 || made < acknowledged as i128 {
             return Some(Contradiction::new(op.at, all()));
         }
         match values.get(&version) {
@@ -85,17 +82,10 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
                 values.insert(version, (value, op.at));
             }
         }
-        let before = highest.partition_point(|&(ended, ..)| ended < op.invoked);
-        if let Some(&(_, other, by)) = before.checked_sub(1).map(|at| &highest[at])
-            && other > version
-        {
+        if let Some((_, by)) = highest.before(op).filter(|&(other, _)| other > version) {
             return Some(Contradiction::new(op.at, all().chain([by])));
         }
-        let last = highest
-            .last()
-            .map_or((version, op.at), |&(_, version, by)| (version, by));
-        let (version, by) = last.max((version, op.at));
-        highest.push((op.deadline, version, by));
+        highest.push(op, version);
     }
     None
 }

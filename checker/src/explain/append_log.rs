@@ -71,15 +71,7 @@ fn too_early(explainer: &Explainer<'_>, entry: &Entry) -> Option<Explanation> {
         } else {
             "there was nothing"
         };
-        let text = format!(
-            "{} {} that {end} at offset {offset}, but {least} items were there before this {} began, the last by {} {}, {}.",
-            sentence(&explainer.when(entry)),
-            explainer.answered(entry),
-            explainer.operation(entry).f,
-            explainer.who(last),
-            explainer.when(last),
-            explainer.lead(last, entry),
-        );
+        let text = format!("{} that {end} at offset {offset}, but {least} items were there before this {} began, the last by {}, {}.", sentence(&explainer.answer(entry)), explainer.operation(entry).f, explainer.who_when(last), explainer.lead(last, entry));
         Explanation::new(name, text).proved_by(explainer.with_mutators(&[entry]))
     })
 }
@@ -114,9 +106,8 @@ fn describe(explainer: &Explainer<'_>, claim: &Claim<'_>) -> String {
         "was"
     };
     format!(
-        "{} {} that {} {is} at offset {}",
-        explainer.when(claim.entry),
-        explainer.answered(claim.entry),
+        "{} that {} {is} at offset {}",
+        explainer.answer(claim.entry),
         claim.item,
         claim.offset
     )
@@ -162,9 +153,8 @@ fn past_the_end(explainer: &Explainer<'_>, entry: &Entry, claims: &[Claim<'_>]) 
         .find(|claim| claim.offset >= offset && precedes(claim.entry, entry))?;
     let teller_told = describe(explainer, earlier);
     let text = format!(
-        "{} {} that there was nothing at offset {offset}; but {teller_told}, {} this read began: a stale read.",
-        sentence(&explainer.when(entry)),
-        explainer.answered(entry),
+        "{} that there was nothing at offset {offset}; but {teller_told}, {} this read began: a stale read.",
+        sentence(&explainer.answer(entry)),
         explainer.lead(earlier.entry, entry)
     );
     Some(Explanation::new("stale read", text).proved_by(explainer.with_mutators(&[entry, earlier.entry])))

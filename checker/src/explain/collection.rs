@@ -300,11 +300,7 @@ impl<'t, 'a> Collection<'t, 'a> {
         let items: Vec<&Value> = chain.iter().map(|(item, _)| *item).collect();
         let explainer = self.explainer;
         let name = explainer.name(self.noun);
-        let told = format!(
-            "{} {} that {name} was empty",
-            sentence(&explainer.when(empty)),
-            explainer.answered(empty)
-        );
+        let told = format!("{} that {name} was empty", sentence(&explainer.answer(empty)));
         let told = match chain[..] {
             [(item, put)] => {
                 let lead = put.map_or_else(String::new, |put| {

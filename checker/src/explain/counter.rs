@@ -85,11 +85,7 @@ impl<'t> Counter<'t, '_> {
     fn claim(&self, entry: &Entry, count: i128) -> String {
         let explainer = self.explainer;
         let holds = explainer.holds(&Value::Int(count as i64));
-        format!(
-            "{} {} that {holds}",
-            explainer.when(entry),
-            explainer.answered(entry)
-        )
+        format!("{} that {holds}", explainer.answer(entry))
     }
 
     fn too_large(&self, read: &Entry) -> Option<Explanation> {
@@ -131,10 +127,9 @@ impl<'t> Counter<'t, '_> {
         };
         let explainer = self.explainer;
         let began = format!(
-            "before this {} began, the last to {} {}, {}",
+            "before this {} began, the last to {}, {}",
             explainer.operation(read).f,
-            explainer.who(last),
-            explainer.when(last),
+            explainer.who_when(last),
             explainer.lead(last, read)
         );
         let seen = explainer

@@ -16,7 +16,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
         explainer.when(read),
         explainer.claim(read, &explainer.class(read).result)
     ));
-    let describe = |entry| object.specification.describe(&explainer.operation(entry));
+
     let (name, text) = match fault {
         WrongRead::Nowhere => (
             "read from nowhere",
@@ -41,7 +41,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
             let writes = explainer.operation(append);
             let before = format!(
                 "{} had been acknowledged to {} {}, {}",
-                describe(append),
+                explainer.describe(append),
                 client_via(writes),
                 explainer.when(append),
                 explainer.gap_before(writes, explainer.operation(read)),

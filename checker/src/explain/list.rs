@@ -55,11 +55,7 @@ fn times(origins: &Appends<'_>, entry: &Entry, item: &Value) -> usize {
 /// `at 2.000 s n3 answered client 7 that x = [1, 2]`
 fn claim(explainer: &Explainer<'_>, entry: &Entry) -> String {
     let holds = explainer.holds(&explainer.class(entry).result);
-    format!(
-        "{} {} that {holds}",
-        explainer.when(entry),
-        explainer.answered(entry)
-    )
+    format!("{} that {holds}", explainer.answer(entry))
 }
 
 fn phantom(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry) -> Option<Explanation> {
@@ -151,10 +147,7 @@ fn out_of_order(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry)
         sentence(&claim(explainer, entry)),
         shown_first.0,
         shown_second.0,
-        explainer
-            .object
-            .specification
-            .describe(&explainer.operation(shown_second.1)),
+        explainer.describe(shown_second.1),
         explainer.who(shown_second.1),
         explainer.when(shown_second.1),
         explainer.lead(shown_second.1, shown_first.1),
@@ -197,10 +190,7 @@ fn missing(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry) -> O
     let text = format!(
         "{}, without {item}; but {} (by {}) had been acknowledged {}, {} this read began, and {ending}.",
         sentence(&claim(explainer, entry)),
-        explainer
-            .object
-            .specification
-            .describe(&explainer.operation(append)),
+        explainer.describe(append),
         explainer.who(append),
         explainer.when(append),
         explainer.lead(append, entry),

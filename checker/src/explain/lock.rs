@@ -3,7 +3,7 @@
 use partita_history::Value;
 
 use super::{Explainer, Explanation, may_come_between, precedes};
-use crate::prose::{list, sentence};
+use crate::prose::list_first;
 use crate::specification::OpClass;
 use crate::subhistory::Entry;
 
@@ -82,11 +82,6 @@ fn capacity(explainer: &Explainer<'_>) -> (i128, i128) {
     }
 }
 
-/// `client 1 (via n1) at 1.000 s`
-fn got_it(explainer: &Explainer<'_>, entry: &Entry) -> String {
-    format!("{} {}", explainer.who(entry), explainer.when(entry))
-}
-
 /// Anonymous locks: more was certainly acquired by the end of `entry` than can have been released.
 fn over_subscribed(explainer: &Explainer<'_>, entry: &Entry, has_permits: bool) -> Option<Explanation> {
     let now = entry.deadline?;
@@ -125,36 +120,29 @@ fn over_subscribed(explainer: &Explainer<'_>, entry: &Entry, has_permits: bool) 
     };
     let mut holders: Vec<&Entry> = taken.iter().filter(still).copied().collect();
     holders.sort_by_key(|other| std::cmp::Reverse(other.deadline));
-    let more = holders.len().saturating_sub(HOLDERS_MAX);
-    let mut names: Vec<String> = holders
-        .iter()
-        .take(HOLDERS_MAX)
-        .map(|other| got_it(explainer, other))
-        .collect();
-    if more > 0 {
-        names.push(format!("{more} more"));
-    }
+    let names = holders.iter().map(|other| explainer.who_when(other));
     let by_then = match given_back {
         0 => "and nobody had begun to release anything".to_owned(),
         n => format!("and only {n} releases of it had begun"),
     };
     let others = match names.len() {
         0 => String::new(),
-        _ => format!(" It had been acquired by {}, too.", list(&names)),
+        _ => format!(
+            " It had been acquired by {}, too.",
+            list_first(names, HOLDERS_MAX)
+        ),
     };
     let told = if has_permits {
         let text = format!(
-            "{} {} acquired {name}, but by then {held} permits had been acquired and at most {given_back} of them \
+            "{} acquired {name}, but by then {held} permits had been acquired and at most {given_back} of them \
              released: more than the {all} that exist.{others}",
-            sentence(&explainer.when(entry)),
-            explainer.who(entry),
+            explainer.subject(entry)
         );
         Explanation::new("semaphore over-subscribed", text)
     } else {
         let text = format!(
-            "{} {} acquired {name}, but by then it had been acquired {held} times, {by_then}: it was held twice at once.{others}",
-            sentence(&explainer.when(entry)),
-            explainer.who(entry),
+            "{} acquired {name}, but by then it had been acquired {held} times, {by_then}: it was held twice at once.{others}",
+            explainer.subject(entry)
         );
         Explanation::new("lock held twice", text)
     };
@@ -180,10 +168,9 @@ fn released_too_often(explainer: &Explainer<'_>, entry: &Entry, has_permits: boo
     }
     let name = explainer.name(if has_permits { "semaphore" } else { "lock" });
     let text = format!(
-        "{} {} released {name}, but nobody can have held it: by then {given} had been released, and at \
+        "{} released {name}, but nobody can have held it: by then {given} had been released, and at \
          most {taken} acquired.",
-        sentence(&explainer.when(entry)),
-        explainer.who(entry),
+        explainer.subject(entry)
     );
     Some(Explanation::new("release without holder", text).proved_by(explainer.with_mutators(&[])))
 }
@@ -240,11 +227,10 @@ fn held_by_two(
         },
     );
     let text = format!(
-        "{} {} acquired {name}{again}, but {} had acquired it {}, {until}: it was held twice at once.",
-        sentence(&explainer.when(second)),
-        explainer.who(second),
+        "{} acquired {name}{again}, but {} had acquired it {}, {until}: it was held twice at once.",
+        explainer.subject(second),
         explainer.who(first),
-        explainer.when(first),
+        explainer.when(first)
     );
     Some(Explanation::new("lock held twice", text).proved_by(explainer.with_mutators(&[])))
 }
@@ -276,10 +262,9 @@ fn released_by_another(explainer: &Explainer<'_>, release: &Entry) -> Option<Exp
         n => format!("by then it had been released so {released} times, and acquired at most {n} times"),
     };
     let text = format!(
-        "{} {} released {} {whose}, but {why}: it can't have been held.",
-        sentence(&explainer.when(release)),
-        explainer.who(release),
-        explainer.name("lock"),
+        "{} released {} {whose}, but {why}: it can't have been held.",
+        explainer.subject(release),
+        explainer.name("lock")
     );
     Some(Explanation::new("release without holder", text).proved_by(explainer.with_mutators(&[])))
 }
@@ -306,10 +291,9 @@ fn token_backwards(explainer: &Explainer<'_>, second: &Entry, suspects: &[&Entry
         && smaller <= last
     {
         let text = format!(
-            "{} {} acquired {} with token {smaller}, but the first token is larger than {last}.",
-            sentence(&explainer.when(second)),
-            explainer.who(second),
-            explainer.name("lock"),
+            "{} acquired {} with token {smaller}, but the first token is larger than {last}.",
+            explainer.subject(second),
+            explainer.name("lock")
         );
         let told = Explanation::new("fencing token went backwards", text);
         return Some(told.proved_by(explainer.with_mutators(&[])));
@@ -324,14 +308,13 @@ fn token_backwards(explainer: &Explainer<'_>, second: &Entry, suspects: &[&Entry
         "fencing token went backwards"
     };
     let text = format!(
-        "{} {} acquired {} with token {smaller}, but {} had acquired it with token {} {}: each holder must have a larger \
+        "{} acquired {} with token {smaller}, but {} had acquired it with token {} {}: each holder must have a larger \
          token than all before.",
-        sentence(&explainer.when(second)),
-        explainer.who(second),
+        explainer.subject(second),
         explainer.name("lock"),
         explainer.who(first),
         token(first).unwrap_or_default(),
-        explainer.when(first),
+        explainer.when(first)
     );
     Some(Explanation::new(name, text).proved_by(explainer.with_mutators(&[])))
 }

@@ -29,7 +29,7 @@ impl<'a> Explainer<'a> {
         entry.deadline.and(self.access(entry)?.requires())
     }
 
-    fn left(&self, entry: &Entry) -> Option<&'a Value> {
+    pub(super) fn left(&self, entry: &Entry) -> Option<&'a Value> {
         self.access(entry)?.produces()
     }
 

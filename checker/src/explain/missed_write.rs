@@ -1,25 +1,14 @@
 //! Reads of a whole object: something does not show.
 
-use super::{Explainer, Explanation};
-use crate::engine::Object;
+use super::{Explainer, Explanation, precedes};
 use crate::prose::{client_via, sentence};
 use crate::subhistory::Entry;
-
-pub(super) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
-    explainer
-        .unseen(explainer.core)
-        .map(|(name, text)| Explanation::new(name, text))
-}
 
 impl Explainer<'_> {
     /// For models that are not single values: an answer in which nothing shows of an operation that had ended
     /// before the question was asked.
-    fn unseen(&self, core: &[Entry]) -> Option<(&'static str, String)> {
-        let Object {
-            classes,
-            specification,
-            ..
-        } = self.object;
+    pub(super) fn missed_write(&self) -> Option<Explanation> {
+        let (core, classes, specification) = (self.core, &self.object.classes, self.object.specification);
         let last = core.iter().find(|entry| entry.id == self.violation.culprit)?;
         let class = |entry: &Entry| classes.get(entry.class);
         // Other observers than reads don't answer with a state.
@@ -32,9 +21,7 @@ impl Explainer<'_> {
             specification.last_use(&completed, &[class(entry)]) != [None]
         };
         let unseen = core.iter().find(|entry| {
-            !classes.is_observer(entry.class)
-                && entry.deadline.is_some_and(|deadline| deadline < last.invoked)
-                && !shows(&[*last], entry)
+            !classes.is_observer(entry.class) && precedes(entry, last) && !shows(&[*last], entry)
         })?;
         let (writes, reads) = (self.operation(unseen), self.operation(last));
         let completed: Vec<Entry> = self
@@ -61,6 +48,6 @@ impl Explainer<'_> {
             self.clock.ended(writes),
             self.gap_before(writes, reads),
         );
-        Some((name, text))
+        Some(Explanation::new(name, text))
     }
 }

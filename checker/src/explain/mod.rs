@@ -25,7 +25,7 @@ use partita_history::{Operation, Outcome, Value};
 use crate::brute_force::BruteForce;
 use crate::engine::Object;
 use crate::engine::one_key::{self, Violation};
-use crate::prose::{self, Clock, client, client_via};
+use crate::prose::{self, Clock, client, client_via, sentence};
 use crate::specification::{Access, OpClass};
 use crate::subhistory::{Entry, Subhistory};
 use crate::verdict::Partial;
@@ -66,12 +66,7 @@ fn explain(
     };
     template(&explainer)
         .filter(|told| explainer.is_proved(told))
-        .or_else(|| {
-            explainer
-                .is_small()
-                .then(|| missed_write::explain(&explainer))
-                .flatten()
-        })
+        .or_else(|| explainer.is_small().then(|| explainer.missed_write()).flatten())
         .map_or_else(
             || ("not linearizable", explainer.general(partials)),
             |told| (told.name, told.text),
@@ -192,6 +187,26 @@ impl<'a> Explainer<'a> {
             Some(node) => format!("{node} answered {}", client(operation)),
             None => format!("{} was told", client(operation)),
         }
+    }
+
+    /// `at 12.402 s n3 answered client 7`
+    fn answer(&self, entry: &Entry) -> String {
+        format!("{} {}", self.when(entry), self.answered(entry))
+    }
+
+    /// `At 12.402 s client 4 (via n1)`, to begin a sentence.
+    fn subject(&self, entry: &Entry) -> String {
+        format!("{} {}", sentence(&self.when(entry)), self.who(entry))
+    }
+
+    /// `client 4 (via n1) at 12.402 s`
+    fn who_when(&self, entry: &Entry) -> String {
+        format!("{} {}", self.who(entry), self.when(entry))
+    }
+
+    /// `append 3 to x`
+    fn describe(&self, entry: &Entry) -> String {
+        self.object.specification.describe(&self.operation(entry))
     }
 
     /// `379 ms before`, said of the end of one and the beginning of another; `before` without a clock.

@@ -16,11 +16,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
     let value = parts_of(explainer.class(reader))
         .find(|part| part.is_read && part.register == register)?
         .value;
-    let claim = sentence(&format!(
-        "{} {} that {register} = {value}",
-        explainer.when(reader),
-        explainer.answered(reader)
-    ));
+    let claim = sentence(&format!("{} that {register} = {value}", explainer.answer(reader)));
     let proof = orphan.core().iter().map(|&at| explainer.prefix[at]).collect();
     let Some(overwriter) = orphan.overwriter else {
         let (name, why) = never_written(explainer, reader.deadline, register, value);

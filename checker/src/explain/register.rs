@@ -3,31 +3,27 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::lost_write::Loss;
-use super::{Explainer, Explanation};
+use super::{Explainer, Explanation, precedes};
 use crate::contradiction::orphan_read::{self, Orphan};
 use crate::prose::{client_via, sentence};
 use crate::specification::Access;
 use crate::subhistory::Entry;
 
 pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
-    explain_one_read(explainer).or_else(|| {
-        explainer
-            .two_swaps(explainer.core)
-            .or_else(|| explainer.inversion(explainer.core))
-            .map(|(name, text)| Explanation::new(name, text))
-    })
+    explain_one_read(explainer)
+        .or_else(|| explainer.two_swaps(explainer.core))
+        .or_else(|| explainer.inversion(explainer.core))
 }
 
 /// What the culprit alone shows; in near-linear time.
 pub(super) fn explain_one_read(explainer: &Explainer<'_>) -> Option<Explanation> {
     let orphan = orphan_read::find(explainer.subhistory())
         .filter(|orphan| explainer.prefix[orphan.reader].id == explainer.violation.culprit)?;
-    let (name, text) = explainer.orphan(&orphan)?;
-    Some(Explanation::new(name, text))
+    explainer.orphan(&orphan)
 }
 
 impl Explainer<'_> {
-    fn orphan(&self, orphan: &Orphan) -> Option<(&'static str, String)> {
+    fn orphan(&self, orphan: &Orphan) -> Option<Explanation> {
         let reader = &self.prefix[orphan.reader];
         let at = sentence(&self.clock.ended(self.operation(reader)));
         let Some(value) = self.access(reader)?.requires() else {
@@ -38,7 +34,7 @@ impl Explainer<'_> {
                 client_via(operation),
                 operation.observed.unwrap_or(&Value::Null),
             );
-            return Some(("contradictory refusal", text));
+            return Some(Explanation::new("contradictory refusal", text));
         };
         match orphan.overwriter {
             None => Some(self.never_written(reader, value, &at)),
@@ -47,7 +43,7 @@ impl Explainer<'_> {
     }
 
     /// Nothing had left the value yet.
-    fn never_written(&self, reader: &Entry, value: &Value, at: &str) -> (&'static str, String) {
+    fn never_written(&self, reader: &Entry, value: &Value, at: &str) -> Explanation {
         let claim = self.claim(reader, value);
         let object = self.object;
         let by_input = |operation: &Operation| {
@@ -67,7 +63,7 @@ impl Explainer<'_> {
                 .error
                 .as_ref()
                 .map_or(String::new(), |error| format!(" ({error})"));
-            return (
+            return Explanation::new(
                 "read of a failed write",
                 format!(
                     "{at} {claim}, but the only {} of that value, by {}, had been reported as failed {}{error}: \
@@ -86,7 +82,7 @@ impl Explainer<'_> {
                 .map_or("only after that answer".to_owned(), |gap| {
                     format!("{gap} after that answer")
                 });
-            return (
+            return Explanation::new(
                 "read from the future",
                 format!(
                     "{at} {claim}, but the first {} of that value, by {}, began {}, {gap}: a read from the future.",
@@ -96,7 +92,7 @@ impl Explainer<'_> {
                 ),
             );
         }
-        (
+        Explanation::new(
             "read from nowhere",
             format!(
                 "{at} {claim}, but nobody ever wrote that value, and the initial value is {}.",
@@ -113,13 +109,9 @@ impl Explainer<'_> {
         value: &Value,
         orphan: &Orphan,
         at: &str,
-    ) -> (&'static str, String) {
+    ) -> Explanation {
         let (reads, writes) = (self.operation(reader), self.operation(overwriter));
-        let newer = self
-            .access(overwriter)
-            .and_then(Access::produces)
-            .cloned()
-            .unwrap_or_default();
+        let newer = self.left(overwriter).cloned().unwrap_or_default();
         let claim = self.claim(reader, value);
         let acknowledged = format!(
             "{} had been acknowledged to {} {}",
@@ -160,11 +152,11 @@ impl Explainer<'_> {
                 client_via(writes),
                 self.clock.ended(reads),
             );
-            return ("lost write", text);
+            return Explanation::new("lost write", text);
         }
         let text = format!("{at} {claim}, but {acknowledged}, {gap}{more}; {origin}");
         let shown = match loss {
-            None => return ("stale read", format!("{text}: a stale read.")),
+            None => return Explanation::new("stale read", format!("{text}: a stale read.")),
             Some(Loss::BuiltOn(swap)) => format!(
                 "The compare-and-set of {} succeeded from {value} {}, as if {newer} had never been written",
                 self.who(swap),
@@ -172,7 +164,7 @@ impl Explainer<'_> {
             ),
             Some(Loss::Gone) => format!("Clients had seen {newer} before, and none ever did again"),
         };
-        (
+        Explanation::new(
             "lost write",
             format!("{text}. {shown}: an acknowledged write was lost."),
         )
@@ -182,28 +174,22 @@ impl Explainer<'_> {
     fn overwriters_between(&self, overwriter: &Entry, reader: &Entry) -> usize {
         let between = |entry: &&Entry| {
             entry.id != overwriter.id
-                && self
-                    .access(entry)
-                    .is_some_and(|access| access.produces().is_some())
-                && overwriter
-                    .deadline
-                    .is_some_and(|deadline| entry.invoked > deadline)
-                && entry.deadline.is_some_and(|deadline| deadline < reader.invoked)
+                && self.left(entry).is_some()
+                && precedes(overwriter, entry)
+                && precedes(entry, reader)
         };
         self.prefix.iter().filter(between).count()
     }
 
     /// How many of `entries` may have left `value` (the initial value counts as one), and the first of them.
     fn producers<'e>(&self, entries: &'e [Entry], value: &Value) -> (usize, Option<&'e Entry>) {
-        let mut producers = entries
-            .iter()
-            .filter(|entry| self.access(entry).and_then(Access::produces) == Some(value));
+        let mut producers = entries.iter().filter(|entry| self.left(entry) == Some(value));
         let first = producers.next();
         let initial = usize::from(self.object.specification.initial() == *value);
         (initial + usize::from(first.is_some()) + producers.count(), first)
     }
 
-    fn two_swaps(&self, core: &[Entry]) -> Option<(&'static str, String)> {
+    fn two_swaps(&self, core: &[Entry]) -> Option<Explanation> {
         let swaps: Vec<(&Entry, &Value, &Value)> = core
             .iter()
             .filter(|entry| entry.deadline.is_some())
@@ -244,17 +230,17 @@ impl Explainer<'_> {
                 explain(b),
                 a.1
             );
-            return Some(("two compare-and-sets from one value", text));
+            return Some(Explanation::new("two compare-and-sets from one value", text));
         }
         None
     }
 
     /// A reader saw the newer of two values, and another one that began afterwards saw the older.
-    fn inversion(&self, core: &[Entry]) -> Option<(&'static str, String)> {
+    fn inversion(&self, core: &[Entry]) -> Option<Explanation> {
         let last = core.iter().find(|entry| entry.id == self.violation.culprit)?;
         let older = self.access(last)?.requires()?;
         let first = core.iter().find(|entry| {
-            entry.deadline.is_some_and(|deadline| deadline < last.invoked)
+            precedes(entry, last)
                 && self
                     .access(entry)
                     .is_some_and(|a| a.produces().is_none() && a.requires().is_some_and(|v| v != older))
@@ -269,14 +255,10 @@ impl Explainer<'_> {
         };
         let over_before = older_writer
             .zip(newer_writer)
-            .is_some_and(|(older_writer, newer_writer)| {
-                older_writer
-                    .deadline
-                    .is_some_and(|deadline| deadline < newer_writer.invoked)
-            });
+            .is_some_and(|(older_writer, newer_writer)| precedes(older_writer, newer_writer));
         let handed_on = newer_writer.and_then(|writer| self.access(writer)?.requires()) == Some(older);
         let only_these = core.iter().all(|entry| {
-            let produced = self.access(entry).and_then(Access::produces);
+            let produced = self.left(entry);
             produced.is_none_or(|value| value == older || value == newer)
         });
         if !(only_these || over_before || handed_on) {
@@ -297,6 +279,6 @@ impl Explainer<'_> {
             self.clock.ended(self.operation(last)),
             self.claim(last, older),
         );
-        Some(("new/old inversion", text))
+        Some(Explanation::new("new/old inversion", text))
     }
 }

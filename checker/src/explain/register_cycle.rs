@@ -10,8 +10,7 @@ use partita_history::{OpId, Operation};
 use petgraph::graph::{DiGraph, NodeIndex};
 
 use crate::engine::Object;
-use crate::monitor::register::versions::Versions;
-use crate::monitor::register::{Failure, INITIAL, NONE};
+use crate::monitor::register::{INITIAL, NONE};
 use crate::prose::{Clock, client_via};
 use crate::severity::read_origin::{self, Origin};
 use crate::severity::register_history::{RegisterHistory, RegisterOp};
@@ -134,11 +133,8 @@ impl Constraints<'_> {
 
     fn version_order(&mut self) {
         let register = self.register;
-        let versions = match Versions::new(&register.operations(), register.values()) {
-            Ok(versions) => versions,
-            // What contradicts itself already: its reasons are among those above.
-            Err((_, Failure::Violation(_) | Failure::NotApplicable(_))) => return,
-        };
+        // If the versions contradict each other, the reasons are among the edges above.
+        let Ok(versions) = register.versions() else { return };
         let root = |op: &RegisterOp| {
             let mut value = op.step.produces().or(op.step.requires())?;
             for _ in 0..versions.len() {

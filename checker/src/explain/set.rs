@@ -112,11 +112,10 @@ fn judge(
     let claim = sentence(&claim(explainer, entry, element, said));
     let acknowledged = |change: &Entry, what: &str| {
         format!(
-            "its {what} had been acknowledged to {} {}, {} this {} began",
-            explainer.who(change),
-            explainer.when(change),
+            "its {what} had been acknowledged to {}, {} this {} began",
+            explainer.who_when(change),
             explainer.lead(change, entry),
-            explainer.operation(entry).f,
+            explainer.operation(entry).f
         )
     };
     let told = match (said, because) {
@@ -181,9 +180,8 @@ fn judge(
 fn claim(explainer: &Explainer<'_>, entry: &Entry, element: &Value, there: bool) -> String {
     let is = if there { "was" } else { "was not" };
     format!(
-        "{} {} that {element} {is} in {}",
-        explainer.when(entry),
-        explainer.answered(entry),
+        "{} that {element} {is} in {}",
+        explainer.answer(entry),
         explainer.name("set")
     )
 }

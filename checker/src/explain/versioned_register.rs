@@ -70,9 +70,8 @@ fn describe(explainer: &Explainer<'_>, claim: &Claim<'_>) -> String {
         false => format!("{} was", claim.value),
     };
     format!(
-        "{} {} that {what} version {}",
-        explainer.when(claim.entry),
-        explainer.answered(claim.entry),
+        "{} that {what} version {}",
+        explainer.answer(claim.entry),
         claim.version
     )
 }
@@ -129,15 +128,8 @@ fn stale(explainer: &Explainer<'_>, claim: &Claim<'_>) -> Option<Explanation> {
     let number = before().count() as i64;
     let least = first_version(explainer)?.checked_add(number + i64::from(claim.made))?;
     (claim.version < least).then(|| {
-        let text = format!(
-            "{}, but {number} changes had been acknowledged before this {} began, the last to {} {}, {}: it must \
-             have been at least version {least}.",
-            sentence(&describe(explainer, claim)),
-            explainer.operation(claim.entry).f,
-            explainer.who(last),
-            explainer.when(last),
-            explainer.lead(last, claim.entry),
-        );
+        let text = format!("{}, but {number} changes had been acknowledged before this {} began, the last to {}, {}: it must \
+             have been at least version {least}.", sentence(&describe(explainer, claim)), explainer.operation(claim.entry).f, explainer.who_when(last), explainer.lead(last, claim.entry));
         let name = if claim.made { "version went backwards" } else { "stale read" };
         Explanation::new(name, text).proved_by(explainer.with_mutators(&[claim.entry]))
     })
@@ -168,9 +160,8 @@ fn value_from_nowhere(explainer: &Explainer<'_>, entry: &Entry) -> Option<Explan
             .any(|other| other.invoked < ends && left(other));
     (!may_be).then(|| {
         let text = format!(
-            "{} {} that the value was {seen}, but nobody had begun to write it by then.",
-            sentence(&explainer.when(entry)),
-            explainer.answered(entry),
+            "{} that the value was {seen}, but nobody had begun to write it by then.",
+            sentence(&explainer.answer(entry))
         );
         Explanation::new("read from nowhere", text).proved_by(explainer.with_mutators(&[entry]))
     })

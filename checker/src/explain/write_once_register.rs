@@ -34,8 +34,11 @@ fn claim<'t>(explainer: &'t Explainer<'_>, entry: &'t Entry) -> Option<Claim<'t>
 
 /// `at 2.000 s n3 answered client 7 that 5 is decided for x`
 fn describe(explainer: &Explainer<'_>, claim: &Claim<'_>) -> String {
-    let (when, answered) = (explainer.when(claim.entry), explainer.answered(claim.entry));
-    format!("{when} {answered} that {}", explainer.holds(claim.value))
+    format!(
+        "{} that {}",
+        explainer.answer(claim.entry),
+        explainer.holds(claim.value)
+    )
 }
 
 fn two_decisions(explainer: &Explainer<'_>, a: &Claim<'_>, b: &Claim<'_>) -> Option<Explanation> {
@@ -104,9 +107,8 @@ fn missed(explainer: &Explainer<'_>, entry: &Entry) -> Option<Explanation> {
         |claim| describe(explainer, &claim),
     );
     let text = format!(
-        "{} {} that {}; but {known}, {} this read began: a stale read.",
-        sentence(&explainer.when(entry)),
-        explainer.answered(entry),
+        "{} that {}; but {known}, {} this read began: a stale read.",
+        sentence(&explainer.answer(entry)),
         explainer.holds(&Value::Null),
         explainer.lead(earlier, entry)
     );

@@ -129,7 +129,10 @@ pub fn interpret(
         notes.insert(place, Note::Model(model.name));
     }
     missing_keys::note_keyless(&mut history);
-    notes.extend(processes(&history));
+    let named = history
+        .process_names()
+        .map(|(process, name)| (name.to_owned(), process));
+    notes.extend(named.map(|(name, process)| Note::Process { name, process }));
     Ok(Interpreted {
         history,
         model,
@@ -221,16 +224,6 @@ fn lost<'f>(
         }
     }
     came.saturating_sub(went)
-}
-
-/// The clients that have names.
-fn processes(history: &History) -> Vec<Note> {
-    let named = history.process_names();
-    let note = |(process, name): (u64, &str)| Note::Process {
-        name: name.to_owned(),
-        process,
-    };
-    named.map(note).collect()
 }
 
 #[cfg(test)]

@@ -1,19 +1,13 @@
 //! Which model a history of transactions fits.
 
 use partita_history::{History, Outcome, Value};
+use partita_transactions::Objects;
 use rustc_hash::FxHashSet;
 
 use super::model_choice::ModelMismatch;
 use crate::models::transaction::{is_transaction, refusal};
 use crate::models::transaction_initial_state::initial;
 use crate::specification::{Engine, Model, Options, items_of};
-
-/// What all transactions of a history are about.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Objects {
-    Lists,
-    Registers,
-}
 
 /// Whether all operations are transactions, by the names of their functions.
 pub(super) fn has_only(functions: &[&str]) -> bool {
@@ -88,7 +82,7 @@ fn reads_a_list(history: &History) -> bool {
 }
 
 fn writes_once(history: &History, options: &Options) -> bool {
-    let initial = initial(partita_transactions::Objects::Registers, options);
+    let initial = initial(Objects::Registers, options);
     let mut written: FxHashSet<(&Value, &Value)> = FxHashSet::default();
     let mut writes = history
         .operations()

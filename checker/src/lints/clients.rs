@@ -44,12 +44,7 @@ pub(super) fn indeterminate_fail(test: &LintContext<'_>) -> Option<Finding> {
         let says = |patterns: &[&str]| patterns.iter().any(|pattern| error.contains(pattern));
         says(INDETERMINATE) && !says(NOT_SENT) && !says(DEFINITE)
     };
-    let found: Vec<OpId> = test
-        .operations()
-        .filter(|(_, operation)| operation.outcome == Outcome::Fail && is_open(operation))
-        .filter(|(_, operation)| test.may_change(*operation))
-        .map(|(id, _)| id)
-        .collect();
+    let found = test.ids(|op| op.outcome == Outcome::Fail && is_open(op) && test.may_change(*op));
     about(FindingKind::IndeterminateFail, found, |first, others| {
         let operation = test.operation(first);
         format!(

@@ -3,7 +3,7 @@
 use partita_history::{OpId, Operation, Outcome};
 
 use super::{Finding, FindingKind, LintContext, NAMED_MAX};
-use crate::prose::list;
+use crate::prose::list_first;
 
 /// How many ok operations a key should have seen.
 const PER_KEY_MIN: usize = 10;
@@ -42,25 +42,12 @@ pub(super) fn only_null_reads(test: &LintContext<'_>) -> Option<Finding> {
         text: format!(
             "Every read of {} found null, although writes to it had been acknowledged. Perhaps the client does not \
              record what it reads, or reads from another place than it writes to.",
-            named(keys)
+            list_first(keys.into_iter(), NAMED_MAX)
         ),
     })
 }
 
-/// The first few, and how many more there are.
-fn named(names: Vec<String>) -> String {
-    let more = names.len().saturating_sub(NAMED_MAX);
-    let mut shown: Vec<String> = names.into_iter().take(NAMED_MAX).collect();
-    if more > 0 {
-        shown.push(format!("{more} more"));
-    }
-    list(&shown)
-}
-
 pub(super) fn nothing_seen(test: &LintContext<'_>) -> Option<Finding> {
-    if !test.is_for(FindingKind::NothingSeen) {
-        return None;
-    }
     let sees = |operation: &Operation<'_>| {
         let class = test.specification.classify(operation).ok().flatten();
         class.is_some_and(|class| test.specification.is_observer(&class) || !class.result.is_null())
@@ -112,10 +99,7 @@ pub(super) fn no_concurrency(test: &LintContext<'_>) -> Option<Finding> {
 
 pub(super) fn mostly_unknown(test: &LintContext<'_>) -> Option<Finding> {
     let all = test.operations().count();
-    let unknown = test
-        .operations()
-        .filter(|(_, op)| op.outcome == Outcome::Info)
-        .count();
+    let unknown = test.ids(|op| op.outcome == Outcome::Info).len();
     (all >= BY_HAND_MAX && unknown * UNKNOWN_SHARE > all).then(|| {
         of_whole(
             FindingKind::MostlyUnknown,
@@ -145,7 +129,7 @@ pub(super) fn hardly_used_keys(test: &LintContext<'_>) -> Option<Finding> {
         text: format!(
             "{count} of {of} keys have fewer than {PER_KEY_MIN} operations that ended ok ({}): violations on them \
              are unlikely to show. Use fewer keys, or more operations.",
-            named(rare)
+            list_first(rare.into_iter(), NAMED_MAX)
         ),
     })
 }

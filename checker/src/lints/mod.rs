@@ -107,22 +107,27 @@ pub(crate) fn findings(
         history,
         specification: &*specification,
         options,
-        applicable,
         clock: Clock::new(history),
     };
+    let only = |kind, lint: fn(&LintContext<'_>) -> Option<Finding>| {
+        applicable.contains(&kind).then(|| lint(&test))?
+    };
     let mut findings: Vec<Finding> = [
-        values::failed_but_seen(&test),
+        only(FindingKind::FailedButSeen, values::failed_but_seen),
         clients::indeterminate_fail(&test),
         clients::goes_on_after_info(&test),
         clients::time_backwards(&test),
-        values::other_value_completed(&test),
+        only(FindingKind::OtherValueCompleted, values::other_value_completed),
         coverage::only_null_reads(&test),
-        coverage::nothing_seen(&test),
+        only(FindingKind::NothingSeen, coverage::nothing_seen),
         coverage::no_concurrency(&test),
         coverage::mostly_unknown(&test),
         coverage::hardly_used_keys(&test),
-        values::repeated_values(&test),
-        values::refused_without_observed(&test, options.fail),
+        only(FindingKind::RepeatedValues, values::repeated_values),
+        only(
+            FindingKind::RefusedWithoutObserved,
+            values::refused_without_observed,
+        ),
     ]
     .into_iter()
     .flatten()
@@ -142,7 +147,7 @@ struct LintContext<'a> {
     history: &'a History,
     specification: &'a dyn Specification,
     options: &'a Options,
-    applicable: &'a [FindingKind],
+
     clock: Clock,
 }
 
@@ -151,9 +156,10 @@ impl<'a> LintContext<'a> {
         self.history.operations().enumerate()
     }
 
-    /// Whether a finding that makes sense only for some models does so for this one.
-    fn is_for(&self, kind: FindingKind) -> bool {
-        self.applicable.contains(&kind)
+    fn ids(&self, is_meant: impl Fn(&Operation<'a>) -> bool) -> Vec<OpId> {
+        self.operations()
+            .filter_map(|(id, operation)| is_meant(&operation).then_some(id))
+            .collect()
     }
 
     fn operation(&self, id: OpId) -> Operation<'a> {

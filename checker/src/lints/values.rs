@@ -41,11 +41,11 @@ fn seen(operation: Operation<'_>) -> Vec<KeyedValue<'_>> {
     }
 }
 
-/// For each value, the first operation that may have left it.
-fn writers<'a>(test: &LintContext<'a>) -> FxHashMap<KeyedValue<'a>, OpId> {
+/// For each value, the first operation that would leave it, among the failed ones or among all others.
+fn writers<'a>(test: &LintContext<'a>, failed: bool) -> FxHashMap<KeyedValue<'a>, OpId> {
     let mut writers = FxHashMap::default();
-    for (id, operation) in test.operations().filter(|(_, op)| op.outcome != Outcome::Fail) {
-        if let Some(place) = left(operation) {
+    for (id, operation) in test.operations() {
+        if let Some(place) = left(operation).filter(|_| (operation.outcome == Outcome::Fail) == failed) {
             writers.entry(place).or_insert(id);
         }
     }
@@ -53,19 +53,11 @@ fn writers<'a>(test: &LintContext<'a>) -> FxHashMap<KeyedValue<'a>, OpId> {
 }
 
 pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
-    if !test.is_for(FindingKind::FailedButSeen) {
-        return None;
-    }
-    let mut failed: FxHashMap<KeyedValue<'_>, OpId> = FxHashMap::default();
-    for (id, operation) in test.operations().filter(|(_, op)| op.outcome == Outcome::Fail) {
-        if let Some(place) = left(operation) {
-            failed.entry(place).or_insert(id);
-        }
-    }
+    let mut failed = writers(test, true);
     if failed.is_empty() {
         return None;
     }
-    let writers = writers(test);
+    let writers = writers(test, false);
     let initial = test.specification.initial();
     let is_initial = |(key, value): &KeyedValue<'_>| {
         let initial = match (&test.options.before, key) {
@@ -117,20 +109,13 @@ fn end(operation: Operation<'_>) -> u32 {
 }
 
 pub(super) fn other_value_completed(test: &LintContext<'_>) -> Option<Finding> {
-    if !test.is_for(FindingKind::OtherValueCompleted) {
-        return None;
-    }
     let is_other = |operation: &Operation<'_>| {
         matches!(operation.f, "write" | "cas")
             && operation.outcome == Outcome::Ok
             && matches!(operation.output, Value::Int(_) | Value::List(_))
             && operation.output != operation.input
     };
-    let ids = test
-        .operations()
-        .filter(|(_, op)| is_other(op))
-        .map(|(id, _)| id)
-        .collect();
+    let ids = test.ids(is_other);
     about(FindingKind::OtherValueCompleted, ids, |first, others| {
         let operation = test.operation(first);
         format!(
@@ -145,9 +130,6 @@ pub(super) fn other_value_completed(test: &LintContext<'_>) -> Option<Finding> {
 }
 
 pub(super) fn repeated_values(test: &LintContext<'_>) -> Option<Finding> {
-    if !test.is_for(FindingKind::RepeatedValues) {
-        return None;
-    }
     let mut writers: FxHashMap<KeyedValue<'_>, (OpId, usize)> = FxHashMap::default();
     let mut repeated = Vec::new();
     for (id, operation) in test.operations().filter(|(_, op)| op.outcome != Outcome::Fail) {
@@ -179,23 +161,16 @@ pub(super) fn repeated_values(test: &LintContext<'_>) -> Option<Finding> {
     })
 }
 
-pub(super) fn refused_without_observed(test: &LintContext<'_>, fail: FailMeaning) -> Option<Finding> {
-    if !test.is_for(FindingKind::RefusedWithoutObserved) {
-        return None;
-    }
+pub(super) fn refused_without_observed(test: &LintContext<'_>) -> Option<Finding> {
     let is_silent = |operation: &Operation<'_>| {
         operation.f == "cas"
             && operation.outcome == Outcome::Fail
             && operation.observed.is_none()
             && test.specification.classify(operation).is_ok()
     };
-    let ids = test
-        .operations()
-        .filter(|(_, op)| is_silent(op))
-        .map(|(id, _)| id)
-        .collect();
+    let ids = test.ids(is_silent);
     about(FindingKind::RefusedWithoutObserved, ids, |first, others| {
-        let costs = match fail {
+        let costs = match test.options.fail {
             FailMeaning::Dropped => "so as it stands they prove nothing",
             FailMeaning::Observed => "and to judge by what they did not see is NP-hard",
         };

@@ -28,7 +28,6 @@ use std::collections::BTreeSet;
 
 use partita_history::{OpId, Value};
 
-use self::delta_debug::reduce;
 use self::probe::Probe;
 use self::superseded_writes::without_superseded;
 use crate::contradiction::orphan_read;
@@ -131,12 +130,7 @@ fn blinded(probe: &Probe<'_>, core: Vec<Entry>) -> Vec<Entry> {
         }
         entries
     };
-    let kept = reduce(
-        seeing.clone(),
-        || probe.is_spent(),
-        |kept| probe.fails(&with(kept)),
-    );
-    with(&kept)
+    probe.reduce(seeing.clone(), with)
 }
 
 /// An orphan whose value was written and overwritten by plain writes only: a violation by itself.
@@ -202,8 +196,7 @@ fn without_values(probe: &Probe<'_>, core: Vec<Entry>) -> Vec<Entry> {
         }
         window *= 4;
     }
-    let kept = reduce(units, || probe.is_spent(), |kept| probe.fails(&with(kept)));
-    with(&kept)
+    probe.reduce(units, with)
 }
 
 /// The entries that touch no other values than `kept`, and those that these were swapped in for.
@@ -240,8 +233,7 @@ fn without_observers(probe: &Probe<'_>, core: Vec<Entry>) -> Vec<Entry> {
         let kept = |i: &usize| kept.binary_search(i).is_ok() || !probe.is_observer(&core[*i]);
         (0..core.len()).filter(kept).map(|i| core[i]).collect()
     };
-    let kept = reduce(observers, || probe.is_spent(), |kept| probe.fails(&with(kept)));
-    with(&kept)
+    probe.reduce(observers, with)
 }
 
 fn with_fewer_completed(probe: &Probe<'_>, core: Vec<Entry>) -> Vec<Entry> {
@@ -254,12 +246,7 @@ fn with_fewer_completed(probe: &Probe<'_>, core: Vec<Entry>) -> Vec<Entry> {
         }
         entries
     };
-    let kept = reduce(
-        completed.clone(),
-        || probe.is_spent(),
-        |kept| probe.fails(&with(kept)),
-    );
-    with(&kept)
+    probe.reduce(completed.clone(), with)
 }
 
 /// Deletes pending mutators that could only do what an earlier pending write can do as well.

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 
+use super::delta_debug::reduce;
 use crate::engine::Object;
 use crate::monitor::MonitorResult;
 use crate::search::{Budget, SearchResult, Strategy};
@@ -47,6 +48,11 @@ impl<'a> Probe<'a> {
             self.unanswered.set(true);
         }
         answer.unwrap_or(false)
+    }
+
+    /// Leaves out as many `units` as the violation allows. `with` makes the entries that go with the units that are kept.
+    pub(super) fn reduce<U: Copy>(&self, units: Vec<U>, with: impl Fn(&[U]) -> Vec<Entry>) -> Vec<Entry> {
+        with(&reduce(units, || self.is_spent(), |kept| self.fails(&with(kept))))
     }
 
     /// Whether some entries certainly have a linearization.

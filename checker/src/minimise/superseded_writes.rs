@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use partita_history::Value;
 
-use super::delta_debug::reduce;
 use super::probe::Probe;
 use crate::specification::Access;
 use crate::subhistory::Entry;
@@ -26,16 +25,12 @@ pub(super) fn without_superseded(probe: &Probe<'_>, core: Vec<Entry>) -> Vec<Ent
             let is_kept = |i: &usize| kept.binary_search(i).is_ok() || superseded.binary_search(i).is_err();
             (0..core.len()).filter(is_kept).map(|i| core[i]).collect()
         };
-        let kept = reduce(
-            superseded.clone(),
-            || probe.is_spent(),
-            |kept| probe.fails(&with(kept)),
-        );
-        if kept.len() == superseded.len() {
+        let smaller = probe.reduce(superseded.clone(), with);
+        if smaller.len() == core.len() {
             return core;
         }
         // What is gone may have needed a value that nothing else needs.
-        core = with(&kept);
+        core = smaller;
     }
 }
 

@@ -129,7 +129,7 @@ pub(super) enum Step {
 
 /// Increments only when an operation that ends demands it, and then by the operation that ends first: so the count is
 /// as low as it can be.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Counter {
     count: i64,
     initial: i64,
@@ -145,9 +145,7 @@ impl Counter {
         Counter {
             count: initial,
             initial,
-            increments: BinaryHeap::new(),
-            reads: BinaryHeap::new(),
-            late: Vec::new(),
+            ..Counter::default()
         }
     }
 

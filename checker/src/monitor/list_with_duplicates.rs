@@ -19,7 +19,7 @@ pub(super) enum Step {
     Read(usize),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Sequence<'a> {
     /// What the list became, as far as it was read.
     items: &'a [u32],
@@ -46,11 +46,8 @@ impl<'a> Sequence<'a> {
         Sequence {
             items,
             length,
-            is_longer: false,
-            open: FxHashMap::default(),
-            waiting: FxHashMap::default(),
-            late: FxHashSet::default(),
             places,
+            ..Sequence::default()
         }
     }
 

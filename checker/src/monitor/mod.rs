@@ -44,3 +44,10 @@ pub(crate) trait Monitor: Send + Sync {
 
 /// Makes the monitor of an object whose operations are of these classes, if it can judge any of them.
 pub(crate) type MakeMonitor = fn(&Classes, &dyn Specification) -> Option<Box<dyn Monitor>>;
+
+/// Why there is no linearization to be had from the monitor.
+pub(crate) enum Failure {
+    /// There is none, for these operations and what they depend on.
+    Violation(Vec<u32>),
+    NotApplicable(&'static str),
+}

@@ -49,12 +49,7 @@ impl<S: Sweep> Translated<S> {
     }
 
     fn step(&mut self, operation: &Operation<&OpClass>) -> Result<Operation<S::Step>, &'static str> {
-        Ok(Operation {
-            index: operation.index,
-            step: (self.translate)(operation.step)?,
-            invoked: operation.invoked,
-            deadline: operation.deadline,
-        })
+        Ok(operation.with((self.translate)(operation.step)?))
     }
 }
 

@@ -216,3 +216,13 @@ fn core_since<S: Sweep>(
         .map(|(_, operation)| operation.index)
         .collect()
 }
+
+/// Lets those of the waiting observers take effect that are right now.
+pub(super) fn release_observers<S: Copy>(
+    waiting: &mut Vec<(u32, S)>,
+    is_true: impl Fn(S) -> bool,
+    order: &mut Order,
+) {
+    let released = waiting.extract_if(.., |&mut (_, step)| is_true(step));
+    order.sequence.extend(released.map(|(index, _)| index));
+}

@@ -32,7 +32,7 @@ type Waiting = BinaryHeap<Reverse<(u32, u32)>>;
 ///
 /// With [`Step::Ensure`] this is exact only if the switch can't be turned away from there again. If it can, the
 /// order is still a linearization, but a violation may be none.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Switch {
     is_on: bool,
     initial: bool,
@@ -50,10 +50,7 @@ impl Switch {
         Switch {
             is_on,
             initial: is_on,
-            turns: Default::default(),
-            ensures: Default::default(),
-            observers: Default::default(),
-            left: [None; 2],
+            ..Switch::default()
         }
     }
 

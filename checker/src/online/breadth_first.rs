@@ -11,7 +11,7 @@ use partita_history::Value;
 use rustc_hash::FxHashMap;
 
 use super::delay_buffer::{Begin, Ready};
-use super::transition_cache::States;
+use super::transition_cache::TransitionCache;
 use super::{End, GcPolicy, Halt, Incremental, Time};
 use crate::specification::{OpClass, Specification};
 
@@ -94,7 +94,7 @@ struct Open {
 
 /// An object as far as operations to come can tell.
 pub(super) struct BreadthFirst {
-    states: States,
+    cache: TransitionCache,
     /// By when they end.
     open: BTreeMap<Time, Open>,
     slots: u128,
@@ -114,17 +114,17 @@ impl BreadthFirst {
         pending: Vec<OpClass>,
         gc: GcPolicy,
     ) -> BreadthFirst {
-        let mut states = States::new(specification);
+        let mut cache = TransitionCache::new(specification);
         let layer = initial
             .into_iter()
             .map(|value| Configuration {
-                state: states.state(value),
+                state: cache.states.id(value),
                 mask: 0,
                 used: Used::new(),
             })
             .collect();
         let mut this = BreadthFirst {
-            states,
+            cache,
             open: BTreeMap::new(),
             slots: 0,
             arrivals: Vec::new(),
@@ -137,26 +137,16 @@ impl BreadthFirst {
     }
 
     fn crash(&mut self, class: OpClass) {
-        if !self.states.is_observer(&class) {
-            let class = self.states.class(class);
+        if !self.cache.is_observer(&class) {
+            let class = self.cache.classes.id(class);
             *self.crashed.entry(class).or_default() += 1;
         }
     }
 
     /// All configurations that get past the return of `due`; none if they are too many.
     fn pass(&mut self, due: Open) -> Option<Layer> {
-        let mutators: Vec<Open> = self
-            .open
-            .values()
-            .filter(|open| !open.is_observer)
-            .copied()
-            .collect();
-        let observers: Vec<Open> = self
-            .open
-            .values()
-            .filter(|open| open.is_observer)
-            .copied()
-            .collect();
+        let (observers, mutators): (Vec<Open>, Vec<Open>) =
+            self.open.values().partition(|open| open.is_observer);
         let arrivals = std::mem::take(&mut self.arrivals);
         let mut passed = Layer::default();
         // By the number of crashed operations used, so that what dominates comes first.
@@ -175,7 +165,7 @@ impl BreadthFirst {
         };
         for mut configuration in std::mem::take(&mut self.layer) {
             for &(slot, class) in &arrivals {
-                if self.states.after(configuration.state, class).is_some() {
+                if self.cache.after(configuration.state, class).is_some() {
                     configuration.mask |= 1 << slot;
                 }
             }
@@ -197,7 +187,7 @@ impl BreadthFirst {
             }
             for mut next in self.choices(&configuration, &mutators) {
                 for open in &observers {
-                    if self.states.after(next.state, open.class).is_some() {
+                    if self.cache.after(next.state, open.class).is_some() {
                         next.mask |= 1 << open.slot;
                     }
                 }
@@ -216,7 +206,7 @@ impl BreadthFirst {
                 continue;
             }
             tried.push(open.class);
-            if let Some(state) = self.states.after(configuration.state, open.class) {
+            if let Some(state) = self.cache.after(configuration.state, open.class) {
                 choices.push(Configuration {
                     state,
                     mask: configuration.mask | 1 << open.slot,
@@ -228,7 +218,7 @@ impl BreadthFirst {
             if tried.contains(&class) || count(&configuration.used, class) == available {
                 continue;
             }
-            match self.states.after(configuration.state, class) {
+            match self.cache.after(configuration.state, class) {
                 Some(state) if state != configuration.state => choices.push(Configuration {
                     state,
                     mask: configuration.mask,
@@ -242,10 +232,10 @@ impl BreadthFirst {
 
     /// Forgets the states and classes that nothing is in or of any more.
     fn forget(&mut self) {
-        let empty = self.states.emptied();
-        let old = std::mem::replace(&mut self.states, empty);
-        let new = &mut self.states;
-        let mut renamed = |class: u32| new.class(old.class_of(class).clone());
+        let empty = self.cache.emptied();
+        let old = std::mem::replace(&mut self.cache, empty);
+        let new = &mut self.cache;
+        let mut renamed = |class: u32| new.classes.id(old.classes.get(class).clone());
         for open in self.open.values_mut() {
             open.class = renamed(open.class);
         }
@@ -263,9 +253,9 @@ impl BreadthFirst {
             configuration.used.sort_unstable();
         }
         for configuration in &mut self.layer {
-            configuration.state = self.states.state(old.value(configuration.state).clone());
+            configuration.state = self.cache.states.id(old.states.get(configuration.state).clone());
         }
-        self.gc.done(self.states.len());
+        self.gc.done(self.cache.len());
     }
 
     fn begin(&mut self, begin: Begin) -> Result<(), Halt> {
@@ -279,8 +269,8 @@ impl BreadthFirst {
             return Err(TOO_MUCH);
         }
         self.slots |= 1 << slot;
-        let is_observer = self.states.is_observer(&class);
-        let class = self.states.class(class);
+        let is_observer = self.cache.is_observer(&class);
+        let class = self.cache.classes.id(class);
         if is_observer {
             self.arrivals.push((slot, class));
         }
@@ -303,7 +293,7 @@ impl BreadthFirst {
         if self.layer.is_empty() {
             return Err(Halt::Violation(end));
         }
-        if self.gc.is_due(self.states.len()) {
+        if self.gc.is_due(self.cache.len()) {
             self.forget();
         }
         Ok(())
@@ -319,6 +309,6 @@ impl Incremental for BreadthFirst {
     }
 
     fn size(&self) -> usize {
-        self.layer.len() + self.states.len() + self.open.len()
+        self.layer.len() + self.cache.len() + self.open.len()
     }
 }

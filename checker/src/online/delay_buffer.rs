@@ -29,16 +29,10 @@ pub(super) struct Begin {
 
 #[derive(Debug)]
 enum Held {
-    Begin { operation: u32, began: Time, fate: Fate },
-    End(End),
-}
-
-/// How an operation ended.
-#[derive(Debug)]
-enum Fate {
-    Open,
-    Known(OpClass, Option<Time>),
-    /// It says nothing about the object.
+    /// An operation that has not ended: its number, and when it began.
+    Open(u32, Time),
+    Ready(Ready),
+    /// An operation that says nothing about the object.
     Nothing,
 }
 
@@ -59,53 +53,40 @@ impl DelayBuffer {
     /// An operation began; gives a ticket for its end.
     pub(super) fn begin(&mut self, operation: u32, began: Time) -> u32 {
         let ticket = self.gone.wrapping_add(self.held.len() as u32);
-        self.held.push_back(Held::Begin {
-            operation,
-            began,
-            fate: Fate::Open,
-        });
+        self.held.push_back(Held::Open(operation, began));
         ticket
     }
 
     /// It ended: what it did, if it says anything, and whether it may still do so.
     pub(super) fn end(&mut self, ticket: u32, time: Time, class: Option<OpClass>, is_pending: bool) {
-        let Some(Held::Begin { operation, fate, .. }) =
-            self.held.get_mut(ticket.wrapping_sub(self.gone) as usize)
-        else {
+        let at = ticket.wrapping_sub(self.gone) as usize;
+        let Some(&Held::Open(operation, began)) = self.held.get(at) else {
             return;
         };
-        let operation = *operation;
-        *fate = match class {
-            Some(class) => Fate::Known(class, (!is_pending).then_some(time)),
-            None => Fate::Nothing,
+        let Some(class) = class else {
+            self.held[at] = Held::Nothing;
+            return;
         };
-        if matches!(fate, Fate::Known(_, Some(_))) {
-            self.held.push_back(Held::End(End { time, operation }));
+        let deadline = (!is_pending).then_some(time);
+        self.held[at] = Held::Ready(Ready::Begin(Begin {
+            operation,
+            began,
+            class,
+            deadline,
+        }));
+        if !is_pending {
+            self.held
+                .push_back(Held::Ready(Ready::End(End { time, operation })));
         }
     }
 
     /// The next event, if it need not be held back any longer.
     pub(super) fn next(&mut self) -> Option<Ready> {
         loop {
-            if let Held::Begin { fate: Fate::Open, .. } = self.held.front()? {
-                return None;
-            }
+            let held = self.held.pop_front_if(|held| !matches!(held, Held::Open(..)))?;
             self.gone = self.gone.wrapping_add(1);
-            match self.held.pop_front()? {
-                Held::End(end) => return Some(Ready::End(end)),
-                Held::Begin {
-                    operation,
-                    began,
-                    fate: Fate::Known(class, deadline),
-                } => {
-                    return Some(Ready::Begin(Begin {
-                        operation,
-                        began,
-                        class,
-                        deadline,
-                    }));
-                }
-                Held::Begin { .. } => {}
+            if let Held::Ready(ready) = held {
+                return Some(ready);
             }
         }
     }

@@ -1,5 +1,6 @@
 //! States and classes by number, and what each class does to each state.
 
+use std::hash::Hash;
 use std::sync::Arc;
 
 use partita_history::Value;
@@ -11,63 +12,31 @@ use crate::specification::{OpClass, Specification};
 const IMPOSSIBLE: u32 = u32::MAX;
 
 /// The states and classes met so far.
-pub(super) struct States {
+pub(super) struct TransitionCache {
     specification: Arc<dyn Specification>,
-    states: Vec<Value>,
-    state_ids: FxHashMap<Value, u32>,
-    classes: Vec<OpClass>,
-    class_ids: FxHashMap<OpClass, u32>,
+    pub(super) states: Interned<Value>,
+    pub(super) classes: Interned<OpClass>,
     next: FxHashMap<u64, u32>,
 }
 
-impl States {
-    pub(super) fn new(specification: Arc<dyn Specification>) -> States {
-        States {
+impl TransitionCache {
+    pub(super) fn new(specification: Arc<dyn Specification>) -> TransitionCache {
+        TransitionCache {
             specification,
-            states: Vec::new(),
-            state_ids: FxHashMap::default(),
-            classes: Vec::new(),
-            class_ids: FxHashMap::default(),
+            states: Interned(Vec::new(), FxHashMap::default()),
+            classes: Interned(Vec::new(), FxHashMap::default()),
             next: FxHashMap::default(),
         }
     }
 
     /// With the same specification, and nothing met.
-    pub(super) fn emptied(&self) -> States {
-        States::new(Arc::clone(&self.specification))
+    pub(super) fn emptied(&self) -> TransitionCache {
+        TransitionCache::new(Arc::clone(&self.specification))
     }
 
     /// How many states and classes there are.
     pub(super) fn len(&self) -> usize {
-        self.states.len() + self.classes.len()
-    }
-
-    pub(super) fn state(&mut self, state: Value) -> u32 {
-        if let Some(&id) = self.state_ids.get(&state) {
-            return id;
-        }
-        let id = self.states.len() as u32;
-        self.states.push(state.clone());
-        self.state_ids.insert(state, id);
-        id
-    }
-
-    pub(super) fn value(&self, state: u32) -> &Value {
-        &self.states[state as usize]
-    }
-
-    pub(super) fn class(&mut self, class: OpClass) -> u32 {
-        if let Some(&id) = self.class_ids.get(&class) {
-            return id;
-        }
-        let id = self.classes.len() as u32;
-        self.classes.push(class.clone());
-        self.class_ids.insert(class, id);
-        id
-    }
-
-    pub(super) fn class_of(&self, class: u32) -> &OpClass {
-        &self.classes[class as usize]
+        self.states.0.len() + self.classes.0.len()
     }
 
     pub(super) fn is_observer(&self, class: &OpClass) -> bool {
@@ -80,15 +49,30 @@ impl States {
         let next = match self.next.get(&pair) {
             Some(&next) => next,
             None => {
-                let (from, class) = (&self.states[state as usize], &self.classes[class as usize]);
-                let next = match self.specification.step(from, class) {
-                    Some(value) => self.state(value),
-                    None => IMPOSSIBLE,
-                };
+                let after = self
+                    .specification
+                    .step(self.states.get(state), self.classes.get(class));
+                let next = after.map_or(IMPOSSIBLE, |value| self.states.id(value));
                 self.next.insert(pair, next);
                 next
             }
         };
         (next != IMPOSSIBLE).then_some(next)
+    }
+}
+
+/// Values by their numbers, and numbers by their values.
+pub(super) struct Interned<T>(Vec<T>, FxHashMap<T, u32>);
+
+impl<T: Clone + Eq + Hash> Interned<T> {
+    pub(super) fn id(&mut self, value: T) -> u32 {
+        *self.1.entry(value).or_insert_with_key(|value| {
+            self.0.push(value.clone());
+            self.0.len() as u32 - 1
+        })
+    }
+
+    pub(super) fn get(&self, id: u32) -> &T {
+        &self.0[id as usize]
     }
 }

@@ -186,7 +186,7 @@ impl Used {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Configuration {
     puts: Used,
     outs: Used,
@@ -242,13 +242,8 @@ pub(crate) fn search(
 ) -> Option<(SearchResult, u64)> {
     let queue = Queue::new(ops)?;
     let start = Configuration {
-        puts: Used::default(),
-        outs: Used::default(),
-        put_at: 0,
-        out_at: 0,
         front: NONE,
-        initial: 0,
-        removals: 0,
+        ..Configuration::default()
     };
     let mut seen: GrowingMap<Configuration, ()> = GrowingMap::new();
     let mut path: Vec<Frame> = Vec::new();

@@ -33,16 +33,7 @@ pub(crate) struct Transitions<'a> {
 enum Next {
     /// By state, then by class.
     Rows(Vec<Box<[u32]>>),
-    Pairs(GrowingMap<(u32, u32), Asked>),
-}
-
-#[derive(Clone, Copy)]
-struct Asked(u32);
-
-impl Default for Asked {
-    fn default() -> Self {
-        Asked(UNKNOWN)
-    }
+    Pairs(GrowingMap<(u32, u32), u32>),
 }
 
 impl<'a> Transitions<'a> {
@@ -92,7 +83,7 @@ impl<'a> Transitions<'a> {
     pub(crate) fn next(&mut self, state: u32, class: u32) -> Option<u32> {
         let known = match &self.next {
             Next::Rows(rows) => rows[state as usize][class as usize],
-            Next::Pairs(pairs) => pairs.get(&(state, class)).map_or(UNKNOWN, |asked| asked.0),
+            Next::Pairs(pairs) => pairs.get(&(state, class)).map_or(UNKNOWN, |&next| next),
         };
         let next = match known {
             UNKNOWN => self.ask(state, class),
@@ -114,7 +105,7 @@ impl<'a> Transitions<'a> {
         );
         match &mut self.next {
             Next::Rows(rows) => rows[state as usize][class as usize] = next,
-            Next::Pairs(pairs) => pairs.get_or_default((state, class)).0 = next,
+            Next::Pairs(pairs) => *pairs.get_or_default((state, class)) = next,
         }
         next
     }

@@ -6,17 +6,11 @@
 
 use super::register_history::RegisterHistory;
 use super::sessions::{SessionViolation, Sessions, Source};
-use super::topological_order::{self, Walk};
+use super::topological_order::{self, TOO_MANY_CLIENTS, Walk};
 use crate::monitor::register::NONE;
 
 /// The most numbers of vector clocks that are looked at.
 const WORK_MAX: usize = 2_000_000_000;
-
-/// Why it was not found out.
-pub(super) enum Unknown {
-    TooManyClients,
-    Stopped,
-}
 
 /// How many writes of each client (completed ones; those of unknown outcome count as clients of their own) are
 /// known.
@@ -41,11 +35,11 @@ pub(super) fn causal(
     register: &RegisterHistory<'_>,
     sessions: &Sessions,
     stop: &dyn Fn() -> bool,
-) -> Result<Option<SessionViolation>, Unknown> {
+) -> Result<Option<SessionViolation>, &'static str> {
     let mut this = Causal::new(register, sessions);
     let width = this.clocks.len() + this.places.iter().filter(|&&place| place != NONE).count();
     if width.saturating_mul(register.ops.len()) > WORK_MAX {
-        return Err(Unknown::TooManyClients);
+        return Err(TOO_MANY_CLIENTS);
     }
     // What each operation waits for: the one before it in its session, and the writer of what it found.
     let mut waits: Vec<(u32, u32)> = Vec::with_capacity(2 * register.ops.len());

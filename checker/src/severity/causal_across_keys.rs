@@ -8,12 +8,11 @@
 
 use rustc_hash::FxHashMap;
 
-use super::causal::{Unknown, VectorClock, join, raise};
+use super::causal::{VectorClock, join, raise};
 use super::register_history::RegisterHistory;
-use super::topological_order::{self, Walk};
+use super::topological_order::{self, TOO_MANY_CLIENTS, Walk};
 use crate::engine::Object;
 use crate::monitor::register::{INITIAL, NONE};
-use crate::prose::client_via;
 use crate::subhistory::intern;
 use crate::verdict::severity::Holds;
 
@@ -63,18 +62,15 @@ pub(super) fn across(objects: &[Object<'_>], stop: &dyn Fn() -> bool) -> Option<
         .iter()
         .map(|object| RegisterHistory::new(object, &object.entries))
         .collect::<Option<_>>()?;
-    let not_known = |why: String| Holds::NotKnown { why };
     if let Some(ambiguity) = registers.iter().find_map(|register| register.ambiguity) {
-        return Some(not_known(ambiguity.why()));
+        return Some(Holds::not_known(ambiguity.why()));
     }
     let mut this = AcrossKeys::new(&registers);
-    let found = match this.first_breach(stop) {
-        Ok(None) => return Some(Holds::Yes),
-        Ok(Some(found)) => found,
-        Err(Unknown::TooManyClients) => return Some(not_known("there are too many clients".to_owned())),
-        Err(Unknown::Stopped) => return Some(not_known("the time limit was reached".to_owned())),
-    };
-    Some(this.describe(&found))
+    Some(match this.first_breach(stop) {
+        Ok(None) => Holds::Yes,
+        Ok(Some(found)) => this.describe(&found),
+        Err(why) => Holds::not_known(why),
+    })
 }
 
 impl<'a> AcrossKeys<'a> {
@@ -134,10 +130,10 @@ impl<'a> AcrossKeys<'a> {
     }
 
     /// Operations that show that something is not explained: the last is the one that is not.
-    fn first_breach(&mut self, stop: &dyn Fn() -> bool) -> Result<Option<Vec<u32>>, Unknown> {
+    fn first_breach(&mut self, stop: &dyn Fn() -> bool) -> Result<Option<Vec<u32>>, &'static str> {
         let width = self.width as usize;
         if width * self.written.len() > KEPT_MAX || width * self.all.len() > WORK_MAX {
-            return Err(Unknown::TooManyClients);
+            return Err(TOO_MANY_CLIENTS);
         }
         let mut waits: Vec<(u32, u32)> = Vec::with_capacity(2 * self.all.len());
         let mut last = vec![NONE; self.clocks.len()];
@@ -239,7 +235,7 @@ impl<'a> AcrossKeys<'a> {
         };
         let read = format!(
             "{} found {}{on}",
-            client_via(register.recorded(reader)),
+            register.who(reader),
             seen.map(ToString::to_string).unwrap_or_default()
         );
         let why = match found {

@@ -1,13 +1,12 @@
 //! Which weaker guarantees the operations on a register keep to (docs/algorithms.md, Weaker guarantees).
 
-use super::causal::{self, Unknown};
 use super::read_origin::Origin;
-use super::register_history::RegisterHistory;
+use super::register_history::{RegisterHistory, refuted};
 use super::sequential::sequential;
 use super::sessions::{SessionViolation, Sessions};
-use super::{regular_safe_eventual, session_guarantees};
+use super::topological_order::OUT_OF_TIME;
+use super::{causal, regular_safe_eventual, session_guarantees};
 use crate::monitor::register::NONE;
-use crate::prose::client_via;
 use crate::verdict::severity::{Consistency, Holds, Level};
 
 /// All levels, the strongest first.
@@ -22,7 +21,7 @@ pub(super) fn levels(
     };
     let judge = |consistency| {
         if stop() {
-            return not_known("the time limit was reached");
+            return Holds::not_known(OUT_OF_TIME);
         }
         match consistency {
             Consistency::Regular => return regular_safe_eventual::regular(register, origins),
@@ -32,13 +31,12 @@ pub(super) fn levels(
         }
         let sessions = match &sessions {
             Ok(sessions) => sessions,
-            Err(why) => return not_known(why),
+            Err(why) => return Holds::not_known(why),
         };
         let breach = match consistency {
             Consistency::Causal => match causal::causal(register, sessions, stop) {
                 Ok(breach) => breach,
-                Err(Unknown::TooManyClients) => return not_known("there are too many clients"),
-                Err(Unknown::Stopped) => return not_known("the time limit was reached"),
+                Err(why) => return Holds::not_known(why),
             },
             Consistency::Pram => session_guarantees::pram(sessions, &register.writers),
             Consistency::MonotonicReads => session_guarantees::monotonic_reads(sessions),
@@ -60,13 +58,9 @@ pub(super) fn levels(
         .collect()
 }
 
-fn not_known(why: &str) -> Holds {
-    Holds::NotKnown { why: why.to_owned() }
-}
-
 fn describe(register: &RegisterHistory<'_>, breach: &SessionViolation) -> Holds {
     let op = &register.ops[breach.at as usize];
-    let who = client_via(register.recorded(op));
+    let who = register.who(op);
     let value = register.name(breach.value);
     let did = match op.step.produces() == Some(breach.value) {
         true => "wrote",
@@ -86,8 +80,5 @@ fn describe(register: &RegisterHistory<'_>, breach: &SessionViolation) -> Holds 
         }
         _ => format!("{who} {did} {value} before that can have been there"),
     };
-    Holds::No {
-        operations: register.ids(breach.operations()),
-        why,
-    }
+    refuted(register, breach.operations(), why)
 }

@@ -135,7 +135,7 @@ pub(crate) fn measure_together(objects: &[Object<'_>], budget: Budget<'_>) -> Op
 
 /// What the certainly stale reads alone say of Δ and Γ: each read must begin before its value was overwritten.
 fn repeated(origins: &[Origin], stale: &StaleReads) -> (Extent, Extent) {
-    let why = Ambiguity::Repeated.why();
+    let why = Ambiguity::Repeated.why().to_owned();
     if origins.contains(&Origin::Nowhere) {
         return (
             Extent::Boundless("a value was read before anything had written it".to_owned()),

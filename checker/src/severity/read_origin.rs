@@ -6,6 +6,7 @@
 //! one that returned last leaves the least time for that, and the fewest mutators.
 
 use super::register_history::{RegisterHistory, RegisterOp};
+use crate::contradiction::write_index::WriteIndex;
 use crate::monitor::register::INITIAL;
 
 /// What an operation found, at best.
@@ -28,8 +29,10 @@ pub(crate) enum Origin {
 
 /// For each operation, what it found.
 pub(crate) fn origins(register: &RegisterHistory<'_>) -> Vec<Origin> {
-    let producers = Producers::new(register);
-    let overwriters = Overwriters::new(&register.ops);
+    let writes = (0..)
+        .zip(&register.ops)
+        .filter_map(|(i, op)| Some((op.step.produces()?, op.invoked, op.deadline, i)));
+    let writes = WriteIndex::new(writes.collect());
     let mut origins = vec![Origin::Possible; register.ops.len()];
     // For each stale one: from when on, and until when, mutators are counted.
     let mut missed: Vec<(u32, i64, usize)> = Vec::new();
@@ -37,13 +40,15 @@ pub(crate) fn origins(register: &RegisterHistory<'_>) -> Vec<Origin> {
         let Some(value) = op.step.requires().filter(|_| !op.is_pending()) else {
             continue;
         };
-        let Some((returned, writer)) = producers.last_before(value, op.deadline) else {
+        let last = writes
+            .last_to_end(value, op.deadline)
+            .map(|(end, at)| (end, Some(at)));
+        // The initial value was written before all events.
+        let Some((returned, writer)) = last.or((value == INITIAL).then_some((-1, None))) else {
             origins[i] = Origin::Nowhere;
             continue;
         };
-        if let Some(overwriter) = overwriters.first_after(returned)
-            && register.ops[overwriter as usize].deadline < op.invoked
-        {
+        if let Some(overwriter) = writes.first_between(returned, op.invoked) {
             origins[i] = Origin::Overwritten {
                 writer,
                 overwriter,
@@ -61,90 +66,6 @@ pub(crate) fn origins(register: &RegisterHistory<'_>) -> Vec<Origin> {
         }
     }
     origins
-}
-
-/// For each value: what leaves it, by invocation, each with the return and the name of that which returned last
-/// until then. The initial value returned before all.
-struct Producers {
-    all: Vec<(u32, u32)>,
-    starts: Vec<usize>,
-    last: Vec<(i64, Option<u32>)>,
-}
-
-impl Producers {
-    fn new(register: &RegisterHistory<'_>) -> Producers {
-        let mut all: Vec<(u32, u32, u32)> = (0..)
-            .zip(&register.ops)
-            .filter_map(|(i, op)| Some((op.step.produces()?, op.invoked, i)))
-            .collect();
-        all.sort_unstable();
-        let mut starts = vec![0; register.values() as usize + 1];
-        for &(value, ..) in &all {
-            starts[value as usize + 1] += 1;
-        }
-        for value in 1..starts.len() {
-            starts[value] += starts[value - 1];
-        }
-        let mut last: Vec<(i64, Option<u32>)> = Vec::with_capacity(all.len());
-        for (at, &(value, _, i)) in all.iter().enumerate() {
-            let mut best = (returned(&register.ops[i as usize]), Some(i));
-            if at > starts[value as usize] {
-                best = best.max(last[at - 1]);
-            }
-            last.push(best);
-        }
-        Producers {
-            all: all.into_iter().map(|(_, invoked, i)| (invoked, i)).collect(),
-            starts,
-            last,
-        }
-    }
-
-    /// Of what left the value and was invoked before `deadline`, the one that returned last.
-    fn last_before(&self, value: u32, deadline: u32) -> Option<(i64, Option<u32>)> {
-        let range = self.starts[value as usize]..self.starts[value as usize + 1];
-        let candidates = self.all[range.clone()].partition_point(|&(invoked, _)| invoked < deadline);
-        match candidates {
-            0 if value == INITIAL => Some((-1, None)),
-            0 => None,
-            n => Some(self.last[range.start + n - 1]),
-        }
-    }
-}
-
-fn returned(op: &RegisterOp) -> i64 {
-    if op.is_pending() {
-        i64::MAX
-    } else {
-        op.deadline.into()
-    }
-}
-
-/// Completed mutators by invocation, and for each suffix the one that returned first.
-struct Overwriters {
-    invoked: Vec<i64>,
-    first: Vec<(u32, u32)>,
-}
-
-impl Overwriters {
-    fn new(ops: &[RegisterOp]) -> Overwriters {
-        let mut list: Vec<(i64, (u32, u32))> = (0..)
-            .zip(ops)
-            .filter(|(_, op)| op.step.produces().is_some() && !op.is_pending())
-            .map(|(i, op)| (op.invoked.into(), (op.deadline, i)))
-            .collect();
-        list.sort_unstable();
-        let (invoked, mut first): (Vec<i64>, Vec<(u32, u32)>) = list.into_iter().unzip();
-        for i in (0..first.len().saturating_sub(1)).rev() {
-            first[i] = first[i].min(first[i + 1]);
-        }
-        Overwriters { invoked, first }
-    }
-
-    fn first_after(&self, time: i64) -> Option<u32> {
-        let at = self.invoked.partition_point(|&invoked| invoked <= time);
-        self.first.get(at).map(|&(_, i)| i)
-    }
 }
 
 /// Counts completed mutators that lie between two moments; the second one never goes back.

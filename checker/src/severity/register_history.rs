@@ -4,9 +4,12 @@ use partita_history::{OpId, Operation as Recorded, Value};
 use rustc_hash::FxHashMap;
 
 use crate::engine::Object;
+use crate::monitor::Failure;
+use crate::monitor::register::versions::Versions;
 use crate::monitor::register::{self, INITIAL, NONE, Operation, Step};
+use crate::prose::client_via;
 use crate::subhistory::{Entry, intern};
-use crate::verdict::severity::Unit;
+use crate::verdict::severity::{Holds, Unit};
 
 /// A moment on the history's clock, or a position where there is none, in steps of 2^-32: positions decide between
 /// events at one reading of the clock, which may be coarse.
@@ -55,14 +58,13 @@ pub(crate) enum Ambiguity {
 }
 
 impl Ambiguity {
-    pub(crate) fn why(self) -> String {
+    pub(crate) fn why(self) -> &'static str {
         match self {
             Ambiguity::Repeated => {
                 "a value was written more than once, so a read does not show which write it saw"
             }
             Ambiguity::Refusals => "refused compare-and-sets did not say what they saw",
         }
-        .to_owned()
     }
 }
 
@@ -86,7 +88,7 @@ impl<'a> RegisterHistory<'a> {
         let mut sessions: FxHashMap<u64, u32> = FxHashMap::default();
         let mut ops = Vec::with_capacity(entries.len());
         for entry in entries {
-            let recorded = recorded(object, entry.id);
+            let recorded = object.history.operation(entry.id);
 
             let (began, ended) = span(object, entry, unit);
             ops.push(RegisterOp {
@@ -147,41 +149,34 @@ impl<'a> RegisterHistory<'a> {
     }
 
     pub(crate) fn recorded(&self, op: &RegisterOp) -> Recorded<'a> {
-        recorded(self.object, op.id)
+        self.object.history.operation(op.id)
     }
 
-    /// The identifiers of some operations, in the order of their invocations.
-    pub(crate) fn ids(&self, some: impl IntoIterator<Item = u32>) -> Vec<OpId> {
-        let mut ids: Vec<OpId> = some.into_iter().map(|i| self.ops[i as usize].id).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        ids
+    /// The chains of versions. If there are none: why not, and the operations that show a contradiction, if that is why.
+    pub(crate) fn versions(&self) -> Result<Versions, (&'static str, Option<Vec<u32>>)> {
+        let operation = |op: &RegisterOp| Operation {
+            step: op.step,
+            began: op.invoked + 1,
+            ended: op.deadline.saturating_add(1),
+        };
+        let operations: Vec<Operation> = self.ops.iter().map(operation).collect();
+        Versions::new(&operations, self.values()).map_err(|(_, failure)| match failure {
+            Failure::NotApplicable(why) => (why, None),
+            Failure::Violation(found) if found.len() == 1 => ("a value came from nowhere", Some(found)),
+            Failure::Violation(found) => ("two compare-and-sets both succeeded from one value", Some(found)),
+        })
     }
 
-    /// As the monitor sees them.
-    pub(crate) fn operations(&self) -> Vec<Operation> {
-        self.ops
-            .iter()
-            .map(|op| Operation {
-                step: op.step,
-                began: op.invoked + 1,
-                ended: match op.is_pending() {
-                    true => register::NEVER,
-                    false => op.deadline + 1,
-                },
-            })
-            .collect()
+    /// `client 4 (via n1)`
+    pub(crate) fn who(&self, op: &RegisterOp) -> String {
+        client_via(self.recorded(op))
     }
-}
-
-fn recorded<'a>(object: &Object<'a>, id: OpId) -> Recorded<'a> {
-    object.history.operation(id)
 }
 
 /// What lengths of time on this object are counted in.
 pub(crate) fn unit_of(object: &Object<'_>) -> Unit {
     let has_time = |entry: &Entry| {
-        let operation = recorded(object, entry.id);
+        let operation = object.history.operation(entry.id);
         operation.invoked.time > 0 || operation.completed.is_some_and(|moment| moment.time > 0)
     };
     match object.entries.iter().any(has_time) {
@@ -192,7 +187,7 @@ pub(crate) fn unit_of(object: &Object<'_>) -> Unit {
 
 /// When an entry began and ended, in that unit.
 pub(crate) fn span(object: &Object<'_>, entry: &Entry, unit: Unit) -> (Moment, Moment) {
-    let operation = recorded(object, entry.id);
+    let operation = object.history.operation(entry.id);
     let moment = |position: u32, time: u64| match unit {
         Unit::Nanoseconds => (Moment::from(time) << FRACTION) + Moment::from(position),
         Unit::Events => Moment::from(position) << FRACTION,
@@ -226,4 +221,16 @@ fn names(object: &Object<'_>, steps: &[Step], values: u32) -> Vec<Value> {
         }
     }
     names
+}
+
+/// A guarantee that these operations show not to hold.
+pub(super) fn refuted(
+    register: &RegisterHistory<'_>,
+    ops: impl IntoIterator<Item = u32>,
+    why: String,
+) -> Holds {
+    let mut operations: Vec<OpId> = ops.into_iter().map(|i| register.ops[i as usize].id).collect();
+    operations.sort_unstable();
+    operations.dedup();
+    Holds::No { operations, why }
 }

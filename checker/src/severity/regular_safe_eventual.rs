@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::read_origin::Origin;
-use super::register_history::{RegisterHistory, RegisterOp};
-use crate::prose::{client_via, list};
+use super::register_history::{RegisterHistory, RegisterOp, refuted};
+use crate::prose::list;
 use crate::verdict::severity::Holds;
 
 /// No operation found what had certainly been overwritten before it began, or what nothing can have left yet.
@@ -41,25 +41,21 @@ fn first_wrong(
         else {
             continue;
         };
-        let found = format!(
-            "{} found {}",
-            client_via(register.recorded(op)),
-            register.name(value)
-        );
+        let found = format!("{} found {}", register.who(op), register.name(value));
         return match *origin {
             Origin::Overwritten {
                 writer, overwriter, ..
-            } => Holds::No {
-                operations: register.ids(writer.into_iter().chain([overwriter, i])),
-                why: format!(
+            } => refuted(
+                register,
+                writer.into_iter().chain([overwriter, i]),
+                format!(
                     "{found}, which {} had certainly overwritten",
-                    client_via(register.recorded(&register.ops[overwriter as usize]))
+                    register.who(&register.ops[overwriter as usize])
                 ),
-            },
-            Origin::Nowhere | Origin::Possible => Holds::No {
-                operations: register.ids([i]),
-                why: format!("{found}, which nothing had written yet"),
-            },
+            ),
+            Origin::Nowhere | Origin::Possible => {
+                refuted(register, [i], format!("{found}, which nothing had written yet"))
+            }
         };
     }
     Holds::Yes
@@ -82,18 +78,15 @@ pub(super) fn eventual(register: &RegisterHistory<'_>) -> Holds {
     let value = |i: u32| register.ops[i as usize].step.requires();
     let mut reads = last.values().copied();
     let Some(first) = reads.next().filter(|_| last.len() > 1) else {
-        return Holds::NotKnown {
-            why: "fewer than two clients read after the last write had ended".to_owned(),
-        };
+        return Holds::not_known("fewer than two clients read after the last write had ended");
     };
     let Some(other) = reads.find(|&read| value(read) != value(first)) else {
         return Holds::Yes;
     };
     if mutators().any(RegisterOp::is_pending) {
-        return Holds::NotKnown {
-            why: "the last reads differ, but a write of unknown outcome may have taken effect between them"
-                .to_owned(),
-        };
+        return Holds::not_known(
+            "the last reads differ, but a write of unknown outcome may have taken effect between them",
+        );
     }
     let describe: Vec<String> = [first, other]
         .into_iter()
@@ -101,14 +94,12 @@ pub(super) fn eventual(register: &RegisterHistory<'_>) -> Holds {
             let seen = value(read)
                 .map(|value| register.name(value).to_string())
                 .unwrap_or_default();
-            format!(
-                "{} last read {seen}",
-                client_via(register.recorded(&register.ops[read as usize]))
-            )
+            format!("{} last read {seen}", register.who(&register.ops[read as usize]))
         })
         .collect();
-    Holds::No {
-        operations: register.ids([first, other]),
-        why: format!("after all writes had ended, {}", list(&describe)),
-    }
+    refuted(
+        register,
+        [first, other],
+        format!("after all writes had ended, {}", list(&describe)),
+    )
 }

@@ -6,11 +6,12 @@
 
 use petgraph::graph::{DiGraph, NodeIndex};
 
-use super::register_history::{RegisterHistory, RegisterOp};
+use super::register_history::{RegisterHistory, RegisterOp, refuted};
 use super::shortest_cycle::shortest_cycle;
+use crate::monitor::register::chains::successors;
 use crate::monitor::register::versions::Versions;
-use crate::monitor::register::{Failure, INITIAL, NONE};
-use crate::prose::{client, client_via};
+use crate::monitor::register::{INITIAL, NONE};
+use crate::prose::client;
 use crate::verdict::severity::Holds;
 
 /// Where a value is: its chain, and its index in it.
@@ -18,19 +19,19 @@ type ChainPosition = (u32, u32);
 
 /// Whether there is such an order.
 pub(super) fn sequential(register: &RegisterHistory<'_>) -> Holds {
-    let operations = register.operations();
-    let versions = match Versions::new(&operations, register.values()) {
+    let versions = match register.versions() {
         Ok(versions) => versions,
-        Err((_, Failure::NotApplicable(why))) => return Holds::NotKnown { why: why.to_owned() },
-        Err((_, Failure::Violation(found))) => return no_versions(register, &found),
+        Err((why, None)) => return Holds::not_known(why),
+        Err((why, Some(found))) => return refuted(register, found, why.to_owned()),
     };
     let (places, chains) = places(&versions);
     let circle = versions.values().find(|&value| places[value as usize].0 == NONE);
     if let Some(value) = circle {
-        return Holds::No {
-            operations: register.ids(circle_of(&versions, value)),
-            why: "compare-and-sets made each other's values in a circle".to_owned(),
-        };
+        return refuted(
+            register,
+            circle_of(&versions, value),
+            "compare-and-sets made each other's values in a circle".to_owned(),
+        );
     }
     let mut graph: DiGraph<(), (u32, u32)> = DiGraph::new();
     for _ in 0..chains {
@@ -57,13 +58,14 @@ pub(super) fn sequential(register: &RegisterHistory<'_>) -> Holds {
                 (before, i),
             );
         } else if from > at || from.0 != at.0 {
-            return Holds::No {
-                operations: register.ids([before, i]),
-                why: format!(
+            return refuted(
+                register,
+                [before, i],
+                format!(
                     "{} went back: its second operation here comes before its first in every order",
-                    client_via(register.recorded(op))
+                    register.who(op)
                 ),
-            };
+            );
         }
     }
     let Some(cycle) = shortest_cycle(&graph) else {
@@ -75,25 +77,14 @@ pub(super) fn sequential(register: &RegisterHistory<'_>) -> Holds {
         .map(|&(a, _)| client(register.recorded(&register.ops[a as usize])))
         .collect();
     clients.dedup();
-    Holds::No {
-        operations: register.ids(steps.flat_map(|&(a, b)| [a, b])),
-        why: format!(
+    refuted(
+        register,
+        steps.flat_map(|&(a, b)| [a, b]),
+        format!(
             "what these clients saw, each in its own order, goes round in a circle: {}",
             clients.join(", ")
         ),
-    }
-}
-
-/// Values that contradict each other in any order.
-fn no_versions(register: &RegisterHistory<'_>, found: &[u32]) -> Holds {
-    let why = match found {
-        [_] => "a value came from nowhere",
-        _ => "two compare-and-sets both succeeded from one value",
-    };
-    Holds::No {
-        operations: register.ids(found.iter().copied()),
-        why: why.to_owned(),
-    }
+    )
 }
 
 /// What wrote the values that a value was made from, back to itself.
@@ -117,11 +108,8 @@ fn places(versions: &Versions) -> (Vec<ChainPosition>, u32) {
         if versions.get(root).predecessor != NONE {
             continue;
         }
-        let (mut value, mut index) = (root, 0);
-        while value != NONE {
+        for (index, value) in (0..).zip(successors(versions, root)) {
             places[value as usize] = (chains, index);
-            index += 1;
-            value = versions.get(value).successor;
         }
         chains += 1;
     }

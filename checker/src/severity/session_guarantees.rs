@@ -57,18 +57,10 @@ pub(super) fn read_your_writes(sessions: &Sessions) -> Option<SessionViolation> 
                 continue;
             }
             let Some(written) = last else { continue };
-            let is_older = match (sessions.source(event.value), sessions.source(written.value)) {
-                (Source::Initial, _) => true,
-                (
-                    Source::Completed { session, index },
-                    Source::Completed {
-                        session: own,
-                        index: newest,
-                    },
-                ) => session == own && index < newest,
-                _ => false,
-            };
-            if is_older {
+            if sessions
+                .source(event.value)
+                .precedes(sessions.source(written.value))
+            {
                 return Some(breach(event, written.op));
             }
         }
@@ -227,23 +219,8 @@ fn pram_of(
 
 /// The first of some sights that is not before a value, by the order of its writer.
 fn newer(sessions: &Sessions, events: &[SessionEvent], value: u32) -> Option<u32> {
-    let is_newer = |event: &&SessionEvent| match (sessions.source(event.value), sessions.source(value)) {
-        (_, Source::Initial) => true,
-        (
-            Source::Completed { session, index },
-            Source::Completed {
-                session: other,
-                index: older,
-            },
-        ) => session == other && index >= older,
-        (
-            Source::Pending { session, after },
-            Source::Completed {
-                session: other,
-                index: older,
-            },
-        ) => session == other && after > older,
-        _ => event.value == value,
+    let is_newer = |event: &&SessionEvent| {
+        event.value == value || sessions.source(value).precedes(sessions.source(event.value))
     };
     events.iter().find(is_newer).map(|event| event.op)
 }

@@ -24,6 +24,16 @@ pub(super) enum Source {
     Nowhere,
 }
 
+impl Source {
+    /// Whether every view has this write before the other: it is the initial one, or an earlier one of the same client.
+    pub(super) fn precedes(self, other: Source) -> bool {
+        let Source::Completed { session: own, index } = self else {
+            return self == Source::Initial;
+        };
+        matches!(other, Source::Completed { session, index: after } | Source::Pending { session, after } if session == own && index < after)
+    }
+}
+
 /// Values are unique; see [`RegisterHistory::muddle`].
 pub(super) struct Sessions {
     /// For each client, in its own order. Writes of unknown outcome are not among them.

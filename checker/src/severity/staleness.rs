@@ -8,8 +8,9 @@
 //! back (Δ), or all ends on (Γ), only ever mends; so the least amount is found by bisection.
 
 use super::register_history::{BEGINNING, Moment, NEVER, RegisterHistory, RegisterOp, length};
+use crate::monitor::register::NONE;
+use crate::monitor::register::chains::successors;
 use crate::monitor::register::versions::Versions;
-use crate::monitor::register::{Failure, NONE};
 use crate::verdict::severity::Extent;
 
 /// The zone of a chain.
@@ -42,15 +43,7 @@ pub(super) struct Zones {
 impl Zones {
     /// Why not, if there are no chains to be had.
     pub(super) fn new(register: &RegisterHistory<'_>) -> Result<Zones, String> {
-        let operations = register.operations();
-        let versions = match Versions::new(&operations, register.values()) {
-            Ok(versions) => versions,
-            Err((_, Failure::NotApplicable(why))) => return Err(why.to_owned()),
-            Err((_, Failure::Violation(found))) if found.len() > 1 => {
-                return Err("two compare-and-sets both succeeded from one value".to_owned());
-            }
-            Err((_, Failure::Violation(_))) => return Err("a value came from nowhere".to_owned()),
-        };
+        let versions = register.versions().map_err(|(why, _)| why)?;
         let reads = reads(register);
         let mut this = Zones {
             zones: Vec::new(),
@@ -86,8 +79,7 @@ impl Zones {
             read_began: BEGINNING,
         };
         let mut length = 0;
-        let mut value = root;
-        loop {
+        for value in successors(versions, root) {
             let version = versions.get(value);
             let (began, ended) = register
                 .ops
@@ -103,10 +95,6 @@ impl Zones {
             zone.read_began = zone.read_began.max(began);
             zone.first_end = zone.first_end.min(ended);
             length += 1;
-            if version.successor == NONE {
-                break;
-            }
-            value = version.successor;
         }
         self.zones.push(zone);
         length

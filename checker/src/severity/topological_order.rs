@@ -3,8 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::causal::Unknown;
-
 /// How many operations are handled between two looks at the caller's stop.
 const STOP_INTERVAL: usize = 4096;
 
@@ -26,13 +24,13 @@ pub(super) enum Walk<B> {
 /// Handles `count` operations; `waits` are sorted pairs of an operation and one that must come after it.
 ///
 /// # Errors
-/// [`Unknown::Stopped`] when `stop` says so.
+/// [`OUT_OF_TIME`] when `stop` says so.
 pub(super) fn walk<B>(
     count: usize,
     waits: &[(u32, u32)],
     stop: &dyn Fn() -> bool,
     mut handle: impl FnMut(u32) -> Option<B>,
-) -> Result<Walk<B>, Unknown> {
+) -> Result<Walk<B>, &'static str> {
     debug_assert!(waits.is_sorted());
     let mut open = vec![0u8; count];
     for &(_, i) in waits {
@@ -46,7 +44,7 @@ pub(super) fn walk<B>(
     while let Some(Reverse(i)) = ready.pop() {
         handled += 1;
         if handled % STOP_INTERVAL == 0 && stop() {
-            return Err(Unknown::Stopped);
+            return Err(OUT_OF_TIME);
         }
         if let Some(broken) = handle(i) {
             return Ok(Walk::Broken(broken));
@@ -65,3 +63,7 @@ pub(super) fn walk<B>(
         None => Walk::Done,
     })
 }
+
+/// Why a guarantee was not decided.
+pub(super) const OUT_OF_TIME: &str = "the time limit was reached";
+pub(super) const TOO_MANY_CLIENTS: &str = "there are too many clients";

@@ -137,6 +137,12 @@ pub enum Holds {
     },
 }
 
+impl Holds {
+    pub(crate) fn not_known(why: &str) -> Holds {
+        Holds::NotKnown { why: why.to_owned() }
+    }
+}
+
 /// A guarantee weaker than linearizability, for one register (docs/algorithms.md, Weaker guarantees). For those that
 /// speak of clients, a client is a process of the history, and a compare-and-set is a read and then a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

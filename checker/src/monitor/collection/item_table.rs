@@ -80,7 +80,7 @@ impl Item {
 }
 
 /// All items that were certainly there, in the order of their numbers; and what else was done.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ItemTable {
     pub(super) items: Vec<Item>,
     /// By item, and in the order of invocations.
@@ -169,11 +169,8 @@ impl ItemTable {
             }
         }
         let mut table = ItemTable {
-            items: Vec::new(),
-            peeks: Vec::new(),
-            empties: Vec::new(),
-            removals: Vec::new(),
             end: events + 1,
+            ..ItemTable::default()
         };
         table.read(operations, &spans, &mut drafts)?;
         let places = table.settle(&drafts)?;

@@ -29,7 +29,7 @@ use super::{Monitor, MonitorResult};
 use crate::models::collection::{Effect, effect};
 use crate::models::{bag as bag_model, collection as collection_model};
 use crate::specification::Specification;
-use crate::subhistory::{Classes, Entry};
+use crate::subhistory::{Classes, Entry, intern};
 use partita_history::Value;
 
 /// No operation, or no item.
@@ -214,18 +214,13 @@ fn make(kind: &'static Kind, classes: &Classes, initial: &[Value]) -> Box<dyn Mo
         Effect::Empty | Effect::Remove => None,
     });
     let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
-    let mut items: Vec<&Value> = Vec::new();
     for item in initial.iter().chain(named) {
-        numbers.entry(item).or_insert_with(|| {
-            items.push(item);
-            items.len() as u32 - 1
-        });
+        intern(&mut numbers, item);
     }
     if kind.is_sorted {
+        let mut items: Vec<&Value> = numbers.into_keys().collect();
         items.sort_unstable();
-        for (number, item) in (0..).zip(&items) {
-            numbers.insert(item, number);
-        }
+        numbers = items.into_iter().zip(0..).collect();
     }
     let step = |class| match effect(class) {
         Effect::Put(item) => Step::Put(numbers[item]),
@@ -237,7 +232,7 @@ fn make(kind: &'static Kind, classes: &Classes, initial: &[Value]) -> Box<dyn Mo
     Box::new(Collection {
         kind,
         steps: classes.iter().map(step).collect(),
-        items: items.len(),
+        items: numbers.len(),
         initial: initial.iter().map(|item| numbers[item]).collect(),
     })
 }

@@ -17,7 +17,7 @@ use super::switch::{self, Switch};
 use super::{Monitor, MonitorResult};
 use crate::models::lock_common::{ACQUIRE, HELD, NOT_HELD, RELEASE};
 use crate::specification::{OpClass, Specification};
-use crate::subhistory::{Classes, Entry};
+use crate::subhistory::{Classes, Entry, intern};
 
 const MANY: &str = "several permits are acquired or released at once";
 
@@ -36,11 +36,7 @@ pub(crate) fn mutex_stream(specification: &dyn Specification) -> Box<dyn OnlineS
 
 fn mutex(specification: &dyn Specification) -> Translated<Switch> {
     // What an acquisition can't find.
-    let acquire = OpClass {
-        action: ACQUIRE,
-        argument: Value::Null,
-        result: Value::Null,
-    };
+    let acquire = OpClass::new(ACQUIRE, &Value::Null, &Value::Null);
     let is_held = specification.step(&specification.initial(), &acquire).is_none();
     Translated::new(Switch::new(is_held), |class| Ok(turn(class)))
 }
@@ -87,7 +83,6 @@ impl Monitor for Several {
     }
 }
 
-/// The sweep of a semaphore.
 /// The sweep of a semaphore.
 pub(crate) fn semaphore_stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> {
     match all_permits(specification) {
@@ -139,13 +134,9 @@ pub(crate) fn owned_mutex_stream(specification: &dyn Specification) -> Box<dyn O
 
 fn owned_mutex(specification: &dyn Specification) -> Translated<Owned> {
     let mut names: FxHashMap<Value, u32> = FxHashMap::default();
-    let mut name = move |owner: &Value| {
-        if let Some(&name) = names.get(owner) {
-            return name;
-        }
-        let next = names.len() as u32;
-        names.insert(owner.clone(), next);
-        next
+    let mut name = move |owner: &Value| match names.get(owner) {
+        Some(&name) => name,
+        None => intern(&mut names, owner.clone()),
     };
     let initial = match specification.initial() {
         Value::Null => None,

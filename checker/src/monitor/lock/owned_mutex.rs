@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use crate::monitor::sweep::{NEVER, Operation, Order, Sweep, Violation};
+use crate::monitor::sweep::{NEVER, Operation, Order, Sweep, Violation, release_observers};
 
 /// What an operation does; owners are numbered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +67,7 @@ impl Owner {
 /// pending acquisition takes effect with it as soon as the lock is free.
 ///
 /// An owner must do one thing at a time. If it does not, the sweep tells nothing any more.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::monitor) struct Owned {
     holder: Option<u32>,
     initial: Option<u32>,
@@ -86,11 +86,7 @@ impl Owned {
         Owned {
             holder: initial,
             initial,
-            owners: Vec::new(),
-            observers: Vec::new(),
-            pairs: Vec::new(),
-            doubt: None,
-            is_over: false,
+            ..Owned::default()
         }
     }
 
@@ -174,13 +170,7 @@ impl Owned {
     fn set(&mut self, holder: Option<u32>, index: u32, order: &mut Order) {
         self.holder = holder;
         order.push(index);
-        self.observers.retain(|&(index, step)| {
-            let waits = !step.is_true(holder);
-            if !waits {
-                order.push(index);
-            }
-            waits
-        });
+        release_observers(&mut self.observers, |step| step.is_true(holder), order);
         if holder == self.initial {
             order.settle();
         }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use crate::monitor::sweep::{Operation, Order, Sweep, Violation};
+use crate::monitor::sweep::{Operation, Order, Sweep, Violation, release_observers};
 
 /// What an operation does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ impl Step {
 }
 
 /// Acquires and releases only when an operation that ends demands it, and then by the operation that ends first.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::monitor) struct Permits {
     all: i64,
     taken: i64,
@@ -44,12 +44,8 @@ impl Permits {
     pub(super) fn new(all: i64, guesses: bool) -> Permits {
         Permits {
             all,
-            taken: 0,
-            acquire: BinaryHeap::new(),
-            release: BinaryHeap::new(),
-            observers: Vec::new(),
             guesses,
-            is_unsure: false,
+            ..Permits::default()
         }
     }
 
@@ -65,13 +61,7 @@ impl Permits {
         self.taken += by;
         order.push(index);
         let taken = self.taken;
-        self.observers.retain(|&(index, step)| {
-            let waits = !step.is_true(taken);
-            if !waits {
-                order.push(index);
-            }
-            waits
-        });
+        release_observers(&mut self.observers, |step| step.is_true(taken), order);
         if taken == 0 {
             order.settle();
         }

@@ -70,7 +70,7 @@ impl Chains {
         if reached < happened {
             return Err(Failure::Violation(circle(versions)));
         }
-        sort(&mut chains);
+        chains.sort_unstable_by_key(Chain::rank);
         let mut latest: Option<&Chain> = None;
         for chain in &chains {
             // What began before the end of the latest forward chain overlaps it; it must not end before that, too.
@@ -129,7 +129,7 @@ impl Chains {
 }
 
 /// A value and what was swapped in for it, again and again.
-pub(super) fn successors(versions: &Versions, root: u32) -> impl Iterator<Item = u32> {
+pub(crate) fn successors(versions: &Versions, root: u32) -> impl Iterator<Item = u32> {
     std::iter::successors(Some(root), |&value| {
         let next = versions.get(value).successor;
         (next != NONE).then_some(next)
@@ -160,10 +160,6 @@ fn walk(operations: &[Operation], versions: &Versions, root: u32) -> Result<(Cha
         length += 1;
     }
     Ok((chain, length))
-}
-
-fn sort(chains: &mut [Chain]) {
-    chains.sort_unstable_by_key(Chain::rank);
 }
 
 /// The compare-and-sets of versions that were each made from another one.

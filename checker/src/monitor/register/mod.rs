@@ -12,7 +12,7 @@
 //! refusal is known ("not u") makes the problem NP-complete. It is judged here if the linearization of all else
 //! happens to have room for it, or if u was certainly there all the while.
 
-mod chains;
+pub(crate) mod chains;
 mod counterexample;
 mod failed_cas;
 pub(crate) mod versions;
@@ -23,7 +23,7 @@ use rustc_hash::FxHashMap;
 
 use self::chains::Chains;
 use self::versions::Versions;
-use super::{Monitor, MonitorResult};
+use super::{Failure, Monitor, MonitorResult};
 use crate::specification::{Access, Specification};
 use crate::subhistory::{Classes, Entry, intern};
 
@@ -98,13 +98,6 @@ impl Operation {
     pub(crate) fn is_pending(&self) -> bool {
         self.ended == NEVER
     }
-}
-
-/// Why there is no linearization to be had from the monitor.
-pub(crate) enum Failure {
-    /// There is none, for these operations and what they depend on.
-    Violation(Vec<u32>),
-    NotApplicable(&'static str),
 }
 
 /// Judges operations in the order of their invocations on values below `values`; gives a linearization.

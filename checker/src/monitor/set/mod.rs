@@ -60,7 +60,11 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
 
 /// The sweep of a set.
 pub(crate) fn stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> {
-    Box::new(Streamed::new(specification))
+    Box::new(Streamed {
+        initial: items_of(&specification.initial()).to_vec(),
+        elements: FxHashMap::default(),
+        doubt: None,
+    })
 }
 
 /// The classes as steps of numbered elements.
@@ -248,16 +252,6 @@ struct Element {
     open: u32,
     /// Nothing is known of it any more.
     is_lost: bool,
-}
-
-impl Streamed {
-    fn new(specification: &dyn Specification) -> Streamed {
-        Streamed {
-            initial: items_of(&specification.initial()).to_vec(),
-            elements: FxHashMap::default(),
-            doubt: None,
-        }
-    }
 }
 
 impl OnlineSweep for Streamed {

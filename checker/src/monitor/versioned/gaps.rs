@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{Failure, NEVER, Operation, Step, Violation, needs};
+use super::{Failure, NEVER, Operation, Step, needs};
 
 /// No operation.
 const NONE: u32 = u32::MAX;
@@ -29,7 +29,7 @@ struct State {
 }
 
 fn fail<T>(operations: impl Into<Vec<u32>>) -> Result<T, Failure> {
-    Err(Failure::Violation(Violation(operations.into())))
+    Err(Failure::Violation(operations.into()))
 }
 
 pub(super) fn fill(operations: &[Operation<Step>]) -> Result<Filled, Failure> {

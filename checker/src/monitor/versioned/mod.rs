@@ -11,7 +11,7 @@ pub(super) use self::models::counting;
 pub(crate) use self::models::{append_log, versioned_register};
 use super::rising_levels::{self, Inversion, Leveled};
 use super::sweep::{NEVER, Operation};
-use super::{Monitor, MonitorResult, online_sweep};
+use super::{Failure, Monitor, MonitorResult, online_sweep};
 use crate::subhistory::Entry;
 
 /// What an operation says of itself.
@@ -36,15 +36,6 @@ struct Numbered {
     steps: Vec<Result<Step, &'static str>>,
     /// After so many changes numbers overflow.
     states_max: i64,
-}
-
-/// The operations that go together in a violation.
-struct Violation(Vec<u32>);
-
-/// Why there is no order.
-enum Failure {
-    Violation(Violation),
-    NotApplicable(&'static str),
 }
 
 impl Monitor for Numbered {
@@ -83,11 +74,11 @@ fn needs(step: Step) -> i64 {
 
 /// With all changes that they may need: so it has a linearization if the whole has one, for what comes later may be
 /// left out.
-fn closed(operations: &[Operation<Step>], Violation(named): &Violation) -> Vec<u32> {
+fn closed(operations: &[Operation<Step>], named: &[u32]) -> Vec<u32> {
     let of = |index: &u32| &operations[*index as usize];
     let state = named.iter().map(|index| needs(of(index).step)).max().unwrap_or(0);
     let end = named.iter().map(|index| of(index).deadline).max().unwrap_or(0);
-    let mut named = named.clone();
+    let mut named = named.to_vec();
     named.sort_unstable();
     let is_in = |operation: &&Operation<Step>| match operation.step {
         _ if named.binary_search(&operation.index).is_ok() => true,
@@ -108,7 +99,7 @@ fn closed(operations: &[Operation<Step>], Violation(named): &Violation) -> Vec<u
 fn order(operations: &[Operation<Step>]) -> Result<Vec<u32>, Failure> {
     let filled = gaps::fill(operations)?;
     // Those that fill gaps did so in time.
-    let violation = |Inversion(first, second)| Failure::Violation(Violation(vec![first, second]));
+    let violation = |Inversion(first, second)| Failure::Violation(vec![first, second]);
     let found = rising_levels::check(&leveled(operations, &filled, false)).map_err(violation)?;
     let differs = |operation: &Operation<Step>| matches!(operation.step, Step::Differ(_));
     if !operations.iter().any(differs) {

@@ -18,19 +18,10 @@ fn monitor(steps: Vec<Result<Step, &'static str>>, states_max: i64) -> Box<dyn M
 
 /// A counter whose increments tell the count.
 pub(in crate::monitor) fn counting(classes: &Classes, initial: i64) -> Box<dyn Monitor> {
+    let state = |count: i64| count.saturating_sub(initial);
     let step = |class: &OpClass| match (class.action, &class.argument, &class.result) {
-        (counter::READ, _, Value::Int(count)) => {
-            let state = count.saturating_sub(initial);
-            let (from, to, saw) = (state, state, None);
-            Ok(Step::Observe { from, to, saw })
-        }
-        (counter::ADD, Value::Int(1), told) => Ok(Step::Change {
-            state: match told {
-                Value::Int(count) => Some(count.saturating_sub(initial)),
-                _ => None,
-            },
-            value: 0,
-        }),
+        (counter::READ, _, Value::Int(count)) => Ok(observe(state(*count), state(*count), None)),
+        (counter::ADD, Value::Int(1), count) => Ok(change(count, state, 0)),
         _ => Err(crate::monitor::counter::OTHER),
     };
     monitor(
@@ -45,17 +36,12 @@ pub(crate) fn append_log(classes: &Classes, specification: &dyn Specification) -
         return None;
     };
     let first = initial.len() as i64;
+    let state = |offset: i64| offset.saturating_sub(first).saturating_add(1);
     let mut names = Names::default();
     let steps = classes
         .iter()
         .map(|class| match (class.action, &class.argument, &class.result) {
-            (log::APPEND, item, offset) => Step::Change {
-                state: match offset {
-                    Value::Int(offset) => Some(offset.saturating_sub(first).saturating_add(1)),
-                    _ => None,
-                },
-                value: intern(&mut names, item),
-            },
+            (log::APPEND, item, offset) => change(offset, state, intern(&mut names, item)),
             (_, Value::Int(offset), seen) => read_at(*offset, seen, &initial, &mut names),
             _ => Step::Never,
         })
@@ -67,28 +53,16 @@ pub(crate) fn append_log(classes: &Classes, specification: &dyn Specification) -
 fn read_at<'a>(offset: i64, seen: &'a Value, initial: &[Value], names: &mut Names<'a>) -> Step {
     let first = initial.len() as i64;
     let there = usize::try_from(offset).ok().and_then(|at| initial.get(at));
-    let anywhere = Step::Observe {
-        from: 0,
-        to: i64::MAX,
-        saw: None,
-    };
+    let anywhere = observe(0, i64::MAX, None);
     match (there, seen) {
         (Some(there), seen) if there == seen => anywhere,
         (Some(_), _) => Step::Never,
         (None, Value::Null) if offset < 0 => anywhere,
         (None, _) if offset < 0 => Step::Never,
-        (None, Value::Null) => Step::Observe {
-            from: 0,
-            to: offset - first,
-            saw: None,
-        },
+        (None, Value::Null) => observe(0, offset - first, None),
         (None, item) => {
             let from = (offset - first).saturating_add(1);
-            Step::Observe {
-                from,
-                to: i64::MAX,
-                saw: Some((from, intern(names, item))),
-            }
+            observe(from, i64::MAX, Some((from, intern(names, item))))
         }
     }
 }
@@ -107,13 +81,7 @@ pub(crate) fn versioned_register(
     let steps = classes
         .iter()
         .map(|class| match (class.action, &class.argument, &class.result) {
-            (register::WRITE, value, made) => Ok(Step::Change {
-                state: match made {
-                    Value::Int(made) => Some(state(*made)),
-                    _ => None,
-                },
-                value: intern(&mut names, value),
-            }),
+            (register::WRITE, value, made) => Ok(change(made, state, intern(&mut names, value))),
             (register::CAS, argument, made) => Ok(match argument.as_pair() {
                 Some((Value::Int(expected), value)) => match (expected.checked_add(1), made) {
                     (Some(next), made) if made.is_null() || *made == Value::Int(next) => Step::Change {
@@ -128,12 +96,7 @@ pub(crate) fn versioned_register(
                 Some((Value::Int(version), value)) if version == first && value != initial => Step::Never,
                 Some((Value::Int(version), value)) => {
                     let at = state(*version);
-                    let saw = (at > 0).then(|| (at, intern(&mut names, value)));
-                    Step::Observe {
-                        from: at,
-                        to: at,
-                        saw,
-                    }
+                    observe(at, at, (at > 0).then(|| (at, intern(&mut names, value))))
                 }
                 _ => Step::Never,
             }),
@@ -143,4 +106,17 @@ pub(crate) fn versioned_register(
         })
         .collect();
     Some(monitor(steps, i64::MAX.saturating_sub(*first)))
+}
+
+/// A change that puts `value` there. `result` is its number if it tells one, and `state` makes a state of that.
+fn change(result: &Value, state: impl Fn(i64) -> i64, value: u32) -> Step {
+    let state = match result {
+        Value::Int(number) => Some(state(*number)),
+        _ => None,
+    };
+    Step::Change { state, value }
+}
+
+fn observe(from: i64, to: i64, saw: Option<(i64, u32)>) -> Step {
+    Step::Observe { from, to, saw }
 }
