@@ -1,5 +1,5 @@
-//! Accounts made of registers, for systems with conditional transactions: a client reads balances, and writes new ones on the
-//! condition that nobody has changed them since.
+//! The bank workload's accounts on top of registers, for systems with conditional transactions. A client reads balances, and
+//! writes new ones on the condition that they have not changed.
 
 use partita_history::{Outcome, Value, object};
 use tokio::time::{Instant, timeout_at};
@@ -7,11 +7,11 @@ use tokio::time::{Instant, timeout_at};
 use crate::client_skeleton::{Driver, OpError};
 use crate::{Client, ClientOptions, Completion, Request};
 
-/// The accounts that there are.
+/// The names of all accounts.
 pub(crate) const ACCOUNTS: [&str; 8] = ["a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8"];
-/// What is in an account that nobody has used yet.
+/// The initial balance of an account.
 pub(crate) const INITIAL: i64 = 10;
-/// How often a transfer is tried if others come between. With stale reads it would never succeed.
+/// How often a transfer is tried on conflicts. With stale reads it would never succeed.
 const TRIES: u32 = 3;
 
 /// The client that the options ask for: `client` itself, or accounts on top of its multi-register transactions.
@@ -74,7 +74,7 @@ impl<C: Client + ?Sized> BankClient<C> {
         for _ in 0..TRIES {
             let parts = Value::List(vec![part("r", from, Value::Null), part("r", to, Value::Null)]);
             let read = self.transact(deadline, request, &parts).await;
-            // So far nothing was written, however that ended.
+            // However that ended, nothing was written yet.
             let refused = |why: &str| Completion {
                 node: read.node.clone(),
                 ..Completion::refused(request, why)
@@ -135,7 +135,7 @@ fn values(transaction: &Value) -> Vec<&Value> {
     parts.filter_map(|part| part.get(2)).collect()
 }
 
-/// How an operation ends whose read of balances gave something else; none if it gave balances.
+/// The completion for a read that returned something other than balances.
 fn unreadable(read: &Completion) -> Option<Completion> {
     if read.value.as_unreadable().is_some() {
         return Some(read.clone());
@@ -149,7 +149,7 @@ fn unreadable(read: &Completion) -> Option<Completion> {
     })
 }
 
-/// What is in an account whose register holds this.
+/// The balance of an account whose register holds this.
 fn balance(held: &Value) -> Option<i64> {
     match held {
         Value::Null => Some(INITIAL),
@@ -158,7 +158,7 @@ fn balance(held: &Value) -> Option<i64> {
     }
 }
 
-/// From where, to where, and how much.
+/// Parses the argument of a transfer: source, destination and amount.
 pub(crate) fn transfer(value: &Value) -> Option<(&Value, &Value, i64)> {
     let Value::List(parts) = value else { return None };
     match &parts[..] {

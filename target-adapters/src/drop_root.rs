@@ -1,4 +1,4 @@
-//! Some servers and their tools don't work as root, and in a namespace of Partita's a node is root, if only in name.
+//! Drops root for servers that refuse to run as root, which every node is inside Partita's namespaces.
 
 use std::fs;
 use std::io;
@@ -8,17 +8,17 @@ use nix::sys::prctl;
 use nix::sys::signal::Signal;
 use nix::unistd::{Gid, Uid};
 
-/// The number of the ordinary user that root becomes. Nobody else is in its namespace, so any but 0 will do.
+/// The uid that root becomes. No other user is in its namespace, so any but 0 will do.
 const USER: u32 = 1000;
 
-/// Makes this process, which must have one thread, and all that it starts, an ordinary user in a user namespace of its own, if
-/// it is root. To everybody else it stays who it was, and its files belong to the same user.
+/// If this process is root, makes it and its children an ordinary user in a new user namespace. It must have one thread.
+/// Outside that namespace its identity and the owner of its files stay the same.
 ///
 /// It also gets its own System V shared memory and semaphores, which would otherwise outlive a server that is killed. Returns
 /// whether it has.
 ///
 /// # Errors
-/// When it is root, and user namespaces are not allowed. `why` says in a clause what does not work then.
+/// When it is root, and user namespaces are not allowed. `why` is the start of the message.
 pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
     let (user, group) = (Uid::effective(), Gid::effective());
     if !user.is_root() {
@@ -33,7 +33,7 @@ pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
     fs::write("/proc/self/setgroups", "deny")?;
     fs::write("/proc/self/uid_map", format!("{USER} {user} 1"))?;
     fs::write("/proc/self/gid_map", format!("{USER} {group} 1"))?;
-    // A change of credentials may take that back.
+    // Changing credentials may clear the parent-death signal.
     prctl::set_pdeathsig(Signal::SIGKILL)?;
     Ok(true)
 }

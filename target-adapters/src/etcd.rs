@@ -48,7 +48,7 @@ pub(crate) struct Etcd {
     lease: Option<Arc<Lease>>,
 }
 
-/// Keys stay.
+/// Keys have no lease.
 pub(crate) const PLAIN: Etcd = Etcd {
     name: "etcd",
     summary: "etcd 3.4 or later (Debian: apt-get install etcd-server; another version: --binary PATH)",
@@ -64,8 +64,7 @@ pub(crate) const LEASED: Etcd = Etcd {
 };
 
 impl Etcd {
-    /// The lease that all clients of a cluster share. Where nobody [made this for one](Target::for_cluster), each client
-    /// keeps the lease alive by itself.
+    /// The lease that all clients of a cluster share. Without [`Target::for_cluster`], each client keeps it alive on its own.
     fn lease(&self) -> Option<Arc<Lease>> {
         self.is_leased.then(|| self.lease.clone().unwrap_or_default())
     }
@@ -237,7 +236,7 @@ type Undecodable = Vec<u8>;
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct GatewayResponse {
-    /// Every answer has one that is no error.
+    /// Present in every successful response.
     header: Option<serde::de::IgnoredAny>,
     kvs: Vec<KeyValue>,
     succeeded: bool,
@@ -252,7 +251,7 @@ impl GatewayResponse {
         serde_json::from_slice(bytes).unwrap_or_default()
     }
 
-    /// What it says of a refusal: 3.4 says it twice, later ones say it once.
+    /// The error message. 3.4 has it in both members, later releases in one.
     fn refusal(&self) -> &str {
         if self.error.is_empty() {
             &self.message

@@ -1,4 +1,4 @@
-//! The programs of targets: whether they exist, and which version they are.
+//! Finds the executables of targets, and their versions.
 
 use std::ffi::OsStr;
 use std::os::unix::fs::PermissionsExt;

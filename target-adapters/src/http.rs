@@ -1,4 +1,4 @@
-//! What the adapters of HTTP/JSON targets share.
+//! HTTP helpers for adapters.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -9,17 +9,15 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::ClientError;
 use crate::client_skeleton::OpError;
 
-/// An HTTP client with nothing hidden: it neither retries nor follows redirects nor uses a proxy, for any of
-/// these would falsify when an operation began and what came of it.
+/// An HTTP client without retries, redirects or proxies, which would falsify the timing and outcome of operations.
 ///
-/// It gives a connection up after half of the time. Then the request was certainly never sent, which nobody could tell
-/// from a missing answer if both ended together; and where it takes so long to connect, there would be no answer in
-/// time either.
+/// Connecting times out after half of the time. The request was then certainly never sent, which could not be told from a lost
+/// response if both timeouts fell together. A connection that slow would not give a response in time anyway.
 pub(crate) fn client(timeout: Duration, source: Option<IpAddr>) -> Result<reqwest::Client, ClientError> {
     client_for_tries(timeout, timeout, source)
 }
 
-/// The same, for who waits for one try no longer than for so long.
+/// The same, for a caller that limits each attempt to `patience`.
 pub(crate) fn client_for_tries(
     patience: Duration,
     timeout: Duration,
@@ -47,7 +45,7 @@ pub(crate) async fn post(
     answer(http.post(format!("http://{to}{path}")).json(body)).await
 }
 
-/// The most that an answer may have: more than any value that Partita writes, and less than would hurt it.
+/// The largest response: more than any value that Partita writes, and little enough to hold in memory.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// Sends a request; gives the status code and the body.
@@ -59,7 +57,7 @@ pub(crate) async fn answer(request: reqwest::RequestBuilder) -> Result<(u16, Vec
 pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) body: Vec<u8>,
-    /// Did it say where its body ends? If not, nobody knows whether that is all of it (RFC 9112, section 6.3).
+    /// Whether it declared its length. If not, the body may be truncated (RFC 9112, section 6.3).
     pub(crate) is_framed: bool,
 }
 
@@ -77,7 +75,7 @@ pub(crate) async fn send(request: reqwest::RequestBuilder) -> Result<HttpRespons
         .map_err(|error| OpError::Indefinite(explain(&error)))?
     {
         if body.len() + chunk.len() > ANSWER_BYTES_MAX {
-            return Err(OpError::Indefinite("an answer without end".into()));
+            return Err(OpError::Indefinite("an answer that is too long".into()));
         }
         body.extend_from_slice(&chunk);
     }
@@ -88,7 +86,7 @@ pub(crate) async fn send(request: reqwest::RequestBuilder) -> Result<HttpRespons
     })
 }
 
-/// Gets or posts something that changes nothing; any trouble is told in words.
+/// Sends a request that changes nothing, and parses its JSON response.
 pub(crate) async fn ask<T: DeserializeOwned>(request: reqwest::RequestBuilder) -> Result<T, String> {
     let response = request.send().await.map_err(|error| explain(&error))?;
     let status = response.status();

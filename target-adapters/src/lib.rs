@@ -1,8 +1,10 @@
-//! The systems that Partita can test: each has a file, and a line in `OTHERS`, which [`ALL`] includes.
+//! The systems that Partita can test. Each has a module, and a line in `OTHERS`, which [`ALL`] includes. `partita_servers` is
+//! the adapter of Partita's own servers, and `definition` that of definition files.
 //!
-//! What a target is, and what it has to provide, is described in [`partita_target`], whose types are also available here.
-//! Each adapter decides what an answer or error says about an operation ([`Completion`]). It has a table of errors that
-//! certainly had no effect; after any other error the outcome is unknown (`info`).
+//! [`partita_target`] describes what a target has to provide; its types are re-exported here. An adapter states its facts with
+//! `target_facts`, writes its client on `client_skeleton`, and lists its system's errors in an `error_table`. Only an error
+//! that the table calls definite becomes `fail`; any other is `info`. The remaining modules are helpers: `http`, `tcp`,
+//! `micro_ops`, `bank_client`, `executable`, `helper_process` and `drop_root`.
 
 mod bank_client;
 mod client_skeleton;
@@ -40,11 +42,11 @@ pub use etcd::joining::Joining as EtcdJoining;
 
 use partita_protocols::ProtocolKind;
 
-/// All targets: our own servers, one for each protocol, and others.
+/// All targets: Partita's own servers, one for each protocol, and then third-party systems.
 pub static ALL: &[&dyn Target] =
     &partita_servers::followed_by::<{ ProtocolKind::ALL.len() + OTHERS.len() }>(OTHERS);
 
-/// The systems that others made.
+/// Third-party systems.
 static OTHERS: &[&dyn Target] = &[
     &etcd::PLAIN,
     &etcd::LEASED,
@@ -96,7 +98,7 @@ pub fn check_name(name: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Locks a mutex, also after a panic in another task: none of them guards an invariant that spans two writes.
+/// Locks a mutex, even if another task panicked while holding it.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,9 +1,9 @@
 //! Nodes written for [Maelstrom](https://github.com/jepsen-io/maelstrom): programs that read messages from standard input
 //! and write messages to standard output, one JSON object a line. They need no networking code.
 //!
-//! Each node runs beside a [bridge](bridge), which carries its messages over the network of the test. So all faults work:
-//! those of links act on single messages, and a killed node comes back with the files in its directory. Clients
-//! perform the operations of the workload `lin-kv`. The [services](services) that nodes may call are there, too.
+//! Each node runs beside a [bridge](bridge), which carries its messages over the test network. So network faults act on single
+//! messages, and a killed node restarts with the files in its directory. Clients perform the workload `lin-kv`. Nodes can also
+//! call Maelstrom's [services](services).
 
 mod bridge;
 mod client;

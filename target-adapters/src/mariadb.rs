@@ -1,6 +1,6 @@
 //! MariaDB: one server, or a Galera cluster, in which every node takes writes.
 //!
-//! Clients use SQL over TCP, with a client of our own ([`protocol`]). Each works on the node that it began with.
+//! Clients send SQL over TCP with a minimal driver ([`protocol`]). Each stays with the node that it started at.
 
 mod client;
 mod connection;
@@ -46,7 +46,7 @@ pub(crate) const SERVER: MariaDb = MariaDb {
 
     is_cluster: false,
 };
-/// Several, of which each takes writes.
+/// A Galera cluster.
 pub(crate) const GALERA: MariaDb = MariaDb {
     name: "galera",
     summary: "MariaDB Galera Cluster, in which every node takes writes (Debian: apt-get install mariadb-server)",
@@ -57,7 +57,7 @@ pub(crate) const GALERA: MariaDb = MariaDb {
 const PACKAGE: &str = "mariadb-server";
 /// Where clients find their tables.
 const DATABASE: &str = "partita";
-/// The library that replicates.
+/// Galera's replication library.
 const PROVIDER: &str = "libgalera_smm.so";
 /// The folders that may have it, below the root of an installation. Release 4 comes first, where an older one may be beside it.
 const PROVIDER_FOLDERS: [&str; 8] = [
@@ -75,21 +75,21 @@ const PROVIDER_FOLDERS: [&str; 8] = [
 /// Where Debian's package installs the server.
 const PROGRAM: &str = "/usr/sbin/mariadbd";
 const INSTALLER: &str = "mariadb-install-db";
-/// Small files, which are soon made and copied.
+/// Options for the server and the installer. Small files are quick to create and copy.
 const COMMON: [&str; 8] = [
-    // Clients that hang up are none of its worries.
+    // Don't log clients that hang up.
     "--log-warnings=1",
     "--skip-name-resolve",
     "--skip-log-bin",
     "--max-connections=2000",
     "--innodb-log-file-size=16M",
     "--innodb-buffer-pool-size=64M",
-    // Disks that can be made to fail know no other way.
+    // The faulty disks support no other method.
     "--innodb-flush-method=fsync",
     "--innodb-use-native-aio=0",
 ];
-/// Galera's patience, which is reasonable for a network without latency and a busy machine: a test of half a minute must see
-/// nodes come and go. But a node without a majority waits for it as long as it takes.
+/// Timeouts for a busy machine without network latency: a test of half a minute must see nodes leave and rejoin. But a node
+/// without a majority waits for one indefinitely.
 const PROVIDER_OPTIONS: &str = "evs.keepalive_period=PT0.3S;evs.inactive_check_period=PT0.3S;evs.suspect_timeout=PT1.5S;\
      evs.inactive_timeout=PT4S;evs.install_timeout=PT4S;pc.wait_prim_timeout=P1D;gcache.size=32M";
 /// Nodes join one after another, and each receives all data.
@@ -157,7 +157,7 @@ impl Target for MariaDb {
         option("user", "root".into());
         option("datadir", data.join(DATABASE_FOLDER).display().to_string());
         option("tmpdir", data.join(TEMPORARY_FOLDER).display().to_string());
-        // None: its path could be too long.
+        // No Unix socket: its path could be too long.
         option("socket", String::new());
         option("bind-address", node.client_listen.ip().to_string());
         option("port", node.client_listen.port().to_string());
@@ -257,7 +257,7 @@ fn version(text: &str) -> Option<String> {
     Some(format!("MariaDB {version}"))
 }
 
-/// The library that replicates: that of the server's own installation, or else the system's.
+/// Galera's library: from the server's own installation, or else the system's.
 fn provider(server: &Path) -> Option<PathBuf> {
     let own = server
         .parent()
@@ -276,7 +276,7 @@ fn knows_snapshots(program: &Path) -> bool {
     help.is_ok_and(|help| String::from_utf8_lossy(&help.stdout).contains("innodb-snapshot-isolation"))
 }
 
-/// The program that makes the system tables: that of the archive that the server comes from, if it is from one.
+/// The command that creates the system tables: from the server's own archive, if it has one.
 fn installer(server: &Path) -> Vec<String> {
     let own: Option<(PathBuf, &Path)> = server
         .parent()
@@ -301,7 +301,7 @@ fn installer(server: &Path) -> Vec<String> {
     command
 }
 
-/// What makes a server a node of a cluster. Beside the port for its peers it uses the two that follow.
+/// The options of a Galera node. It uses the peer port and the two after it.
 fn replication(server: &Path, cluster: &[Node], node: &Node) -> Vec<String> {
     let provider = provider(server).unwrap_or_else(|| PROVIDER.into());
     let members: Vec<String> = cluster.iter().map(|node| node.peer.to_string()).collect();

@@ -1,10 +1,10 @@
-//! The parts of transactions: `[["r","x",null],["w","y",1]]`.
+//! The micro-operations of transactions: `[["r","x",null],["w","y",1]]`.
 
 use partita_history::{Value, object};
 
 use crate::Request;
 
-/// The parts; one that is no list has none of its own.
+/// The micro-operations of a transaction. A malformed one is empty.
 pub(crate) fn of(transaction: &Value) -> impl Iterator<Item = &[Value]> {
     let parts: &[Value] = match transaction {
         Value::List(parts) => parts,
@@ -24,8 +24,7 @@ pub(crate) fn is_read_only(request: Request<'_>) -> bool {
     }
 }
 
-/// The parts, the name of each object being that of its group and its own. The key of a transaction is such a group; systems
-/// know of none.
+/// The micro-operations, with the transaction's key as a prefix of each key: systems know nothing of such groups.
 pub(crate) fn in_group(request: Request<'_>) -> Value {
     let group = request.key.map(|key| format!("{key}/")).unwrap_or_default();
     let in_group = |part: &[Value]| match part {
@@ -38,7 +37,7 @@ pub(crate) fn in_group(request: Request<'_>) -> Value {
     Value::List(of(request.value).map(in_group).collect())
 }
 
-/// The parts that were asked for, with what the answer says was read; nothing if it has other parts.
+/// The requested micro-operations, with the values read from the response; `None` if the response does not match.
 pub(crate) fn with_reads(request: Request<'_>, answer: &Value) -> Option<Value> {
     if of(answer).count() != of(request.value).count() {
         return None;

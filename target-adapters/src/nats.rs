@@ -1,17 +1,15 @@
-//! NATS JetStream: a stream of messages of which each node keeps a copy, replicated by NATS' own Raft.
+//! NATS JetStream: a stream of messages with a replica on each node, replicated by NATS' own Raft.
 //!
-//! A register is a subject of the stream. A write publishes a message to it, and JetStream's acknowledgement is the
-//! answer, which its documentation says to mean that the message "has been successfully persisted" by a majority.
-//! A read asks for the last message of the subject, and a compare-and-set publishes under the condition that this
-//! message is still the last one (`Nats-Expected-Last-Subject-Sequence`).
+//! A register is a subject of the stream. A write publishes a message and waits for JetStream's acknowledgement, which is
+//! documented to mean that the message "has been successfully persisted" by a majority. A read gets the subject's last message.
+//! A compare-and-set publishes on the condition that this message is still the last (`Nats-Expected-Last-Subject-Sequence`).
 //!
-//! Up to 2.9.20 at least, that condition is looked at before the message is proposed, and by the leader alone, so that two
-//! that come together may both be met (nats-server issue 4320). Writes and reads know nothing of it.
+//! Up to 2.9.20 at least, only the leader checks that condition, before it proposes the message. So two concurrent requests may
+//! both pass it (nats-server issue 4320). Writes and reads are not affected.
 //!
-//! What is promised: JetStream's documentation calls its consistency model linearizable. Of the two ways to read a
-//! message it makes an exception for "direct gets", which any copy may answer. They are switched off here:
-//! `$JS.API.STREAM.MSG.GET` is answered by the leader of the stream alone. But the leader does not ask whether it
-//! still is the leader, so that one that was cut off may give an old answer.
+//! JetStream's documentation calls it linearizable, except for "direct gets", which any replica may answer. They are disabled
+//! here: only the stream's leader answers `$JS.API.STREAM.MSG.GET`. But the leader does not confirm its leadership, so one that
+//! is cut off may return a stale value.
 
 mod client;
 mod connection;
@@ -42,7 +40,7 @@ pub(crate) struct Nats;
 
 /// The stream, and the first word of all its subjects.
 const STREAM: &str = "partita";
-/// JetStream keeps no more copies of a stream.
+/// JetStream's limit on the replicas of a stream.
 const COPIES_MAX: usize = 5;
 const PACKAGE: &str = "nats-server";
 /// Where Debian's package installs it.
@@ -93,7 +91,7 @@ impl Target for Nats {
         command
     }
 
-    /// Makes the stream. To make one that is there already, with the same configuration, changes nothing.
+    /// Creates the stream, which is idempotent.
     fn found<'a>(
         &'a self,
         cluster: &'a [Node],
@@ -130,12 +128,12 @@ impl Target for Nats {
     }
 }
 
-/// Where a server tells how it is.
+/// The address of a server's HTTP monitoring.
 fn monitoring(node: &Node) -> SocketAddr {
     SocketAddr::new(node.control.ip(), node.client_listen.port() + 1)
 }
 
-/// What JetStream says in place of a result.
+/// An error of JetStream's API.
 #[derive(Debug, Deserialize)]
 struct ApiError {
     #[serde(default)]
@@ -158,7 +156,7 @@ async fn make_stream(cluster: &[Node], source: Option<IpAddr>) -> Result<(), Str
 
     if cluster.len() > COPIES_MAX {
         return Err(format!(
-            "JetStream keeps at most {COPIES_MAX} copies of a stream, and each node is to have one"
+            "JetStream keeps at most {COPIES_MAX} copies of a stream, and every node needs one"
         ));
     }
     let first = cluster.first().ok_or("there are no nodes")?;

@@ -1,7 +1,7 @@
-//! Our own servers: `partita node PROTOCOL`, over their HTTP/JSON interface, which is the same for all protocols.
+//! The adapter of Partita's own servers (`partita node PROTOCOL`), which all have the same HTTP/JSON API.
 //!
-//! Each protocol says itself what it has ([`Facts`](partita_protocols::Facts)). That alone is taken from there: the servers
-//! are tested from outside, like any other system.
+//! Only each protocol's [`Facts`](partita_protocols::Facts) come from its crate. The servers are tested from outside, like any
+//! other system.
 
 mod administrator;
 mod api;
@@ -32,8 +32,8 @@ use crate::{
 };
 use crate::{bank_client, micro_ops};
 
-/// How long a node may keep silent before another is asked the same. Sessions make that safe; without it every
-/// client would wait at a leader that was cut off, and nobody would see what the next one does meanwhile.
+/// How long to wait for a node before retrying at another. Sessions make retries safe. Without them every client would wait at
+/// a leader that was cut off, and nobody would observe the next leader.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(200);
 /// With less time than this left, a try could end before it is known whether it found a connection at all.
 const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(150);
@@ -90,7 +90,7 @@ impl Target for PartitaServer {
     }
 
     fn compatibility(&self, _from: &Program, _to: &Program) -> Compatibility {
-        // The protocol between nodes and the format of their disks are one for all builds.
+        // All builds have the same peer protocol and disk format.
         Compatibility::FULL
     }
 
@@ -214,10 +214,10 @@ struct PartitaClient {
     cluster: Vec<Node>,
     /// The node that it was given.
     home: usize,
-    /// The node that an operation is brought to first: the one that served the last, as long as it serves.
+    /// The node to try first: the one that served the last operation.
     at: usize,
     options: ClientOptions,
-    /// Under which the servers remember what was done, so that an operation tried twice is applied once.
+    /// The servers deduplicate by session, so an operation that is tried twice is applied once.
     session: String,
     sequence: u64,
 }
@@ -239,13 +239,13 @@ enum Attempt {
         leader: Option<String>,
         why: String,
     },
-    /// Perhaps done.
+    /// It may have happened.
     Indefinite(String),
 }
 
 impl Driver for PartitaClient {
     async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
-        // Reads are not remembered, and leave no gap.
+        // Reads are not deduplicated, so they use no sequence number.
         if !micro_ops::is_read_only(request) {
             self.sequence += 1;
         }
@@ -288,7 +288,7 @@ impl Driver for PartitaClient {
                     perhaps.get_or_insert_with(|| why.clone());
                     silent = Some(at);
                     at = self.other_than(at, None);
-                    // Where connections break at once, asking again at once would only be a storm.
+                    // If connections break at once, don't retry in a tight loop.
                     tokio::time::sleep_until(began + NO_LEADER_WAIT).await;
                     why
                 }
@@ -315,7 +315,7 @@ impl PartitaClient {
             .unwrap_or(at)
     }
 
-    /// Is it to be answered by the node asked, from what that has applied?
+    /// Whether the node should answer from its local state.
     fn is_local(&self, request: Request<'_>) -> bool {
         self.options.reads == Reads::Local && micro_ops::is_read_only(request)
     }
@@ -332,7 +332,7 @@ impl PartitaClient {
             Err(OpError::Definite(why)) => return Attempt::Redirect { leader: None, why },
             Err(error) => return Attempt::Indefinite(error.into()),
         };
-        // To ask once more would hide a read that gave nonsense.
+        // A retry would hide a read that returned garbage.
         let not_understood = || match status == 200 && micro_ops::is_read_only(request) {
             true => Attempt::Done(Completion::unreadable(&bytes)),
             false => Attempt::Indefinite(format!("HTTP {status} with {}", Completion::UNCLEAR)),

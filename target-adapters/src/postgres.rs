@@ -1,7 +1,7 @@
-//! PostgreSQL: one server, or one that others follow by streaming replication.
+//! PostgreSQL: one server, or a primary with streaming replicas.
 //!
-//! The first node is the primary, and stays it, unless [`patroni`] looks after the servers: then a replica takes its place when it
-//! is gone. Clients do everything at the primary, except for local reads, which they do at their own node.
+//! The first node stays the primary, unless [`patroni`] manages the servers and fails over to a replica. Clients do everything
+//! at the primary, except local reads, which go to their own node.
 
 mod client;
 mod connection;
@@ -34,11 +34,11 @@ pub(crate) struct Postgres {
     name: &'static str,
     summary: &'static str,
 
-    /// How it looks after the servers, if it does.
+    /// Patroni's mode, if it manages the servers.
     patroni: Option<Patroni>,
 }
 
-/// Servers alone.
+/// Without Patroni.
 pub(crate) const PLAIN: Postgres = Postgres {
     name: "postgres",
     summary: "PostgreSQL 12 or later; more nodes than one are streaming replicas (Debian: apt-get install postgresql)",

@@ -1,5 +1,4 @@
-//! Redis with Sentinel: a master that replicates without waiting for its replicas, and sentinels that agree upon
-//! another master when they no longer reach it.
+//! Redis with Sentinel: a master with asynchronous replicas, and sentinels that elect a new master when they can't reach it.
 //!
 //! A node is a server and a sentinel beside it.
 
@@ -28,16 +27,14 @@ pub(crate) struct RedisSentinel;
 
 /// What sentinels call the master and its replicas together.
 const MASTER: &str = "partita";
-/// Patience as short as on a network without latency is reasonable: a test of half a minute must see many
-/// failovers.
+/// Short timeouts, for a network without latency: a test of half a minute must see many failovers.
 const DOWN_AFTER_MS: u32 = 500;
 const FAILOVER_TIMEOUT_MS: u32 = 2000;
 const REPLICATION_PING_S: u32 = 1;
 const REPLICATION_TIMEOUT_S: u32 = 5;
 
-/// Starts a sentinel, and in place of the shell a server: so the server's pid is the node's, whose process group
-/// has both. A server program ends with 1 when it can't start: when a node is started right after it was killed,
-/// its server is known to be gone, but its sentinel may hold the port for a moment more.
+/// Starts a sentinel, and then executes the server, so the node's pid is the server's and its process group has both. The
+/// sentinel is retried while it exits with 1: just after a kill, the old one may still hold the port.
 const LAUNCHER: &str = r#"while "$1" "$2" --sentinel; [ $? -eq 1 ]; do sleep 0.1; done & exec "$1" "$3""#;
 const SENTINEL_FILE: &str = "sentinel.conf";
 const SERVER_FILE: &str = "redis.conf";
@@ -56,7 +53,7 @@ impl Target for RedisSentinel {
         executable::locate(options.binary.as_deref())
     }
 
-    /// Both programs write into their files who the master is, so that they know it when they are started again.
+    /// Both programs record the master in their configuration files, so they remember it after a restart.
     fn prepare(&self, cluster: &[Node], node: &Node, data: &Path) -> io::Result<()> {
         std::fs::write(data.join(SERVER_FILE), server_file(cluster, node, data))?;
         std::fs::write(data.join(SENTINEL_FILE), sentinel_file(cluster, node, data))
@@ -107,8 +104,8 @@ impl Target for RedisSentinel {
     }
 }
 
-/// The first node is the first master. Every write is on its disk before it is acknowledged, so that what is lost
-/// is not lost for want of that.
+/// The first node is the first master. Every write is synced before it is acknowledged, which rules that out as a cause of
+/// loss.
 fn server_file(cluster: &[Node], node: &Node, data: &Path) -> String {
     let mut lines = vec![
         format!("bind {}", node.client_listen.ip()),
@@ -133,8 +130,8 @@ fn server_file(cluster: &[Node], node: &Node, data: &Path) -> String {
     lines.join("\n") + "\n"
 }
 
-/// Who else there is stands there in the words in which a sentinel notes what it has discovered: so none is ready
-/// before it knows of all.
+/// It lists the other nodes in the form in which a sentinel records those it has discovered, so it knows all of them from the
+/// start.
 fn sentinel_file(cluster: &[Node], node: &Node, data: &Path) -> String {
     let quorum = cluster.len() / 2 + 1;
     let mut lines = vec![
@@ -172,7 +169,7 @@ fn common(data: &Path) -> [String; 3] {
     [
         format!("dir \"{quoted}\""),
         "protected-mode no".into(),
-        // A title is written over the environment, by which Partita knows the processes that it made.
+        // A process title would overwrite the environment, by which Partita recognizes its processes.
         "set-proc-title no".into(),
     ]
 }

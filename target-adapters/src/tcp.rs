@@ -1,11 +1,11 @@
-//! What the adapters of targets with protocols of their own share.
+//! TCP helpers for adapters that implement their system's wire protocol.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
 use tokio::net::{TcpSocket, TcpStream};
 
-/// A connection to `at`, made from `source` if it matters from where. What is written to it is sent at once.
+/// Connects to `at`, from `source` if given, with Nagle's algorithm off.
 pub(crate) async fn connect(at: SocketAddr, source: Option<IpAddr>) -> io::Result<TcpStream> {
     let socket = match at {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,

@@ -26,8 +26,8 @@ use crate::{
 /// Apache ZooKeeper. It has no downgrades: nothing promises that an older server reads the data of a newer one.
 pub(crate) struct ZooKeeper;
 
-/// ZooKeeper measures its patience in ticks. On a network without latency they can be short, and a test of half a
-/// minute must see many elections.
+/// ZooKeeper's timeouts are in ticks. Without network latency they can be short, and a test of half a minute must see many
+/// elections.
 const TICK_MS: u32 = 200;
 const INIT_TICKS: u32 = 10;
 const SYNC_TICKS: u32 = 5;
@@ -148,7 +148,7 @@ impl ZooKeeperObserver {
         Ok(status)
     }
 
-    /// The answer to the four letters `srvr`.
+    /// The response to the four-letter command `srvr`.
     async fn ask(&self, at: SocketAddr) -> io::Result<String> {
         let mut stream = tcp::connect(at, self.source).await?;
         stream.write_all(b"srvr").await?;

@@ -1,4 +1,4 @@
-//! Proposals and reads on registers that are written once.
+//! The `agreement` workload: proposals and reads on write-once registers.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,9 @@ use rand::RngExt;
 
 use crate::builtin::Builtin;
 
-/// Several registers at a time, each replaced by a new one after a bounded number of operations. Clients of all nodes
-/// propose values of their own for the same register at about the same time, most of all for the newest; what they
-/// and the readers are told must be one value (agreement) that somebody proposed (validity), now and later (integrity),
-/// and no read that begins after that may find nothing.
+/// Several registers are in use at a time, each for a bounded number of operations. Clients of all nodes propose different
+/// values for the same register at about the same time, mostly for the newest. All must learn one value (agreement) that was
+/// proposed (validity), which never changes (integrity), and no later read may find nothing.
 pub(crate) const AGREEMENT: Builtin = Builtin {
     name: "agreement",
     summary: "proposals of different values for registers that are written once, and reads: agreement, validity, integrity",
@@ -25,13 +24,13 @@ pub(crate) const AGREEMENT: Builtin = Builtin {
 
 /// Registers in use at a time.
 const KEYS: u64 = 6;
-/// Operations on one register before a new one comes: long enough for every client to have its say.
+/// Operations on one register before a new one is added: enough for every client to propose.
 const OPS_PER_KEY: u32 = 40;
-/// Of a hundred operations this many are about the newest register, the one that is most likely not decided,
+/// The percentage of operations on the newest register, which is most likely undecided,
 const NEWEST: u32 = 50;
-/// and this many about one that has not been in use for some time: it must be what it was.
+/// and on any earlier register, which must not have changed.
 const OLD: u32 = 5;
-/// Of a hundred operations of a client that also proposes, this many are reads.
+/// The percentage of reads, for a client that also proposes.
 const READS: u32 = 25;
 /// How many registers are read at the end, the last that were used.
 const FINAL_KEYS_MAX: u64 = 1_000;
@@ -75,7 +74,7 @@ impl Generator for Operations {
         if client.only_reads() || rng.random_range(0..100) < READS {
             return Some(Op::new("read", key, Value::Null));
         }
-        // Each value once: what is decided then tells which proposal it was.
+        // Values are unique, so the decided value identifies its proposal.
         self.last_value += 1;
         Some(Op::new("propose", key, Value::Int(self.last_value)))
     }

@@ -1,4 +1,4 @@
-//! Money that is moved between accounts, and never made or lost.
+//! The `bank` workload: transfers between accounts, whose total must never change.
 
 use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{EventType, OpEvent, Value, object};
@@ -7,8 +7,8 @@ use rand::RngExt;
 use crate::builtin::Builtin;
 use crate::settings::READ_PERCENT;
 
-/// The accounts, and what is in them, are those that the first read shows. Amounts go up to half of what an account has
-/// on average, so that now and then a transfer would leave less than nothing.
+/// The first read shows the accounts and their balances. Amounts go up to half of the average balance, so that some transfers
+/// would overdraw an account.
 pub(crate) const BANK: Builtin = Builtin {
     name: "bank",
     summary: "transfers between accounts, and reads of all balances: the total stays the same, and no balance is negative",

@@ -1,4 +1,4 @@
-//! Additions that tell the count after them, and reads.
+//! The `counter` workload: additions that return the new count, and reads.
 
 use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value, object};
@@ -7,7 +7,7 @@ use rand::RngExt;
 use crate::builtin::Builtin;
 use crate::keys::Keys;
 
-/// All amounts are positive, so that a count is told twice only if an addition was lost in between.
+/// All amounts are positive, so a count is returned twice only if an addition was lost.
 pub(crate) const COUNTER: Builtin = Builtin {
     name: "counter",
     summary: "additions to several counters, each telling the count after it, and reads; must be linearizable",
@@ -21,7 +21,7 @@ pub(crate) const COUNTER: Builtin = Builtin {
 
 const KEYS: usize = 5;
 const OPS_PER_KEY: u32 = 300;
-/// Of a hundred operations of a client that also adds, this many are reads.
+/// The percentage of reads, for a client that also adds.
 const READS: u32 = 20;
 /// The largest amount.
 const AMOUNT_MAX: i64 = 5;

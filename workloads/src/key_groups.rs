@@ -9,7 +9,7 @@ use crate::transactions::{read, read_all};
 /// Registers that a final transaction reads.
 const FINAL_READS: usize = 50;
 
-/// Groups of `size` registers. All of a group are new when it is.
+/// Groups of `size` registers. A new group has only new registers.
 pub(crate) struct Groups {
     keys: Keys,
     size: usize,
@@ -44,7 +44,7 @@ fn registers(group: &Value, size: usize) -> Vec<Value> {
         .collect()
 }
 
-/// Parts that read all of these.
+/// Micro-operations that read all of these.
 pub(crate) fn read_each(registers: &[Value]) -> Vec<Value> {
     registers.iter().map(read).collect()
 }

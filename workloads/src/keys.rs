@@ -1,11 +1,10 @@
-//! Several objects at a time, each replaced by a new one after a bounded number of operations, so that the
-//! checker's work stays bounded too.
+//! Rotates the keys of a workload: each is replaced after a bounded number of operations, which bounds the checker's work.
 
 use partita_generator::{Generator, Op, Random, UntilOk};
 use partita_history::Value;
 use rand::RngExt;
 
-/// Of a hundred operations, this many are reads of any object that was ever used.
+/// The percentage of operations that read any key that was ever used.
 const OLD_KEY_READS: u32 = 5;
 
 /// The objects in use, and all that ever were.
@@ -19,7 +18,7 @@ pub(crate) struct Keys {
     next: u64,
 }
 
-/// An object to do something to.
+/// A key that was picked for an operation.
 #[derive(Debug)]
 pub(crate) struct Key {
     pub(crate) name: Value,
@@ -55,8 +54,8 @@ impl Keys {
         Key { name, is_done }
     }
 
-    /// Now and then a read of one that was used before: what was lost, or is held by one node alone, may show long
-    /// after, when that node leads.
+    /// Occasionally, a read of an old key. A lost write, or one that only one node has, may show much later, when that node
+    /// leads.
     pub(crate) fn read_old_key(&self, rng: &mut Random) -> Option<Op> {
         if rng.random_range(0..100) >= OLD_KEY_READS {
             return None;

@@ -1,4 +1,5 @@
-//! What clients do, and what must hold: one file a workload, and one line in [`ALL`].
+//! Workloads: the operations that clients perform, and the model that must explain their results. Each has a file, and a line
+//! in [`ALL`]. `builtin` is the form in which they are declared; `keys`, `key_groups` and `transactions` are shared helpers.
 
 mod agreement;
 mod bank;
@@ -28,15 +29,14 @@ use partita_history::{History, Outcome};
 
 pub use settings::{KEY_SKEW, READ_PERCENT, Settings, TXN_LENGTH};
 
-/// What clients do, and what must hold of what they saw. A workload knows nothing of targets: a target that
-/// offers the functions in [`Workload::functions`] can run it.
+/// The operations that clients perform, and the model that their results are checked against. A workload knows nothing of
+/// targets: any target that offers [`Workload::functions`] can run it.
 pub trait Workload: Sync {
     /// The name on the command line.
     fn name(&self) -> &'static str;
     /// What it does and what it finds, in one line.
     fn summary(&self) -> &'static str;
-    /// The type of the objects that clients act upon: `register`, `queue`, ... Each target says which types it has, and which
-    /// functions they offer.
+    /// The [type of the objects](partita_history::object) that clients act on: `register`, `queue`, ...
     fn object(&self) -> &'static str;
     /// The functions that clients call.
     fn functions(&self) -> &'static [&'static str];
@@ -52,7 +52,7 @@ pub trait Workload: Sync {
         false
     }
 
-    /// The names of the [`Settings`] that [`Workload::generator_with`] heeds: `txn-length`, `read-percent`, `key-skew`.
+    /// The names of the [`Settings`] that [`Workload::generator_with`] supports: `txn-length`, `read-percent`, `key-skew`.
     fn settings(&self) -> &'static [&'static str] {
         &[]
     }
@@ -89,10 +89,10 @@ pub fn find(name: &str) -> Option<&'static dyn Workload> {
     ALL.iter().copied().find(|workload| workload.name() == name)
 }
 
-/// The number of ok operations of every function below which a run is not worth a verdict.
+/// How many operations of every function must end ok for a run to pass.
 pub const OK_MIN: u64 = 20;
 
-/// What the history is too poor in, in words: a pass is never given for work that was not done.
+/// A message for each function with too few ok operations. A run that did too little must not pass.
 pub fn shortfalls(workload: &dyn Workload, history: &History) -> Vec<String> {
     let mut ok: BTreeMap<&str, u64> = workload.functions().iter().map(|&f| (f, 0)).collect();
     for operation in history.operations() {

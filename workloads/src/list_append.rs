@@ -1,4 +1,4 @@
-//! Appends to lists, and reads of whole lists.
+//! The `list-append` workload: appends to lists, and reads of whole lists.
 
 use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value, object};
@@ -7,8 +7,7 @@ use rand::RngExt;
 use crate::builtin::Builtin;
 use crate::keys::Keys;
 
-/// Every item is appended once, and a list shows all that ever happened to it: what is lost, doubled or out of
-/// order is there to be seen.
+/// Every item is unique, and a list shows its whole history, so lost, duplicated and reordered appends stay visible.
 pub(crate) const LIST_APPEND: Builtin = Builtin {
     name: "list-append",
     summary: "appends of unique items to several lists, and reads of whole lists; must be linearizable",
@@ -27,7 +26,7 @@ pub(crate) const LIST_APPEND: Builtin = Builtin {
 
 const KEYS: usize = 5;
 const OPS_PER_KEY: u32 = 150;
-/// Of a hundred operations of a client that also appends, this many are reads.
+/// The percentage of reads, for a client that also appends.
 const READS: u32 = 30;
 
 struct Operations {

@@ -1,4 +1,4 @@
-//! Locks with fencing tokens.
+//! The `lock` workload: locks with fencing tokens.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -9,10 +9,9 @@ use rand::RngExt;
 use crate::builtin::Builtin;
 use crate::keys::Keys;
 
-/// Clients acquire locks and release what they hold, by its token. A client whose operation has an unknown
-/// outcome is gone, and what it holds would be held for ever: whoever is refused learns the token, and if no
-/// client is known to have it, the lock is released by that. In the end every lock is acquired once more: a lock
-/// that was lost gives a token for the second time.
+/// Clients acquire locks, and release them by token. A client with an unknown outcome is replaced, and its lock would stay held
+/// forever. So a refused client learns the token, and releases the lock if no live client is known to hold it. In the end every
+/// lock is acquired once more: a lock that lost state repeats a token.
 pub(crate) const LOCK: Builtin = Builtin {
     name: "lock",
     summary: "acquisitions and releases of several locks, each acquisition telling its fencing token; must be linearizable",
@@ -37,12 +36,12 @@ const OPS_PER_KEY: u32 = 60;
 struct Holds {
     /// By lock: the process, and its token.
     held: BTreeMap<Value, (u64, Value)>,
-    /// Locks that nobody is known to hold, with the token by which they are held nevertheless.
+    /// Locks without a known holder, with their tokens.
     orphans: BTreeMap<Value, Value>,
 }
 
 impl Holds {
-    /// What this process is to do if it is to release something: its own, or an orphan.
+    /// A release for this process: of its own lock, or of an orphaned one.
     fn release(&mut self, process: u64) -> Option<Op> {
         let own = self.held.iter().find(|(_, (holder, _))| *holder == process);
         let (key, token) = match own {

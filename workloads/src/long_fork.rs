@@ -1,4 +1,4 @@
-//! Do all clients see unrelated writes in the same order?
+//! The `long-fork` workload: do all clients see unrelated writes in the same order?
 
 use std::collections::BTreeMap;
 
@@ -11,8 +11,8 @@ use crate::key_groups::{Groups, read_each};
 use crate::settings::READ_PERCENT;
 use crate::transactions::{part, txn};
 
-/// Each register is written once, by a transaction that does nothing else, while others read its whole group. If one of them sees
-/// the first write without the second, and another the second without the first, there were two histories for a while.
+/// Each register is written once, by a transaction that does nothing else, while others read its whole group. A long fork is
+/// one read that sees only the first of two writes, and another that sees only the second.
 pub(crate) const LONG_FORK: Builtin = Builtin {
     name: "long-fork",
     summary: "single writes to new registers, and reads of several together: do all clients see the writes in one order?",

@@ -1,4 +1,4 @@
-//! Does what clients see ever go back?
+//! The `monotonic` workload: do the values that clients see ever go back?
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,8 @@ use crate::builtin::Builtin;
 use crate::settings::READ_PERCENT;
 use crate::transactions::{part, read, read_all, txn};
 
-/// Each client that writes has a register of its own, and writes 1, 2, 3, ... to it, having read it. So of any two reads of all
-/// registers it is plain which was first, and a client that sees a smaller number than before was shown the past.
+/// Each writing client has its own register, which it reads and then sets to 1, 2, 3, ... So any two reads of all registers are
+/// ordered, and a number that decreases is a stale read.
 pub(crate) const MONOTONIC: Builtin = Builtin {
     name: "monotonic",
     summary: "registers whose numbers only grow, each written by one client and read together: does anybody see them go back?",
@@ -32,7 +32,7 @@ pub(crate) const MONOTONIC: Builtin = Builtin {
 const READS: u32 = 20;
 /// The most registers that a transaction reads.
 const READ_TOGETHER: usize = 8;
-/// After so many writes, a client gets a new register.
+/// After this many writes, a client gets a new register.
 const WRITES_PER_REGISTER: i64 = 200;
 /// Registers that a final transaction reads.
 const FINAL_READS: usize = 50;

@@ -1,4 +1,4 @@
-//! Transactions that read and write several registers.
+//! The `multi-register` workload: linearizable transactions on several registers.
 
 use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{OpEvent, Value, object};
@@ -8,8 +8,8 @@ use crate::builtin::Builtin;
 use crate::keys::Keys;
 use crate::transactions::{part, read};
 
-/// Registers come in groups, each judged by itself, since the work of judging grows fast with what belongs
-/// together. Every write writes a value of its own.
+/// Registers come in groups that are checked separately, because the cost of checking grows fast with a group's size. Every
+/// write has a unique value.
 pub(crate) const MULTI_REGISTER: Builtin = Builtin {
     name: "multi-register",
     summary: "transactions that read and write several registers at a time; must be linearizable, nothing coming between",

@@ -1,4 +1,4 @@
-//! Items that go into queues and come out again.
+//! The `queue` workload: enqueues and dequeues of unique items.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,7 +9,7 @@ use rand::RngExt;
 use crate::builtin::Builtin;
 use crate::keys::Keys;
 
-/// Every item is enqueued once. In the end all queues are emptied: what was lost does not come out.
+/// Every item is enqueued once. In the end all queues are drained, which reveals lost items.
 pub(crate) const QUEUE: Builtin = Builtin {
     name: "queue",
     summary: "unique items through several first-in, first-out queues, emptied in the end; must be linearizable",
@@ -28,7 +28,7 @@ pub(crate) const QUEUE: Builtin = Builtin {
 
 const KEYS: usize = 4;
 const OPS_PER_KEY: u32 = 100;
-/// Of a hundred operations this many put an item in; the rest take one out.
+/// The percentage of enqueues; the rest are dequeues.
 const ENQUEUES: u32 = 52;
 
 struct Operations {

@@ -1,4 +1,4 @@
-//! Reads and writes of registers, and compare-and-sets.
+//! The `register` and `plain-register` workloads: reads, writes and compare-and-sets.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use rand::RngExt;
 use crate::builtin::Builtin;
 use crate::keys::Keys;
 
-/// Every write writes a value of its own: what a read returned then tells which write it saw.
+/// Every write has a unique value, so a read identifies the write that it saw.
 pub(crate) const REGISTER: Builtin = Builtin {
     name: "register",
     summary: "reads, writes of unique values and compare-and-sets on several registers; must be linearizable",
@@ -35,9 +35,9 @@ pub(crate) const PLAIN: Builtin = Builtin {
 const KEYS: usize = 5;
 /// Operations on one register before the next takes its place: long enough to outlive most faults.
 const OPS_PER_KEY: u32 = 600;
-/// Of a hundred operations of a client that also writes, this many are reads,
+/// The percentage of reads, for a client that also writes,
 const READS: u32 = 10;
-/// and this many writes; the rest are compare-and-sets.
+/// and of writes; the rest are compare-and-sets.
 const WRITES: u32 = 45;
 
 struct Operations {

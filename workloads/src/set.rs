@@ -1,4 +1,4 @@
-//! Elements that come and go.
+//! The `set` workload: additions, removals and membership tests.
 
 use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value, object};
@@ -7,8 +7,7 @@ use rand::RngExt;
 use crate::builtin::Builtin;
 use crate::keys::Keys;
 
-/// Additions and removals tell whether they changed anything; sets are read as a whole now and then, and in the
-/// end.
+/// Additions and removals return whether they changed anything. Whole sets are read now and then, and at the end.
 pub(crate) const SET: Builtin = Builtin {
     name: "set",
     summary: "additions and removals of elements that tell whether they changed anything, and reads; must be linearizable",
@@ -22,13 +21,13 @@ pub(crate) const SET: Builtin = Builtin {
 
 const KEYS: usize = 5;
 const OPS_PER_KEY: u32 = 150;
-/// Few elements, so that they meet.
+/// Few elements, so that operations conflict.
 const ELEMENTS: i64 = 10;
-/// Of a hundred operations of a client that also changes sets, this many are additions,
+/// The percentage of additions, for a client that also changes sets,
 const ADDITIONS: u32 = 45;
-/// and this many removals; the rest are questions whether an element is there.
+/// and of removals; the rest are membership tests.
 const REMOVALS: u32 = 30;
-/// Of a hundred operations of a client that only reads, this many read the whole set.
+/// The percentage of reads of the whole set, for a client that only reads.
 const WHOLE_READS: u32 = 30;
 
 struct Operations(Keys);

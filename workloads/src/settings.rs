@@ -1,11 +1,11 @@
-//! What can be set of the operations of a workload.
+//! The user's settings for a workload: transaction length, share of reads, key skew.
 
-/// Settings of a workload's operations. None is the workload's own default, which is what finds most.
+/// Settings of a workload's operations. `None` leaves the workload's default, which is tuned to find bugs.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Settings {
     /// The most reads and writes that a transaction has.
     pub txn_length: Option<u32>,
-    /// How many of a hundred reads and writes are reads.
+    /// The percentage of reads.
     pub read_percent: Option<u32>,
     /// How many times as often a key is used as the next one; 1 is equally often.
     pub key_skew: Option<f64>,

@@ -1,7 +1,7 @@
-//! What the workloads of transactions share: their parts, and keys of which a few are used much and others little.
+//! What the transactional workloads share: micro-operations, and a skewed choice of keys.
 //!
-//! Anomalies need transactions that meet, so few keys are in use at a time. They are replaced after a number of writes, so that
-//! what is read stays short. As some are used much more than others, some are soon replaced, and others outlive every fault.
+//! Anomalies need conflicts, so few keys are in use at a time. Each is replaced after a number of writes, so that reads stay
+//! short. With the skew, hot keys are replaced soon, while cold ones outlive every fault.
 
 use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{OpEvent, Value};
@@ -11,30 +11,30 @@ use crate::Settings;
 
 /// Keys in use at a time.
 const KEYS: usize = 10;
-/// After so many writes, a key is replaced.
+/// After this many writes, a key is replaced.
 const WRITES_PER_KEY: u32 = 64;
-/// Of a hundred transactions, this many read keys that may have been replaced long ago: what was lost, or is held by one node
-/// alone, may show only when that node leads.
+/// The percentage of transactions that read old keys. A lost write, or one that only one node has, may show only when that node
+/// leads.
 const OLD_KEY_READS: u32 = 5;
 /// Keys that a final transaction reads.
 const FINAL_READS: usize = 10;
 
-/// What is not set.
+/// The defaults of the settings.
 const TXN_LENGTH: u32 = 4;
 const READ_PERCENT: u32 = 50;
 const KEY_SKEW: f64 = 2.0;
 
-/// A part of a transaction: `["r", "x", null]`.
+/// A micro-operation: `["r", "x", null]`.
 pub(crate) fn part(f: &str, key: &Value, value: Value) -> Value {
     Value::List(vec![f.into(), key.clone(), value])
 }
 
-/// A part that reads.
+/// A micro-operation that reads.
 pub(crate) fn read(key: &Value) -> Value {
     part("r", key, Value::Null)
 }
 
-/// A transaction. Its keys are in its parts.
+/// A transaction. Its keys are in its micro-operations.
 pub(crate) fn txn(parts: Vec<Value>) -> Op {
     Op {
         f: "txn",
@@ -43,7 +43,7 @@ pub(crate) fn txn(parts: Vec<Value>) -> Op {
     }
 }
 
-/// Transactions that read these keys, so many at a time, each of them twice.
+/// Transactions that read each of these keys twice, `at_a_time` keys per transaction.
 pub(crate) fn read_all(keys: impl IntoIterator<Item = Value>, at_a_time: usize) -> Box<dyn Generator> {
     let keys: Vec<Value> = keys.into_iter().collect();
     let reads = keys
@@ -56,8 +56,7 @@ pub(crate) fn read_all(keys: impl IntoIterator<Item = Value>, at_a_time: usize) 
 pub(crate) struct Mixed {
     /// The function that writes: `w` or `append`.
     write: &'static str,
-    /// Whether many writes are of a key that the transaction has read. That tells in which order values replace each other,
-    /// where reads don't.
+    /// Whether writes often follow a read of the same key. That reveals the order of versions where reads alone don't.
     updates: bool,
     keys: Skewed,
     length_max: u32,
@@ -116,7 +115,7 @@ impl Generator for Mixed {
 struct Skewed {
     /// The number of each key, and of the writes to it.
     in_use: [(u64, u32); KEYS],
-    /// How often each is used, added up.
+    /// The cumulative weights of the keys.
     shares: [f64; KEYS],
     next: u64,
 }

@@ -1,4 +1,4 @@
-//! Transactions that read lists and append to them.
+//! The `txn-append` workload: transactions that read lists and append to them.
 
 use partita_history::object;
 

@@ -1,4 +1,4 @@
-//! Transactions that read and write registers, judged by their isolation.
+//! The `txn-register` workload: transactions that read and write registers, checked for isolation anomalies.
 
 use partita_history::object;
 

@@ -1,4 +1,4 @@
-//! Ids that nobody else may get.
+//! The `unique-ids` workload: no id may be given out twice.
 
 use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{OpEvent, Value, object};
@@ -6,8 +6,7 @@ use rand::RngExt;
 
 use crate::builtin::Builtin;
 
-/// Clients ask for ids from a few generators. These live as long as the run: after a failover, a new leader that has forgotten
-/// something gives ids again.
+/// Clients ask a few generators for ids. These last for the whole run, so a new leader that has lost state repeats an id.
 pub(crate) const UNIQUE_IDS: Builtin = Builtin {
     name: "unique-ids",
     summary: "ids from several generators: none of them may give one twice",
@@ -20,7 +19,7 @@ pub(crate) const UNIQUE_IDS: Builtin = Builtin {
 };
 
 const GENERATORS: i64 = 3;
-/// Ids that are wanted of each when all faults are healed.
+/// How many ids to get from each generator after all faults are healed.
 const FINAL_IDS: u32 = 10;
 
 struct Operations;

@@ -1,4 +1,4 @@
-//! Do two transactions both act on something that the other one changes?
+//! The `write-skew` workload: can two transactions each miss the other's write?
 
 use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value, object};
@@ -8,9 +8,8 @@ use crate::builtin::Builtin;
 use crate::key_groups::{Groups, read_each};
 use crate::transactions::{part, txn};
 
-/// A transaction looks whether any of two keys exists, and writes one of them. Of two that both found none, the first would have
-/// been seen by the second if one had run after the other. As the keys are new, it is their absence that was read, which locks on
-/// rows that exist don't protect.
+/// A transaction reads two keys, and writes one of them. If two transactions both find neither key, they did not run one after
+/// the other. The keys are new, so their absence is what was read, and locks on existing rows don't protect that.
 pub(crate) const WRITE_SKEW: Builtin = Builtin {
     name: "write-skew",
     summary: "transactions that read two new keys and write one of them: can two of them both find neither?",
@@ -28,9 +27,9 @@ pub(crate) const WRITE_SKEW: Builtin = Builtin {
 };
 
 const KEYS: usize = 2;
-/// One pair is in use at a time, and for a short time: its transactions meet.
+/// One pair is in use at a time, and only briefly, so that its transactions conflict.
 const OPS_PER_PAIR: u32 = 4;
-/// Of a hundred transactions, this many only read.
+/// The percentage of read-only transactions.
 const READS: u32 = 10;
 
 struct Operations {
@@ -39,7 +38,7 @@ struct Operations {
 }
 
 impl Generator for Operations {
-    /// Every client writes: one that only read would often take the place of one that could meet another.
+    /// Every client writes: a reader would often take the turn of a transaction that could conflict.
     fn next(&mut self, _client: Client, rng: &mut Random) -> Option<Op> {
         let pair = self.pairs.pick(rng);
         let mut parts = read_each(&pair);

@@ -4,25 +4,25 @@ use partita_history::{OpId, Value};
 
 use crate::Level;
 
-/// What a cycle of dependencies needs: the class of the literature.
+/// The class of a dependency cycle, in Adya's and Elle's terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Cycle {
-    /// Only writes that overwrite each other.
+    /// Only write-write dependencies.
     G0,
-    /// Writes, and reads of what was written.
+    /// Write-write and write-read dependencies.
     G1c,
-    /// Exactly one read of a version that another transaction of the cycle overwrote.
+    /// Exactly one anti-dependency: a read of a version that another transaction in the cycle overwrote.
     GSingle,
-    /// Several such reads, no two in a row.
+    /// Several anti-dependencies, no two in a row.
     GNonadjacent,
-    /// Several such reads, some in a row.
+    /// Several anti-dependencies, some in a row.
     G2Item,
 }
 
-/// What a cycle needs beside data.
+/// The order that a cycle needs in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ExtraOrder {
-    /// Nothing.
+    /// None: data dependencies suffice.
     Data,
     /// The order of one client's transactions.
     Process,
@@ -30,8 +30,7 @@ pub enum ExtraOrder {
     RealTime,
 }
 
-/// The field's name for a violation of isolation. The order is that of clearness: what comes first is easier to
-/// understand, and says more.
+/// The kind of an isolation anomaly. Kinds that are easier to understand and more informative sort first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AnomalyKind {
     /// A read shows an element twice that was appended once.
@@ -48,26 +47,26 @@ pub enum AnomalyKind {
     DirtyUpdate,
     /// A read of an unfinished transaction's write.
     G1b,
-    /// Two reads of a list, neither of which can have become the other.
+    /// Two reads of a list, neither of which is a prefix of the other.
     IncompatibleOrder,
-    /// What is known of the order of a register's versions contradicts itself.
+    /// The inferred order of a register's versions has a cycle.
     CyclicVersions,
     /// Two transactions read the same version of a key, and both wrote the key.
     LostUpdate,
     /// Two transactions each read what the other one overwrote.
     WriteSkew,
-    /// A transaction sees a part of another, and after that misses a part.
+    /// A transaction sees one write of another transaction, and later misses a second one.
     NonMonotonicRead,
-    /// A transaction sees a part of another and misses a part.
+    /// A transaction sees one write of another transaction, and misses a second one.
     FracturedRead,
     /// A transaction sees a write and misses what its writer had seen.
     CausalityViolation,
-    /// Transactions each of which had to come before the next, and the last before the first.
+    /// A cycle of dependencies between transactions.
     Cycle(Cycle, ExtraOrder),
 }
 
 impl AnomalyKind {
-    /// Its name, as the literature and Elle have it.
+    /// Its name in the literature and in Elle.
     pub fn name(self) -> &'static str {
         use Cycle::*;
         use ExtraOrder::*;
@@ -104,7 +103,7 @@ impl AnomalyKind {
         }
     }
 
-    /// What it is, in a sentence for people who know databases, but not the literature.
+    /// A one-sentence description that needs no knowledge of the literature.
     pub fn gloss(self) -> &'static str {
         use Cycle::*;
         use ExtraOrder::*;
@@ -148,9 +147,11 @@ impl AnomalyKind {
                 "Long fork: transactions saw unrelated writes in opposite orders."
             }
             AnomalyKind::Cycle(G2Item, Data) => {
-                "Transactions in a circle each missed what the next one wrote, as in write skew."
+                "Transactions in a cycle each missed what the next one wrote, as in write skew."
             }
-            AnomalyKind::Cycle(G0, Process) => "Writes took effect in another order than a client made them.",
+            AnomalyKind::Cycle(G0, Process) => {
+                "Writes took effect in a different order than their client made them."
+            }
             AnomalyKind::Cycle(G1c, Process) => {
                 "A client's later transaction took effect before an earlier one."
             }
@@ -159,7 +160,7 @@ impl AnomalyKind {
                 "No order of the transactions fits what was read and the order in which each client worked."
             }
             AnomalyKind::Cycle(G0, RealTime) => {
-                "Writes took effect in another order than they were made, one after the other."
+                "Writes took effect in a different order than they happened in real time."
             }
             AnomalyKind::Cycle(G1c, RealTime) => {
                 "A transaction saw a write that was begun only after it had ended."
@@ -175,7 +176,7 @@ impl AnomalyKind {
 }
 
 impl AnomalyKind {
-    /// The weakest levels that forbid it; those that contain one of them forbid it, too.
+    /// The weakest levels that forbid it. Every level that implies one of them forbids it too.
     pub fn forbidden_by(self) -> &'static [Level] {
         use Cycle::*;
         use ExtraOrder::*;
@@ -189,7 +190,7 @@ impl AnomalyKind {
             | AnomalyKind::G1b
             | AnomalyKind::IncompatibleOrder
             | AnomalyKind::Cycle(G1c, Data) => &[ReadCommitted],
-            // What is assumed of each key by itself is assumed at every level.
+            // The assumptions about single keys apply at every level.
             AnomalyKind::CyclicVersions => &[ReadUncommitted],
             AnomalyKind::Internal | AnomalyKind::FracturedRead => &[ReadAtomic],
             AnomalyKind::NonMonotonicRead => &[MonotonicAtomicView],
@@ -214,31 +215,30 @@ impl AnomalyKind {
 /// A violation, with its evidence.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Anomaly {
-    /// What it is called.
+    /// Its kind.
     pub kind: AnomalyKind,
-    /// The key on which it happened, if it is one.
+    /// The key on which it happened, if there is exactly one.
     pub key: Option<Value>,
-    /// The transactions concerned, those that show it first.
+    /// The transactions involved, starting with those that observed it.
     pub operations: Vec<OpId>,
-    /// Transactions each of which had to come before the next one, and the last before the first. Empty for other
-    /// kinds of contradiction.
+    /// The edges of the dependency cycle. Empty if the anomaly is not a cycle.
     pub cycle: Vec<Edge>,
-    /// What happened, in words; the first sentence says the whole.
+    /// An explanation in prose. Its first sentence is a summary.
     pub story: String,
 }
 
-/// One transaction had to come before another.
+/// A dependency: one transaction had to come before another.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Edge {
     /// The earlier one.
     pub before: OpId,
     /// The later one.
     pub after: OpId,
-    /// What kind of reason that is.
+    /// The kind of dependency.
     pub kind: EdgeKind,
-    /// The key that is the reason, if one is.
+    /// The key that causes it, if any.
     pub key: Option<Value>,
-    /// Why, in words.
+    /// An explanation in prose.
     pub why: String,
 }
 

@@ -1,4 +1,4 @@
-//! Which levels hold, and an example of what breaks each of the others.
+//! Decides which isolation levels hold, and finds an example anomaly for each of the others.
 
 use partita_history::{OpId, Outcome};
 
@@ -21,7 +21,7 @@ const UPDATES: u8 = READS | Dependency::CursorWw.bit();
 const ALL: u8 = UPDATES | Dependency::Rw.bit() | Dependency::Helper.bit();
 const SESSIONS: u8 = ALL | Dependency::Process.bit();
 
-/// The view of the graph in which a level forbids every cycle; none for levels that are not of this kind.
+/// The view of the graph in which a level forbids every cycle; `None` for levels that are not defined that way.
 fn view(graph: &Graph, level: Level) -> Option<View<'_>> {
     let (kinds, shape, real_time) = match level {
         Level::ReadUncommitted => (WRITES, Shape::Whole, false),
@@ -45,8 +45,8 @@ fn view(graph: &Graph, level: Level) -> Option<View<'_>> {
     })
 }
 
-/// What to call a cycle that shows that a level is broken: as it looks, unless that would break more or less. Some of its
-/// edges may be there only because no update is lost, or because nothing fits the opposite.
+/// Classifies a cycle that violates `level`: by its edges, unless that kind would violate too many levels or too few. Some
+/// edges may exist only because no update is lost, or because the opposite order is impossible.
 fn kind_for(level: Level, links: &[Link], holds: &[Option<Holds>]) -> AnomalyKind {
     let kind = cycle::classify(links);
     let is_held = |level: Level| holds[level as usize] == Some(Holds::Yes);
@@ -81,15 +81,15 @@ struct LevelChecker<'s, 'a> {
     findings: Findings,
     /// By level.
     holds: [Option<Holds>; Level::ALL.len()],
-    /// Some writes came in an order that nothing tells.
+    /// The order of some writes is unknown.
     is_open: bool,
-    /// Serial levels, with an order of all writes that fits.
+    /// Serializable levels that hold, each with a version order that proves it.
     decided: Vec<(Level, Box<VersionIndex<'a>>)>,
-    /// Levels for which there is no order of the writes, each with a cycle that the likeliest order has.
+    /// Levels that no version order satisfies, each with a cycle from the likeliest order.
     no_order: Vec<(Level, Vec<Link>)>,
 }
 
-/// Judges all levels.
+/// Checks all levels.
 pub(crate) fn check(
     mut index: VersionIndex<'_>,
     options: &Options,
@@ -117,7 +117,7 @@ impl LevelChecker<'_, '_> {
         self.holds[level as usize].is_some()
     }
 
-    /// Notes an answer, and what follows from it for other levels.
+    /// Records a result, and what it implies for other levels.
     fn note(&mut self, level: Level, holds: Holds) {
         for other in Level::ALL {
             let follows = match holds {
@@ -138,7 +138,7 @@ impl LevelChecker<'_, '_> {
                 self.note(level, Holds::No);
             }
         }
-        // Mostly the strongest one holds, and then there is nothing more to do.
+        // Usually the strongest level holds, which settles all others.
         let strongest = [Level::StrictSerializable, Level::Serializable];
         for level in strongest.into_iter().chain(Level::ALL) {
             if !self.is_known(level) {
@@ -169,11 +169,11 @@ impl LevelChecker<'_, '_> {
         }
     }
 
-    /// Nothing contradicts the level yet; is there an order of the writes of which nothing tells the order?
+    /// The known edges satisfy the level. Is there an order of the remaining writes that satisfies it too?
     fn order(&mut self, level: Level) -> Holds {
         let is_ordered = match (level, self.index.objects) {
             (Level::ReadUncommitted | Level::ReadCommitted, _) => true,
-            // What nobody read may be put in any order if a transaction is one moment, as all others are before it.
+            // If transactions are single points, unread appends can go in any order, since all others precede them.
             (Level::SnapshotIsolation | Level::ParallelSnapshotIsolation, _) => false,
             (Level::StrongSnapshotIsolation | Level::StrongSessionSnapshotIsolation, _) => false,
             (_, objects) => objects == Objects::Lists,
@@ -214,7 +214,7 @@ impl LevelChecker<'_, '_> {
         cyclic
     }
 
-    /// Those that can be in a cycle that snapshot isolation forbids.
+    /// The transactions that can be in a cycle that snapshot isolation forbids.
     fn suspects(&self) -> Vec<Txn> {
         let components = self.cyclic(Level::SnapshotIsolation).concat();
         view(&self.graph, Level::SnapshotIsolation).map_or_else(Vec::new, |view| view.txns(&components))
@@ -240,7 +240,7 @@ impl LevelChecker<'_, '_> {
         Holds::Yes
     }
 
-    /// What was seen tells an order of writes; a cycle if that contradicts itself.
+    /// A cycle in the order of writes that visibility implies, if there is one.
     fn contradiction(&self, order: &[(Txn, Txn)]) -> Option<Vec<Link>> {
         if order.is_empty() {
             return None;
@@ -326,7 +326,7 @@ impl LevelChecker<'_, '_> {
         }
     }
 
-    /// An example for each level that is broken; and of writes that contradict each other as well as of reads.
+    /// Finds an example for each violated level, and tries to show both a cycle of writes and one with anti-dependencies.
     fn show_all(&mut self) {
         for level in Level::ALL {
             let is_broken = self.holds[level as usize] == Some(Holds::No);
@@ -358,7 +358,7 @@ impl LevelChecker<'_, '_> {
         }
     }
 
-    /// An order of the transactions that proves the level that was asked for, or else that the history is serializable.
+    /// A serial order that proves the requested level, or else serializability.
     fn serial_order(&self) -> Option<Vec<OpId>> {
         let asked = match self.options.consistency {
             asked if asked.implies(Level::Serializable) => asked,

@@ -1,10 +1,10 @@
-//! Short cycles, as evidence.
+//! Finds a short cycle in a strongly connected component, and classifies it.
 
 use crate::graph_view::{Shape, View};
 use crate::version_index::{Dependency, Txn};
 use crate::{AnomalyKind, Cycle, EdgeKind, ExtraOrder};
 
-/// So many edges are followed in search of a shorter cycle than the first one.
+/// How many edges to follow in search of a cycle that is shorter than the first.
 const STEPS_MAX: usize = 2_000_000;
 
 /// One transaction comes before another.
@@ -13,13 +13,13 @@ pub(crate) struct Link {
     pub(crate) before: Txn,
     pub(crate) after: Txn,
     pub(crate) kind: EdgeKind,
-    /// It rests on that no update is lost: the earlier one read a version and changed the key, and so did the later one,
-    /// whose change the earlier one missed. So it can be told as an overwritten write or as an overwritten read.
+    /// The edge assumes that no update is lost: both transactions changed a key, and the earlier one read it without seeing the
+    /// later one's change. So it can be shown as `ww` or as `rw`.
     pub(crate) is_update: bool,
 }
 
 impl Link {
-    /// `None` is the order of real time.
+    /// `None` is a real-time edge.
     pub(crate) fn new(before: Txn, after: Txn, kind: Option<Dependency>) -> Link {
         Link {
             before,
@@ -36,7 +36,7 @@ impl Link {
     }
 }
 
-/// A short cycle within a strongly connected component, which is in ascending order. There always is one.
+/// A short cycle within a strongly connected component, whose vertices must be sorted. There always is one.
 pub(crate) fn shortest(view: &View<'_>, component: &[u32]) -> Vec<Link> {
     let mut search = Search {
         view,
@@ -66,7 +66,7 @@ pub(crate) fn shortest(view: &View<'_>, component: &[u32]) -> Vec<Link> {
 struct Search<'v, 'g> {
     view: &'v View<'g>,
     component: &'v [u32],
-    /// By place in the component.
+    /// Indexed like the component.
     parent: Vec<u32>,
     visited: Vec<u32>,
     round: u32,
@@ -74,7 +74,7 @@ struct Search<'v, 'g> {
 }
 
 impl Search<'_, '_> {
-    /// The shortest way from a vertex back to itself, if it has fewer vertices than the limit.
+    /// The shortest path from a vertex back to itself, if it has fewer vertices than the limit.
     fn from(&mut self, start: u32, limit: usize) -> Option<Vec<u32>> {
         self.round += 1;
         let (mut layer, mut next, mut length) = (vec![start], Vec::new(), 1);
@@ -115,8 +115,8 @@ impl Search<'_, '_> {
     }
 }
 
-/// The dependencies between transactions along a closed way, without helpers and barriers. `kind` knows those edges that
-/// are not in the view, by the place of their beginning.
+/// The dependencies between transactions along a closed walk, without helpers and barriers. `kind` gives the edges that are not
+/// in the view, by the index of their source in the walk.
 pub(crate) fn links(view: &View<'_>, cycle: &[u32], kind: &dyn Fn(usize) -> Option<Dependency>) -> Vec<Link> {
     let txn = |number| view.txn(number);
     let Some(&first) = cycle.first() else {
@@ -124,7 +124,7 @@ pub(crate) fn links(view: &View<'_>, cycle: &[u32], kind: &dyn Fn(usize) -> Opti
     };
     let mut links = Vec::new();
     let mut open: Option<(Txn, Option<Dependency>)> = None;
-    // It begins with a transaction.
+    // Start at a transaction.
     let begin = cycle
         .iter()
         .position(|&vertex| txn(vertex).is_some())
@@ -144,8 +144,8 @@ pub(crate) fn links(view: &View<'_>, cycle: &[u32], kind: &dyn Fn(usize) -> Opti
     links
 }
 
-/// The cycle as it is told: without detours, and with a miss if there is one. Of a lost update the miss says more than the
-/// order of the writes. But a second miss could make the cycle one that the level allows.
+/// The cycle as it is shown: without detours, and with an `rw` edge if possible, which explains a lost update better than `ww`.
+/// But a second `rw` edge could turn it into a cycle that the level allows.
 pub(crate) fn simplify(links: Vec<Link>, shape: Shape) -> Vec<Link> {
     let mut links = without_detours(links, shape);
     if links.iter().all(|link| link.kind != EdgeKind::ReadWrite)
@@ -156,7 +156,7 @@ pub(crate) fn simplify(links: Vec<Link>, shape: Shape) -> Vec<Link> {
     links
 }
 
-/// A part of a closed way that visits no transaction twice, and contradicts itself as the whole does.
+/// A part of a closed walk that visits no transaction twice, and is still forbidden.
 fn without_detours(mut links: Vec<Link>, shape: Shape) -> Vec<Link> {
     let twice = |links: &[Link]| {
         (0..links.len()).find_map(|first| {
@@ -167,7 +167,7 @@ fn without_detours(mut links: Vec<Link>, shape: Shape) -> Vec<Link> {
     while let Some((first, again)) = twice(&links) {
         let inner = links[first..again].to_vec();
         let outer = [&links[..first], &links[again..]].concat();
-        // Where two overwritten reads must not follow each other, one of the two parts keeps to that.
+        // If the whole has no adjacent anti-dependencies, one of the two parts has none either.
         let is_good = |links: &[Link]| shape == Shape::Whole || !has_adjacent(links);
         links = match (is_good(&inner), is_good(&outer)) {
             (true, true) if inner.len() > outer.len() => outer,
@@ -178,7 +178,7 @@ fn without_detours(mut links: Vec<Link>, shape: Shape) -> Vec<Link> {
     links
 }
 
-/// Do two overwritten reads follow each other?
+/// Are two anti-dependencies adjacent?
 fn has_adjacent(links: &[Link]) -> bool {
     let is_anti = |link: &Link| link.kind == EdgeKind::ReadWrite;
     let next = links.iter().skip(1).chain(links.first());

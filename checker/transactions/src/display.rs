@@ -1,10 +1,10 @@
-//! How transactions and values are called in a story.
+//! Formats transactions and values for explanations.
 
 use partita_history::{History, OpId, Value};
 
-/// So many elements of a list are shown, of a longer one the last.
+/// How many elements of a list are shown. A longer list shows its end.
 const ELEMENTS_MAX: usize = 8;
-/// So many characters of a value are shown.
+/// How many characters of a value are shown.
 const CHARACTERS_MAX: usize = 60;
 
 /// `T17`: a transaction, by its number in the history.
@@ -44,7 +44,7 @@ fn cut(text: String) -> String {
     }
 }
 
-/// A list, cut at its beginning if it is long: what matters is mostly at its end.
+/// A list. A long one is cut at the front, because its end usually matters most.
 pub(crate) fn list(elements: &[Value]) -> String {
     let hidden = match elements.len() {
         length if length > ELEMENTS_MAX => length - ELEMENTS_MAX + 1,

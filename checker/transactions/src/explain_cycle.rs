@@ -1,4 +1,4 @@
-//! A cycle as an anomaly: its name, the reason of each edge, and the story.
+//! Turns a cycle into an [`Anomaly`], with a reason for each edge and an explanation of the whole.
 
 use partita_history::OpId;
 
@@ -7,9 +7,9 @@ use crate::display::{name, name_and_client};
 use crate::version_index::VersionIndex;
 use crate::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder, explain_edge};
 
-/// The cycle, told as what it is called.
+/// Explains a cycle as an anomaly of this kind.
 pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: AnomalyKind) -> Anomaly {
-    // It begins with what somebody missed, which is where one would look first.
+    // Start with an anti-dependency, which is where a reader would look first.
     let first = links.iter().position(|link| link.kind == EdgeKind::ReadWrite);
     links.rotate_left(first.unwrap_or(0));
     let cycle: Vec<Edge> = links
@@ -41,7 +41,7 @@ pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: Anom
     }
 }
 
-/// A cycle of which some edges are only likely, as nothing tells the order of some writes; but every order has a cycle.
+/// Explains a cycle in which some edges are only likely. The order of some writes is unknown, but every order has a cycle.
 pub(crate) fn explain_without_order(
     index: &VersionIndex<'_>,
     links: Vec<Link>,
@@ -51,14 +51,14 @@ pub(crate) fn explain_without_order(
     let story = match anomaly.cycle.is_empty() {
         true => format!("{} No order of the writes fits what was read.", kind.gloss()),
         false => format!(
-            "{} Not all writes were read in a way that tells their order, but no order of them fits what was read.",
+            "{} The reads do not show the order of all writes, but no order of them fits what was read.",
             anomaly.story
         ),
     };
     Anomaly { story, ..anomaly }
 }
 
-/// The whole in a sentence.
+/// A one-sentence summary.
 fn headline(index: &VersionIndex<'_>, kind: AnomalyKind, links: &[Link]) -> String {
     use EdgeKind::*;
     let (AnomalyKind::Cycle(class, through), [one, back]) = (kind, links) else {
@@ -92,7 +92,7 @@ fn headline(index: &VersionIndex<'_>, kind: AnomalyKind, links: &[Link]) -> Stri
     }
 }
 
-/// Two transactions that each read what the other one overwrote, on different keys: it has a name of its own.
+/// The anomaly as write skew, if two transactions each read what the other overwrote, on different keys.
 pub(crate) fn as_write_skew(anomaly: &Anomaly) -> Option<Anomaly> {
     let [a, b] = anomaly.cycle.as_slice() else {
         return None;

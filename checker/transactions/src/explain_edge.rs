@@ -1,4 +1,4 @@
-//! Why one transaction came before another, in words.
+//! Explains one edge of a cycle in prose: why one transaction came before another.
 
 use partita_history::{OpId, Value, clock};
 
@@ -43,7 +43,7 @@ fn in_time(index: &VersionIndex<'_>, link: Link) -> String {
     }
 }
 
-/// A length of time, with so many digits as matter.
+/// A duration in a suitable unit.
 fn span(time: u64) -> String {
     match time {
         0..10_000 => format!("{time} ns"),

@@ -1,4 +1,4 @@
-//! Anomalies as they are found: of each kind the first few, and how many there are.
+//! Collects anomalies: the first few of each kind, and a count of all.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use partita_history::{OpId, Value};
 
 use crate::{Anomaly, AnomalyKind};
 
-/// So many examples of a kind are kept.
+/// How many examples of each kind are kept.
 const EXAMPLES_MAX: usize = 3;
 
 /// What was found so far.
@@ -17,7 +17,7 @@ pub(crate) struct Findings {
 }
 
 impl Findings {
-    /// Counts an anomaly that is no cycle, and keeps it if there are few of its kind.
+    /// Counts an anomaly that is not a cycle, and keeps it if there are few of its kind.
     pub(crate) fn add(
         &mut self,
         kind: AnomalyKind,

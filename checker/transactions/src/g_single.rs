@@ -1,7 +1,7 @@
-//! Cycles with a single overwritten read: what a transaction saw depends on something that it missed.
+//! Finds G-single cycles (read skew), which have exactly one anti-dependency.
 //!
-//! No graph has exactly these cycles, so they are looked for from each transaction that missed something. Bits in a word
-//! stand for 64 of those, and go along the dependencies all together.
+//! No view of the graph has exactly these cycles, so there is a search from each transaction with an anti-dependency. 64
+//! searches run at once, as the bits of a word.
 
 use rustc_hash::FxHashMap;
 
@@ -15,12 +15,12 @@ pub(crate) const DEPENDENCIES: u8 = Dependency::Ww.bit() | Dependency::Wr.bit() 
 /// The transactions of a strongly connected component, and the dependencies among them.
 struct Component {
     txns: Vec<Txn>,
-    /// By place in `txns`, which has them in an order that all dependencies keep to.
+    /// The index of each transaction in `txns`, which is sorted topologically.
     places: FxHashMap<Txn, u32>,
 }
 
-/// A cycle with exactly one overwritten read; `Err` if there was no time to look for it. It lies within one of the
-/// components that [`Shape::Split`] has. The dependencies alone must have no cycle.
+/// A cycle with exactly one anti-dependency; `Err` if the search was stopped. It lies within one of the components of a
+/// [`Shape::Split`] view. The other dependencies must be acyclic.
 pub(crate) fn single(
     view: &View<'_>,
     split: &[Vec<u32>],
@@ -89,7 +89,7 @@ impl Component {
         Ok(None)
     }
 
-    /// Who overwrote what a transaction read.
+    /// The transactions that overwrote what this one read.
     fn missed(&self, view: &View<'_>, reader: Txn) -> Vec<u32> {
         let writers = view.graph.overwriters(reader);
         let mut missed: Vec<u32> = writers.filter_map(|txn| self.places.get(&txn).copied()).collect();
@@ -105,7 +105,7 @@ impl Component {
             .filter_map(|(to, _)| self.places.get(&to).copied())
     }
 
-    /// The shortest way from what a reader missed back to it.
+    /// The shortest path back to a reader from the writes that it missed.
     fn cycle(&self, view: &View<'_>, reader: u32, missed: &[u32]) -> Option<Vec<Link>> {
         let mut parent: FxHashMap<u32, Option<u32>> = missed.iter().map(|&place| (place, None)).collect();
         let mut layer = missed.to_vec();

@@ -1,20 +1,20 @@
 //! The graph of dependencies between transactions.
 //!
-//! Its vertices are the transactions, and helpers between who read the last known version of a key and those who wrote
-//! later ones that nobody read: each reader comes before each such writer, but not before itself. Two chains of helpers
-//! for each key say that with few edges: one reaches all from a certain version on, the other all up to one.
+//! Its vertices are transactions and helpers. Each reader of a key's last known version comes before each writer of a later,
+//! unread version, but not before itself. Two chains of helpers per key express that with few edges: one reaches all versions
+//! from a given one on, the other all up to a given one.
 
 use rustc_hash::FxHashMap;
 
 use crate::real_time::Timeline;
 use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 
-/// The dependencies, by where they begin.
+/// The dependencies, as adjacency lists.
 pub(crate) struct Graph {
     /// How many transactions there are; helpers have the numbers from here on.
     pub(crate) txns: u32,
     first: Vec<u32>,
-    /// Where an edge leads, and its kind in the lowest bits.
+    /// The target of each edge, with its kind in the lowest bits.
     edges: Vec<u32>,
     pub(crate) timeline: Timeline,
 }
@@ -22,7 +22,7 @@ pub(crate) struct Graph {
 const KIND_BITS: u32 = 3;
 
 impl Graph {
-    /// So many transactions have numbers, with helpers beside them.
+    /// The most transactions that fit, leaving room for helpers.
     pub(crate) const TXNS_MAX: usize = 1 << (u32::BITS - KIND_BITS - 2);
 
     pub(crate) fn new(index: &VersionIndex<'_>) -> Graph {
@@ -33,7 +33,7 @@ impl Graph {
             first[vertex] += first[vertex - 1];
         }
         let mut edges = vec![0; first[first.len() - 1] as usize];
-        // Each beginning moves to its end while edges are put in, which is the next one's beginning.
+        // While edges are inserted, each list's start advances to its end, which is the start of the next list.
         builder.each(&mut |from, to, kind| {
             let place = &mut first[from as usize];
             edges[*place as usize] = to << KIND_BITS | kind as u32;
@@ -90,7 +90,7 @@ struct Builder<'s, 'a> {
     /// The first helper of each key that has any.
     helpers: Vec<u32>,
     vertices: u32,
-    /// What the client of each transaction did before.
+    /// The previous transaction of each transaction's client.
     before: Vec<Txn>,
 }
 
@@ -236,8 +236,8 @@ fn loose_count(index: &VersionIndex<'_>, key: u32) -> u32 {
     index.writers_of(key).len() as u32 - index.ordered[key as usize]
 }
 
-/// What the client of each transaction had done directly before. What ended in an unknown outcome may take effect at any
-/// later time, so nothing comes after it.
+/// The previous transaction of each transaction's client. One with an unknown outcome may take effect at any later time, so it
+/// precedes nothing.
 fn process_order(index: &VersionIndex<'_>) -> Vec<Txn> {
     let mut last: FxHashMap<u64, Txn> = FxHashMap::default();
     let operations = index.history.operations().zip(0..);

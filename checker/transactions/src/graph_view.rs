@@ -1,4 +1,4 @@
-//! What of the graph counts for a level, and whether that has cycles.
+//! The subgraph that matters for one isolation level, and its strongly connected components.
 
 use crate::graph::Graph;
 use crate::real_time::After;
@@ -7,18 +7,18 @@ use crate::version_index::{Dependency, Txn};
 /// A cursor that is past all successors.
 const DONE: u32 = u32::MAX;
 
-/// What a transaction is in a view.
+/// How a view represents a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shape {
-    /// One moment: any cycle is a contradiction.
+    /// As one vertex: every cycle is forbidden.
     Whole,
-    /// A beginning, at which it takes its snapshot, and a commit. Who depends on another began after that had
-    /// committed; who read what another overwrote began before that committed. So exactly the cycles are left in which no
-    /// two overwritten reads follow each other: those that snapshot isolation forbids.
+    /// As a begin, where it takes its snapshot, and a commit. A dependency leads from a commit to a begin, and an
+    /// anti-dependency from a begin to a commit. That leaves exactly the cycles without adjacent anti-dependencies, which are
+    /// those that snapshot isolation forbids.
     Split,
 }
 
-/// The part of the graph that counts.
+/// A subgraph for one level.
 #[derive(Clone, Copy)]
 pub(crate) struct View<'g> {
     pub(crate) graph: &'g Graph,
@@ -52,7 +52,7 @@ impl View<'_> {
         self.graph.len() + commits + barriers
     }
 
-    /// Transactions, helpers, commits, barriers: in this order they have their numbers.
+    /// Vertices are numbered in this order: transactions, helpers, commits, barriers.
     pub(crate) fn vertex(&self, number: u32) -> Vertex {
         let (txns, own) = (self.graph.txns, self.graph.len());
         let split = self.shape == Shape::Split;
@@ -90,7 +90,7 @@ impl View<'_> {
         }
     }
 
-    /// The next vertex that directly follows another; `cursor` begins at 0 and remembers how far that is.
+    /// The next successor of a vertex. `cursor` starts at 0, and keeps the position between calls.
     pub(crate) fn successor(&self, from: u32, cursor: &mut u32) -> Option<u32> {
         match self.vertex(from) {
             Vertex::Barrier(barrier) => loop {
@@ -157,7 +157,7 @@ impl View<'_> {
     }
 }
 
-/// The strongly connected components of more than one vertex, and the others in an order that all edges keep to.
+/// The strongly connected components of more than one vertex, and a topological order of the other vertices.
 pub(crate) struct Components {
     pub(crate) cyclic: Vec<Vec<u32>>,
     /// All vertices that are in no cycle, the last first; empty if it was not asked for.
@@ -168,7 +168,7 @@ pub(crate) struct Components {
 /// without recursion: histories are long.
 pub(crate) fn components(view: &View<'_>, want_order: bool) -> Components {
     let vertices = view.len();
-    // Of an open vertex the least one that it reaches, counted from 1. Of a closed one a number above all of those.
+    // For an open vertex, the lowest index that it reaches, from 1. For a closed one, a number above all of those.
     let mut reach = vec![0_u32; vertices as usize];
     let (mut opened, mut closed) = (1_u32, u32::MAX);
     let mut waiting: Vec<u32> = Vec::new();
@@ -177,7 +177,7 @@ pub(crate) fn components(view: &View<'_>, want_order: bool) -> Components {
         cyclic: Vec::new(),
         backwards: Vec::with_capacity(if want_order { vertices as usize } else { 0 }),
     };
-    // The last ones first: most edges lead forwards, so there is little to go down.
+    // Start with the last vertices: most edges lead forwards, so the search stays shallow.
     for start in (0..vertices).rev() {
         if reach[start as usize] != 0 {
             continue;

@@ -1,11 +1,10 @@
-//! Operations that are no transactions.
-
-use std::fmt;
+//! The error for a history that is not made of valid transactions.
 
 use partita_history::{OpId, Operation};
 
-/// The history can't be judged as transactions: bad input, and no verdict.
+/// The history can't be checked as transactions. This is bad input, not a verdict.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("event {position} (`{f}` by process {process}): {message}")]
 pub struct InputError {
     /// The operation.
     pub operation: OpId,
@@ -26,15 +25,5 @@ impl InputError {
             process: operation.process,
             f: operation.f.to_owned(),
         }
-    }
-}
-
-impl fmt::Display for InputError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "event {} (`{}` by process {}): {}",
-            self.position, self.f, self.process, self.message
-        )
     }
 }

@@ -1,12 +1,11 @@
-//! Isolation levels: what each promises, what breaks it, and which others it contains.
+//! Isolation levels: what each promises, what violates it, and which others it implies.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// An isolation level. The order is that in which levels are shown, the weakest first; of two levels neither may
-/// contain the other, see [`Level::implies`].
+/// An isolation level. They sort as they are shown, the weakest first. Some pairs are incomparable: see [`Level::implies`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Level {
@@ -16,14 +15,14 @@ pub enum Level {
     ReadCommitted,
     /// Adya's PL-CS: read committed, and nobody writes between a transaction's read of a key and its write of it.
     CursorStability,
-    /// Bailis and others, Highly Available Transactions, 2013: once a transaction saw one write of another, it sees all
-    /// others of that, from then on.
+    /// Bailis and others, Highly Available Transactions, 2013: once a transaction has seen one write of another, it sees all of
+    /// that transaction's writes.
     MonotonicAtomicView,
     /// Cerone, Bernardi and Gotsman, A Framework for Transactional Consistency Models with Atomic Visibility, 2015; and
     /// the same as the RAMP transactions of Bailis and others, 2014: a transaction sees all writes of another or none.
     ReadAtomic,
-    /// Cerone, Bernardi and Gotsman, 2015: read atomic, and who sees a write sees all that its writer had seen. As there,
-    /// the transactions of a client don't depend on each other unless one read what the other wrote.
+    /// Cerone, Bernardi and Gotsman, 2015: read atomic, and a transaction that sees a write also sees all that its writer had
+    /// seen. As in that paper, a client's transactions depend on each other only if one read what the other wrote.
     Causal,
     /// Sovran and others, Transactional Storage for Geo-replicated Systems, 2011, as characterised by Cerone and Gotsman:
     /// snapshot isolation whose snapshots may disagree on the order of unrelated writes. Adya's PL-2+.
@@ -37,11 +36,11 @@ pub enum Level {
     Serializable,
     /// Daudjee and Salem, 2006: snapshot isolation, and a client's snapshots contain all that it did before.
     StrongSessionSnapshotIsolation,
-    /// Serializable, in an order that keeps to that of each client.
+    /// Serializable, in an order that respects each client's order.
     StrongSessionSerializable,
     /// Daudjee and Salem, 2006: snapshot isolation, and a snapshot contains all that had ended before.
     StrongSnapshotIsolation,
-    /// Serializable, in an order that keeps to real time: linearizable, for whole transactions. Adya's PL-SS.
+    /// Serializable, in an order that respects real time: linearizability of whole transactions. Adya's PL-SS.
     #[default]
     StrictSerializable,
 }
@@ -91,7 +90,7 @@ const ROWS: [Row; Level::ALL.len()] = [
     },
     Row {
         name: "causal",
-        gloss: "Who sees a write also sees everything that its writer had seen.",
+        gloss: "A transaction that sees a write also sees everything that its writer had seen.",
         broken_by: "an answer that is seen without its question",
         implies: &[ReadAtomic],
     },
@@ -173,7 +172,7 @@ impl Level {
         self.row().name
     }
 
-    /// What it promises, in a sentence for people who know databases, but not the literature.
+    /// What it promises, in one sentence that needs no knowledge of the literature.
     pub fn gloss(self) -> &'static str {
         self.row().gloss
     }
@@ -183,7 +182,7 @@ impl Level {
         self.row().broken_by
     }
 
-    /// Does every history that keeps to this level also keep to the other? Each level implies itself.
+    /// Whether every history that satisfies this level also satisfies the other. Each level implies itself.
     pub fn implies(self, other: Level) -> bool {
         self == other || self.row().implies.iter().any(|weaker| weaker.implies(other))
     }
@@ -220,11 +219,11 @@ impl FromStr for Level {
     type Err = String;
 
     /// # Errors
-    /// What levels there are.
+    /// If there is no such level. The message lists all levels.
     fn from_str(name: &str) -> Result<Level, String> {
         Level::by_name(name).ok_or_else(|| {
             let names = Level::ALL.map(Level::name).join(", ");
-            format!("no isolation level is called `{name}`; there are {names}")
+            format!("unknown isolation level `{name}`; there are {names}")
         })
     }
 }

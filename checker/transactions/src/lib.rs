@@ -1,4 +1,4 @@
-//! Which isolation level did a database keep to? Histories of transactions in, anomalies and levels out.
+//! Checks a history of transactions for anomalies, and reports which isolation levels it satisfies.
 //!
 //! A transaction is an operation `txn`. Its value is a list of micro-operations: `["append", "x", 1]` and `["r", "x", null]` on
 //! lists, `["w", "x", 1]` and `["r", "x", null]` on registers. Its result is the same list, with what was read.
@@ -24,12 +24,13 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! How it works: `lists` and `registers` read a history into a `scene`, which says by numbers who saw which version of what.
-//! From that comes one `graph` of dependencies. A level forbids cycles in its own `view` of it, so whether there is one takes
-//! linear time, and no budget. `orders` searches where nothing tells the order of some writes. `visibility` and `skew` are for
-//! the levels below snapshot isolation. `story` tells a cycle in words.
+//! How it works: `lists` and `registers` turn a history into a `version_index`, which says who read and wrote each version of
+//! each key. That gives one dependency `graph`. A level forbids cycles in its own `graph_view`, so most checks take linear time
+//! and need no budget. `version_order` searches where the order of some writes is unknown. `visibility` and `g_single` decide
+//! the levels below snapshot isolation. `check_levels` drives them all. `cycle` finds a short cycle, and `explain_cycle` and
+//! `explain_edge` put it into words. `verify` independently replays a serial order.
 //!
-//! In stories, `T17` is the operation number 17 of the history.
+//! In explanations, `T17` is operation 17 of the history.
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
@@ -69,10 +70,10 @@ pub use options::{Initial, Objects, Options, Sources};
 pub use report::{Holds, LevelResult, Report};
 pub use verify::{OrderError, verify, verify_with};
 
-/// Which levels a history of transactions keeps to, and what breaks the others.
+/// Decides which levels a history of transactions satisfies, and finds anomalies that violate the others.
 ///
 /// # Errors
-/// If an operation is no transaction, or a value was written twice, so that nobody can tell who was read.
+/// If an operation is not a transaction, or a value was written twice, which makes reads ambiguous.
 pub fn check(
     history: &History,
     options: &Options,

@@ -1,7 +1,7 @@
-//! Transactions that read lists and append to them: which version everyone saw, and what is wrong already without a cycle.
+//! Indexes list-append histories, and finds the anomalies that need no cycle.
 //!
-//! Elements are unique, so a list tells in which order they were appended. All reads of a key must be beginnings of the
-//! longest one. So of each read only its length is kept.
+//! Elements are unique, so a list shows the order of its appends. Every read of a key must be a prefix of the longest one, so
+//! only the length of each read is kept.
 
 mod internal_consistency;
 mod versions;
@@ -20,9 +20,9 @@ pub(super) struct Longest<'a> {
     pub(super) elements: &'a [Value],
     /// Who read it.
     pub(super) reader: Txn,
-    /// So many elements are in all reads that are long enough.
+    /// The length of the prefix on which all reads agree.
     pub(super) agreed: u32,
-    /// Who read something else behind those.
+    /// A transaction that read something else after that prefix.
     pub(super) other: Txn,
 }
 
@@ -34,7 +34,7 @@ impl<'a> Longest<'a> {
         other: NONE,
     };
 
-    /// Compares a read with the longest one so far. Is one the beginning of the other?
+    /// Compares a read with the longest one so far. Returns whether one is a prefix of the other.
     fn place(&mut self, read: &'a [Value], reader: Txn) -> bool {
         if let Some(at) = first_difference(read, self.elements) {
             if (at as u32) < self.agreed {
@@ -65,7 +65,7 @@ fn first_difference(a: &[Value], b: &[Value]) -> Option<usize> {
 /// Reads a history of transactions on lists.
 ///
 /// # Errors
-/// If an operation is no such transaction, or an element was appended to a key twice.
+/// If an operation is not such a transaction, or an element was appended to a key twice.
 pub(crate) fn scan<'a>(history: &'a History, initial: &Initial) -> Result<VersionIndex<'a>, InputError> {
     let mut index = VersionIndex::new(history, Objects::Lists);
     let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
@@ -117,7 +117,7 @@ pub(crate) fn scan<'a>(history: &'a History, initial: &Initial) -> Result<Versio
     Ok(index)
 }
 
-/// The place of the first element that is in a list twice, and counts.
+/// The index of the first repeated element for which `counts` holds.
 pub(super) fn duplicate(list: &[Value], counts: impl Fn(&Value) -> bool) -> Option<usize> {
     let mut seen = rustc_hash::FxHashSet::default();
     list.iter()

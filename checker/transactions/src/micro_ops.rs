@@ -23,11 +23,11 @@ impl<'a> MicroOp<'a> {
         };
         let (f, key, value) = match parts {
             [Value::Str(f), key, value] => (f, key, value),
-            // Some say nothing of what is still to be read.
+            // Some tools leave out the value of a read that has not completed.
             [Value::Str(f), key] if matches!(f.as_str(), "r" | "read") => (f, key, &Value::Null),
             _ => {
                 return Err(format!(
-                    "`{item}` is no micro-operation: expected [f, key, value], such as {}",
+                    "`{item}` is not a micro-operation: expected [f, key, value], such as {}",
                     example(objects)
                 ));
             }
@@ -65,7 +65,7 @@ fn example(objects: Objects) -> &'static str {
     }
 }
 
-/// The parts of a transaction, as far as they are known: of one that completed with what it read, of others as invoked.
+/// The micro-operations of a transaction: as completed if it is `ok`, and otherwise as invoked.
 ///
 /// # Errors
 /// If the operation is not a transaction, or is one too many.
@@ -105,10 +105,10 @@ pub(crate) fn items<'a>(id: OpId, operation: &Operation<'a>) -> Result<&'a [Valu
     }
 }
 
-/// The micro-operation that an item is.
+/// Parses one micro-operation.
 ///
 /// # Errors
-/// If it is none.
+/// If the item is not one.
 pub(crate) fn micro<'a>(
     id: OpId,
     operation: &Operation<'a>,
@@ -118,7 +118,7 @@ pub(crate) fn micro<'a>(
     MicroOp::parse(item, objects).map_err(|message| InputError::new(id, operation, message))
 }
 
-/// The elements of a list that was read; none if it is no list.
+/// The elements of a list that was read; `None` if the value is not a list.
 pub(crate) fn elements(value: &Value) -> Option<&[Value]> {
     match value {
         Value::Null => Some(&[]),

@@ -1,4 +1,4 @@
-//! What is asked.
+//! The options of a check.
 
 use std::collections::BTreeMap;
 
@@ -9,22 +9,22 @@ use crate::Level;
 /// What the transactions read and write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Objects {
-    /// Lists, read whole and appended to: a read tells in which order the appends came.
+    /// Lists, which are appended to and read whole. A read shows the order of the appends.
     #[default]
     Lists,
-    /// Registers, read and overwritten: a read tells who wrote its value, and little about the order.
+    /// Registers, which are read and overwritten. A read identifies the writer, but says little about the order of writes.
     Registers,
 }
 
-/// What the order of a register's versions is inferred from, beside the transactions that read one version and wrote the
-/// next. Each is an assumption about the system, and each that is made is said in the notes.
+/// Assumptions from which the order of a register's versions is inferred, in addition to transactions that read one version and
+/// wrote the next. The report's notes list those that were used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sources {
     /// The unwritten state comes before every value.
     pub initial_state: bool,
     /// If a transaction reads a value of a key and then writes that key, its value is newer.
     pub writes_follow_reads: bool,
-    /// Each key by itself keeps to the order of each client.
+    /// Each key on its own respects each client's order.
     pub process: bool,
     /// Each key by itself is linearizable.
     pub real_time: bool,
@@ -41,35 +41,36 @@ impl Default for Sources {
     }
 }
 
-/// What keys held before the first transaction, where somebody knows. Of the other keys nobody need know: what was read there
-/// and written by nobody was there before, if all reads agree on it.
+/// The values of keys before the first transaction. They are optional: a value that is read but never written is taken as
+/// initial, if all reads agree on it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Initial {
-    /// What each key held that is not in [`Initial::each`]: a list, or what a register held; null if it was never written.
+    /// The initial value of every key that is not in [`Initial::each`]: a list, or a register's value; null if it was never
+    /// written.
     pub all: Option<Value>,
-    /// What these keys held.
+    /// The initial values of single keys.
     pub each: BTreeMap<Value, Value>,
 }
 
 impl Initial {
-    /// What is known of a key.
+    /// The initial value of a key, if it was given.
     pub fn of(&self, key: &Value) -> Option<&Value> {
         self.each.get(key).or(self.all.as_ref())
     }
 }
 
-/// How a history is judged.
+/// The options of a check.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Options {
     /// What the transactions read and write.
     pub objects: Objects,
-    /// What was there before.
+    /// The initial values.
     pub initial: Initial,
     /// The level that decides the verdict.
     pub consistency: Level,
     /// How versions of registers are ordered. Lists need none of it.
     pub sources: Sources,
-    /// How many steps the search may take for an order of versions that nothing tells.
+    /// How many steps the search for an unknown version order may take.
     pub configurations_max: u64,
     /// Whether a serial order is wanted as the proof of a pass.
     pub order: bool,

@@ -1,8 +1,8 @@
-//! Who had ended before who began, in a line of barriers.
+//! The real-time order of transactions, as a chain of barriers.
 //!
-//! All returns between two invocations make one barrier. A transaction that ended comes before the next barrier, a barrier
-//! before the next one, and before all transactions that began after it. So real time takes as many edges as there are
-//! transactions, and not one for each pair.
+//! All completions between two invocations form one barrier. A transaction precedes the barrier after its end. A barrier
+//! precedes the next barrier, and the transactions that began after it. So real time needs one edge per transaction, not one
+//! per pair.
 
 use partita_history::{History, Outcome};
 

@@ -1,6 +1,6 @@
-//! Transactions that read and write registers: who read whose write, and what is wrong already without a cycle.
+//! Indexes read-write register histories, and finds the anomalies that need no cycle.
 //!
-//! Values are unique, so a read tells who wrote what it found; it tells nothing of the order of the writes.
+//! Values are unique, so a read identifies its writer. It says nothing about the order of writes.
 
 mod assumed_order;
 
@@ -26,9 +26,9 @@ struct Write {
 /// What a key held before the first transaction.
 #[derive(Clone, Copy)]
 enum InitialValue<'v> {
-    /// Somebody knows.
+    /// It was given.
     Known(&'v Value),
-    /// All reads agree on this value that nobody wrote; on nothing, if there is none.
+    /// All reads agree on this value, which nobody wrote; `None` if they agree on null.
     Agreed(Option<&'v Value>),
     /// Reads contradict each other.
     Contradicted,
@@ -48,7 +48,7 @@ impl InitialValue<'_> {
 /// Reads a history of transactions on registers.
 ///
 /// # Errors
-/// If an operation is no such transaction, or a value was written to a key twice.
+/// If an operation is not such a transaction, or a value was written to a key twice.
 pub(crate) fn scan<'a>(history: &'a History, options: &Options) -> Result<VersionIndex<'a>, InputError> {
     let mut index = VersionIndex::new(history, Objects::Registers);
     let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
@@ -72,7 +72,7 @@ pub(crate) fn scan<'a>(history: &'a History, options: &Options) -> Result<Versio
                         continue;
                     }
                     let message = format!(
-                        "it writes {name} = {value}, which {name} held before the first transaction: nobody can tell who was read"
+                        "it writes {name} = {value}, which {name} held before the first transaction: reads would be ambiguous"
                     );
                     return Err(InputError::new(id, &operation, message));
                 }
@@ -134,7 +134,7 @@ fn write<'a>(
         // A failed write may be tried again.
         if before.version != NONE && !is_failed {
             return Err(format!(
-                "as transaction {} does: each value may be written to a key only once, or nobody can tell whose write was read",
+                "as transaction {} does: each value may be written to a key only once, or reads would be ambiguous",
                 before.txn
             ));
         }
@@ -322,8 +322,8 @@ impl<'a> Reader<'_, 'a> {
     }
 }
 
-/// Looks for several transactions that read one version and changed it. Who changed the first version came before all
-/// other writers.
+/// Looks for lost updates: several transactions that read one version and then changed it. A transaction that updated the
+/// initial version precedes all other writers.
 fn first_updates(index: &mut VersionIndex<'_>) {
     let mut updates: FxHashMap<(u32, u32), Txn> = FxHashMap::default();
     let mut firsts = Vec::new();

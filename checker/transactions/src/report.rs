@@ -1,32 +1,32 @@
-//! What is answered.
+//! The result of a check.
 
 use partita_history::OpId;
 
 use crate::{Anomaly, Level};
 
-/// An answer that is certain, or none.
+/// Whether a level holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Holds {
     /// It certainly holds.
     Yes,
     /// It certainly does not.
     No,
-    /// It was not found out.
+    /// It could not be decided.
     Unknown,
 }
 
-/// Whether the history keeps to one level.
+/// The result for one isolation level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LevelResult {
     /// The level.
     pub level: Level,
-    /// Whether the history keeps to it.
+    /// Whether the history satisfies it.
     pub holds: Holds,
-    /// What shows that it doesn't: an index into [`Report::anomalies`].
+    /// An anomaly that violates it, as an index into [`Report::anomalies`].
     pub broken_by: Option<usize>,
 }
 
-/// What is known of the isolation of a history.
+/// The result of checking a history of transactions.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Report {
     /// Whether the level that was asked for holds.
@@ -37,12 +37,11 @@ pub struct Report {
     pub strongest: Vec<Level>,
     /// The weakest levels that are certainly broken.
     pub weakest_broken: Vec<Level>,
-    /// The violations found, the clearest first; of each kind a few.
+    /// The anomalies found, the clearest first; a few of each kind.
     pub anomalies: Vec<Anomaly>,
-    /// An order in which the transactions give these results one after the other, if there is one and it was asked for.
-    /// It keeps to the level that was asked for.
+    /// A serial order that gives these results and satisfies the requested level, if one exists and was asked for.
     pub order: Option<Vec<OpId>>,
-    /// What was assumed, and what is not known, in sentences for people.
+    /// Assumptions and unknowns, in prose.
     pub notes: Vec<String>,
     /// How many transactions were judged: all but the failed ones.
     pub transactions: usize,

@@ -1,4 +1,4 @@
-//! Re-checks a serial order: by doing the transactions, one after the other. It shares nothing with what found the order.
+//! Verifies a serial order by replaying the transactions. It shares no code with the search that found the order.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,14 @@ use partita_history::{History, OpId, Operation, Outcome, Value};
 
 use crate::{Level, Objects, Options};
 
-/// Why an order proves nothing.
+/// Why a serial order is not valid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct OrderError(String);
 
-/// Do these transactions, in this order, give the results in the history? Every successful one has to be there, and no
-/// failed one. For strict serializability the order must also keep to real time, and for strong session serializability to that
-/// of each client.
+/// Checks that running these transactions in this order gives the results in the history. The order must contain every
+/// successful transaction, and no failed one. It must also respect real time for strict serializability, and each client's
+/// order for strong session serializability.
 ///
 /// # Errors
 /// The first transaction that does not fit, and why.
@@ -31,7 +31,7 @@ pub fn verify(
     verify_with(history, &options, order)
 }
 
-/// As [`verify`], for a check with these options: what keys held before counts, too.
+/// Like [`verify`], but with the options of a check, including its initial values.
 ///
 /// # Errors
 /// The first transaction that does not fit, and why.
@@ -110,7 +110,7 @@ fn steps<'a>(operation: &Operation<'a>) -> impl Iterator<Item = &'a [Value]> + u
     })
 }
 
-/// What was read and written by nobody was there before. If it was not, some read will not fit.
+/// Takes values that were read but never written as initial. If they were not, some read will not match.
 fn initial(history: &History, objects: Objects) -> BTreeMap<&Value, Vec<&Value>> {
     let mut written: BTreeMap<&Value, std::collections::BTreeSet<&Value>> = BTreeMap::new();
     let mut longest: BTreeMap<&Value, &[Value]> = BTreeMap::new();
@@ -153,7 +153,7 @@ fn initial(history: &History, objects: Objects) -> BTreeMap<&Value, Vec<&Value>>
     unwritten.collect()
 }
 
-/// Had nobody ended, when an earlier one in the order began?
+/// Checks that no transaction had ended before one that precedes it in the order began.
 fn keeps_time(history: &History, consistency: Level, order: &[OpId]) -> Result<(), OrderError> {
     let group = |operation: &Operation<'_>| match consistency {
         Level::StrictSerializable => Some(0),

@@ -1,4 +1,4 @@
-//! What all transactions did with all keys, in numbers: the same for lists and for registers.
+//! A compact index of who read and wrote each version of each key. It is the same for lists and registers.
 
 use partita_history::{History, OpId, Outcome, Value};
 
@@ -8,18 +8,18 @@ use crate::findings::Findings;
 /// A transaction, by its number in the history.
 pub(crate) type Txn = u32;
 
-/// No transaction, and no place.
+/// Stands for no transaction, or no version.
 pub(crate) const NONE: u32 = u32::MAX;
 
 const WRITE: u32 = 1 << 31;
 
-/// What a transaction did with a key.
+/// A read or write of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Access {
     /// The key's number, and whether this is a write.
     key: u32,
-    /// Of a write, the number of its version among those of the key. Of a read, the number of the version that it found,
-    /// plus one; 0 if that was the state before all writes.
+    /// For a write, the number of its version within the key. For a read, the number of the version found, plus one; 0 for the
+    /// initial state.
     pub(crate) at: u32,
 }
 
@@ -74,7 +74,7 @@ impl Dependency {
         1 << self as u8
     }
 
-    /// Does it say that the earlier one read what the later one overwrote?
+    /// Whether it is an anti-dependency: the earlier transaction read what the later one overwrote.
     pub(crate) fn is_anti(self) -> bool {
         self == Dependency::Rw
     }
@@ -82,30 +82,30 @@ impl Dependency {
 
 /// All transactions, and who wrote which version of which key.
 ///
-/// The versions of a key have numbers. The first [`VersionIndex::ordered`] of them came one after the other in this order; the
-/// rest came after those, in an order that nobody saw.
+/// The versions of a key are numbered. The first [`VersionIndex::ordered`] are known to be in this order. The rest are *loose*:
+/// they came later, in an unknown order.
 pub(crate) struct VersionIndex<'a> {
     pub(crate) history: &'a History,
     pub(crate) objects: Objects,
     pub(crate) keys: Vec<&'a Value>,
-    /// What transactions saw and did, one transaction after the other. Reads of what they wrote themselves are left out.
+    /// The accesses of all transactions, concatenated. Reads of a transaction's own writes are left out.
     pub(crate) accesses: Vec<Access>,
-    /// Where the acts of each transaction begin; and where the last ones end.
+    /// The offset of each transaction's accesses, and the total length.
     pub(crate) first_access: Vec<u32>,
-    /// Who wrote each version, one key after the other. [`NONE`] for versions that should not exist.
+    /// The writer of each version, key by key. [`NONE`] for versions that should not exist.
     pub(crate) writers: Vec<Txn>,
-    /// Where the versions of each key begin; and where the last ones end.
+    /// The offset of each key's versions, and the total length.
     pub(crate) first_version: Vec<u32>,
     /// How many versions of each key are in a known order.
     pub(crate) ordered: Vec<u32>,
-    /// What else is known of the order of two transactions that wrote one key.
+    /// Further known edges between writers of one key.
     pub(crate) extra: Vec<(Txn, Txn, Dependency)>,
     pub(crate) findings: Findings,
     pub(crate) notes: Vec<String>,
 }
 
 impl<'a> VersionIndex<'a> {
-    /// Nothing happened yet.
+    /// An empty index.
     pub(crate) fn new(history: &'a History, objects: Objects) -> VersionIndex<'a> {
         VersionIndex {
             history,
@@ -122,8 +122,8 @@ impl<'a> VersionIndex<'a> {
         }
     }
 
-    /// Forgets what may not have happened: transactions of unknown outcome of which nobody saw anything. Whatever holds
-    /// with them holds without them.
+    /// Drops transactions with an unknown outcome whose writes nobody saw. A level that holds with them also holds without
+    /// them.
     pub(crate) fn forget_unseen(&mut self, is_seen: &[bool]) {
         for txn in 0..self.len() as Txn {
             if is_seen[txn as usize] || self.history.operation(txn as OpId).outcome != Outcome::Info {
@@ -143,7 +143,7 @@ impl<'a> VersionIndex<'a> {
             .retain(|&(first, second, _)| is_there(first) && is_there(second));
     }
 
-    /// The same, with all versions in an order, of which `rank` is the lesser the earlier a transaction comes.
+    /// A copy with all versions ordered: loose ones by the ascending `rank` of their writers.
     pub(crate) fn in_order(&self, rank: &dyn Fn(u32, Txn) -> u64) -> VersionIndex<'a> {
         let mut decided = VersionIndex {
             keys: self.keys.clone(),
@@ -215,19 +215,19 @@ impl<'a> VersionIndex<'a> {
         &self.writers[self.first_version[key] as usize..self.first_version[key + 1] as usize]
     }
 
-    /// Who wrote the next version of a key whose place is known, from this version on.
+    /// The writer of the first ordered version from this one on.
     pub(crate) fn next_writer(&self, key: u32, from: u32) -> Option<Txn> {
         let ordered = &self.writers_of(key)[..self.ordered[key as usize] as usize];
         let later = ordered.get(from as usize..)?;
         later.iter().copied().find(|&writer| writer != NONE)
     }
 
-    /// Who wrote the versions of a key that came after the others, in an order that nobody saw.
+    /// The writers of a key's loose versions.
     pub(crate) fn loose_writers(&self, key: u32) -> impl Iterator<Item = Txn> {
         let loose = &self.writers_of(key)[self.ordered[key as usize] as usize..];
         let mut last = NONE;
         loose.iter().copied().filter(move |&writer| {
-            // Several elements of one transaction stand together.
+            // The elements of one transaction are adjacent.
             let is_new = writer != NONE && writer != last;
             last = writer;
             is_new

@@ -1,8 +1,8 @@
-//! In which order were values written that tell nothing of their order?
+//! Searches for an order of the versions whose order the history does not show.
 //!
-//! A level holds if there is some order of the versions with which its view has no cycle. First one order is tried that is
-//! likely to be right. If it gives cycles, the versions of the keys in those are put in order by a [search](search), with
-//! the other keys left out: if that fails, there is no order. If it succeeds, what it found is the next order to try.
+//! A level holds if some version order leaves its view acyclic. A likely order is tried first. If it has cycles, a
+//! [search](search) orders the versions of the keys in those cycles, ignoring other keys. If that fails, no order exists.
+//! Otherwise its result is the next order to try.
 
 mod search;
 mod topological_order;
@@ -15,16 +15,16 @@ use crate::graph::Graph;
 use crate::graph_view::{View, components};
 use crate::version_index::{NONE, Txn, VersionIndex};
 
-/// So many pairs of writes are put in order by a search.
+/// The most pairs of writes that a search orders.
 const PAIRS_MAX: usize = 3_000_000;
 
 /// Whether there is an order.
 pub(crate) enum Decision<'a> {
     /// With this one the level holds.
     Yes(Box<VersionIndex<'a>>),
-    /// There is none; a cycle that the likeliest order has.
+    /// There is none. This is a cycle of the likeliest order.
     No(Vec<Link>),
-    /// It was not found out.
+    /// The search gave up.
     Unknown,
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn decide<'a>(
     }
 }
 
-/// The transactions in cycles that the question forbids.
+/// The transactions in forbidden cycles.
 fn txns_in_cycles(view: View<'_>, only_skew: bool, stop: &dyn Fn() -> bool) -> Result<Vec<Txn>, ()> {
     let cyclic = components(&view, false).cyclic;
     if only_skew {
@@ -98,8 +98,8 @@ fn txns_in_cycles(view: View<'_>, only_skew: bool, stop: &dyn Fn() -> bool) -> R
     Ok(view.txns(&cyclic.concat()))
 }
 
-/// When each transaction took effect, as far as one can guess: between its beginning, its end and that of who read from it.
-/// If each key by itself is linearizable, this order of its writers is one that shows it (Gibbons and Korach's zones).
+/// A guess at when each transaction took effect, from its own interval and those of its readers. If each key on its own is
+/// linearizable, this order of its writers is a linearization (Gibbons and Korach's zones).
 fn likely(index: &VersionIndex<'_>) -> Vec<u64> {
     let history = index.history;
     let span = |txn: Txn| {

@@ -1,9 +1,9 @@
-//! Who saw a part of what: read atomic, monotonic atomic view and causal consistency.
+//! Checks the visibility rules of read atomic, monotonic atomic view and causal consistency.
 //!
-//! If a transaction sees another one (has read something of it, or, for causal consistency, of those who saw it), then it
-//! must not read an older version of anything that the other one wrote. Where the order of versions is not known, this
-//! tells it: what the transaction read is newer (Biswas and Enea, On the Complexity of Checking Transactional Consistency,
-//! 2019; Møldrup and Pavlogiannis, AWDIT, 2025).
+//! A transaction sees another if it reads from it, or, for causal consistency, from one that saw it. It must then not read an
+//! older version of any key that the other wrote. Where the version order is unknown, this gives an order: the version that was
+//! read is newer (Biswas and Enea, On the Complexity of Checking Transactional Consistency, 2019; Møldrup and Pavlogiannis,
+//! AWDIT, 2025).
 
 use std::collections::VecDeque;
 
@@ -14,11 +14,11 @@ use crate::version_index::{Access, Txn, VersionIndex};
 /// Which writes a transaction has to see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum VisibilityRule {
-    /// All of who it has read from, in what it reads from then on.
+    /// After a read from a transaction: all writes of that transaction.
     Monotonic,
-    /// All of who it reads from.
+    /// All writes of every transaction that it reads from.
     Atomic,
-    /// All of who it reads from, of who those had read from, and so on.
+    /// The same, transitively.
     Causal,
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct Miss {
     pub(crate) write: Access,
 }
 
-/// What follows from a duty.
+/// What follows from a visibility rule.
 #[derive(Default)]
 pub(crate) struct Consequences {
     /// A contradiction.
@@ -45,7 +45,7 @@ pub(crate) struct Consequences {
     pub(crate) order: Vec<(Txn, Txn)>,
 }
 
-/// With more writes than this, a map finds one sooner.
+/// With more accesses than this, a map is faster than a scan.
 const FEW: usize = 32;
 
 /// Finds the writes of transactions on a key.
@@ -77,7 +77,7 @@ impl<'s, 'a> Writes<'s, 'a> {
     }
 }
 
-/// What a duty says of these transactions. `Err` if it takes more than so many steps.
+/// Applies a rule to these transactions. `Err` if that takes more than `steps_max` steps.
 pub(crate) fn consequences(
     index: &VersionIndex<'_>,
     rule: VisibilityRule,
@@ -143,13 +143,13 @@ pub(crate) fn consequences(
     Ok(found)
 }
 
-/// How old a read is, beside a write of the same key.
+/// How a read compares with a write of the same key.
 enum Age {
     /// It shows that write or a later one.
     Fine,
     /// It shows an earlier version.
     Missed,
-    /// It shows a version whose place is not known, by this transaction.
+    /// It shows a loose version, written by this transaction.
     Unknown(Txn),
 }
 

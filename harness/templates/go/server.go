@@ -39,7 +39,7 @@ var (
 	peers  = http.Client{Timeout: 200 * time.Millisecond}
 )
 
-// A write is a line: version, key, value. Older ones than the one that is known are of no interest.
+// A write is a line: version, key, value. One that is older than the stored version is ignored.
 func remember(write string) {
 	words := strings.SplitN(write, " ", 3)
 	version, _ := strconv.Atoi(words[0])

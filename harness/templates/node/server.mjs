@@ -16,7 +16,7 @@ const answersReads = true; // The cure: const answersReads = isPrimary;
 const values = new Map(); // key: { version, value }
 const file = `${data}/writes`;
 
-// A write has a version, a key and a value. Older ones than the one that is known are of no interest.
+// A write has a version, a key and a value. One that is older than the stored version is ignored.
 function remember({ version, key, value }) {
   if (version > (values.get(key)?.version ?? 0)) values.set(key, { version, value });
 }
@@ -36,7 +36,7 @@ function send(copy, write) {
   });
 }
 
-// Gives a status and a text.
+// Returns a status and a body.
 async function answer(method, path, body) {
   const key = path.replace("/kv/", "");
   if (method === "GET") {

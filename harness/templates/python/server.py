@@ -22,7 +22,7 @@ writes = open(f"{data}/writes", "a+")
 
 
 def remember(write):
-    """A write is a line: version, key, value. Older ones than the one that is known are of no interest."""
+    """A write is a line: version, key, value. One that is older than the stored version is ignored."""
     version, key, value = write.split(" ", 2)
     if int(version) > values.get(key, (0, ""))[0]:
         values[key] = (int(version), value)

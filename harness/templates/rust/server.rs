@@ -24,7 +24,7 @@ struct Store {
 }
 
 impl Store {
-    /// A write is a line: version, key, value. Older ones than the one that is known are of no interest.
+    /// A write is a line: version, key, value. One that is older than the stored version is ignored.
     fn remember(&mut self, write: &str) {
         let mut words = write.splitn(3, ' ');
         let (Some(version), Some(key), Some(value)) = (words.next(), words.next(), words.next()) else {
@@ -48,7 +48,7 @@ impl Store {
 }
 
 impl Node {
-    /// Gives a status and a text.
+    /// Returns a status and a body.
     fn answer(&self, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
         let key = path.trim_start_matches("/kv/");
         let mut store = self.store.lock().unwrap();

@@ -5,7 +5,7 @@
 # The client's own node first, then all: only the primary takes writes.
 nodes="$PARTITA_ADDRESS $(echo "$PARTITA_NODES" | sed 's/[^,=]*=//g; s/,/ /g')"
 
-# Whatever a server sends must not break the answer's JSON. A number may stand in quotes.
+# Whatever a server sends must not break the answer's JSON. A number may be in quotes.
 text() { printf %s "$1" | LC_ALL=C tr -c 'a-zA-Z0-9 .,:_-' '?'; }
 
 while read -r operation; do

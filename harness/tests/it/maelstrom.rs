@@ -150,7 +150,7 @@ fn a_breach_of_the_protocol_is_named_and_is_neither_a_violation_nor_a_pass() {
         ("no-id", "`in_reply_to` must be the request's `msg_id`"),
         (
             "no-json",
-            "n1 wrote a line to standard output that is no message: `{'src': 'n1'",
+            "n1 wrote a line to standard output that is not a message: `{'src': 'n1'",
         ),
     ] {
         let Some((code, text, _)) = with_quirk(quirk, &[]) else {

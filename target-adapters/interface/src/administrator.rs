@@ -1,26 +1,26 @@
-//! What an operator can change about a cluster.
+//! Administrative operations: changes of membership, leadership transfers and snapshots.
 
 use std::time::Duration;
 
 use crate::{BoxFuture, Program};
 
-/// Something that the operator of a cluster can do, and that some faults need.
+/// An administrative operation that a target supports. Some faults need one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Capability {
     /// Add and remove members.
     Members,
-    /// Tell the leader to hand over.
+    /// Transfer leadership.
     Leadership,
-    /// Tell a node to take a snapshot.
+    /// Make a node take a snapshot.
     Snapshots,
-    /// Restart a member with an empty disk: the others bring it up to date, and no promise is broken.
+    /// Restart a member with an empty disk, which the others bring up to date without breaking any guarantee.
     EmptyDisks,
 }
 
 /// A change to the cluster. Nodes are given by their index in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Make this node a member. It runs, and was started to join.
+    /// Make this node a member. It is running, and was started with [`Start::Joining`](crate::Start::Joining).
     Add(usize),
     /// Remove this member.
     Remove(usize),
@@ -52,7 +52,7 @@ pub trait Administrator: Send + Sync {
     }
 
     /// Makes the cluster accept nodes of an earlier release, if that has to be [requested](crate::Downgrade::OnRequest).
-    /// Returns what was done for it, or why the cluster refuses.
+    /// Returns a description of what was done, or why the cluster refuses.
     fn allow_downgrade<'a>(&'a self, to: &'a Program) -> BoxFuture<'a, Result<String, String>> {
         let _ = to;
         Box::pin(async { Err("there is no call for it".into()) })

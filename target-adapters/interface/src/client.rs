@@ -1,4 +1,4 @@
-//! Clients: one operation in, its outcome out.
+//! The client interface: requests and their completions.
 
 use std::time::Duration;
 
@@ -12,23 +12,23 @@ pub trait Client: Send {
     /// Performs one operation. Returns when it has ended, or at the client's timeout.
     fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion>;
 
-    /// Returns when the client can begin an operation at once, or has given up on that. It is awaited before each
-    /// operation, outside of any operation's time. Why it gave up is for [`perform`](Client::perform) to say.
+    /// Waits until the client can start an operation at once, or gives up. It is awaited before each operation, and is not
+    /// timed. If it gave up, [`perform`](Client::perform) reports why.
     fn ready(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
 
-    /// Whether an operation goes to the node that the client was made for, unless its [completion](Completion::node) names
-    /// another. If not, the history names a node only where the completion does.
+    /// Whether operations go to the node that the client was created for, unless a [completion](Completion::node) names
+    /// another. If false, the history records a node only when the completion names one.
     fn asks_its_own_node(&self) -> bool {
         true
     }
 }
 
-/// How a client works.
+/// The options of a client.
 #[derive(Clone, Copy, Debug)]
 pub struct ClientOptions {
-    /// The type of the objects that it uses: `register`, `queue`, ...
+    /// The [type of the objects](partita_history::object) that it uses: `register`, `queue`, ...
     pub object: &'static str,
     /// How consistent its reads are.
     pub reads: Reads,
@@ -55,8 +55,7 @@ pub enum Reads {
 pub struct Request<'a> {
     /// The function.
     pub f: &'a str,
-    /// The object to use. If the objects are named in the value, as those of transactions, the key is the name of their group:
-    /// the same name means another object in another group.
+    /// The object to use. If the value names the objects, as in a transaction, the key is a namespace for those names.
     pub key: Option<&'a Value>,
     /// The argument.
     pub value: &'a Value,
@@ -83,16 +82,16 @@ pub struct Completion {
 }
 
 impl Completion {
-    /// What stands in the error of an operation whose answer said neither that it happened nor that it did not. A run counts
-    /// these in its summary.
+    /// Part of the error of an operation whose response said neither that it happened nor that it did not. The summary of a run
+    /// counts these.
     pub const UNCLEAR: &str = "an answer that can't be read";
 
-    /// What the error of an operation begins with that seems to have read something, if nobody can tell what. It may have been
-    /// the answer that shows a violation, so a run with such an operation does not pass.
+    /// The start of the error of a read whose result could not be found in the response. That response might have shown a
+    /// violation, so the run does not pass.
     pub const NO_RESULT: &str = "no result was found in the answer";
 
-    /// The same, of an answer that may well say that there is nothing. It keeps a run from passing only if the function never
-    /// gives a value.
+    /// Like [`NO_RESULT`](Completion::NO_RESULT), for a response that may simply mean "no value". It keeps a run from passing
+    /// only if the function never returns a value.
     pub const NO_RESULT_YET: &str = "no result was found in the answer, nor in any before it";
 
     /// The operation happened.
@@ -106,8 +105,8 @@ impl Completion {
         }
     }
 
-    /// The system answered in full and without an error, and what it has read is nothing that a client could have written:
-    /// these bytes. That is a violation. It is also how an operation ends that read them in order to change something.
+    /// The system responded in full and without an error, but returned these bytes, which no client could have written. That is
+    /// a violation. Use it also when an update reads such bytes.
     pub fn unreadable(bytes: impl AsRef<[u8]>) -> Self {
         Completion::ok(Value::unreadable(bytes.as_ref()))
     }
@@ -128,7 +127,7 @@ impl Completion {
         }
     }
 
-    /// Nobody can know whether the operation happened, or will.
+    /// The operation may have happened, or may still happen.
     pub fn unknown(request: Request<'_>, error: impl Into<String>) -> Self {
         Completion {
             outcome: Outcome::Info,

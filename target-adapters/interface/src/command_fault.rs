@@ -1,8 +1,8 @@
-//! Faults that the user defines by commands.
+//! Faults that the user defines by shell commands.
 
 use crate::ProcessEnv;
 
-/// A fault that consists of commands.
+/// A fault that is injected and healed by commands.
 #[derive(Clone, Debug)]
 pub struct CommandFault {
     /// Its name, in kebab case.
@@ -18,8 +18,8 @@ pub struct FaultCommands {
     pub inject: Vec<String>,
     /// Heals it. This may run more than once, and also after an injection that failed.
     pub heal: Vec<String>,
-    /// Ends with 0 while it is in force, and otherwise with another code.
+    /// Exits with 0 if and only if the fault is active.
     pub probe: Vec<String>,
-    /// Where they run.
+    /// The directory and environment of the commands.
     pub surroundings: ProcessEnv,
 }

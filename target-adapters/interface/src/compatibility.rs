@@ -1,4 +1,4 @@
-//! Which changes of release a target supports.
+//! Which upgrades and downgrades a target supports.
 
 use crate::{Program, Target};
 

@@ -1,15 +1,15 @@
-//! What a target has noticed about its nodes, for the user.
+//! Diagnostics that a target reports to the user about its nodes.
 
-/// Something that neither the history nor a node's exit tells. Each is a whole sentence that says what to do.
+/// A problem that neither the history nor a node's exit status shows. The text is a full sentence that says what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Remark {
-    /// It is shown, and has no bearing on the verdict.
+    /// It is shown, and does not affect the verdict.
     Note(String),
     /// It may explain a violation, and is shown with one.
     Hint(String),
-    /// A node does not keep to the protocol by which Partita talks to it. Violations still count, but the run is no pass, and
-    /// its recovery is not judged.
+    /// A node violates the protocol that Partita uses to talk to it. Violations still count, but the run does not pass, and its
+    /// recovery is not checked.
     Breach(String),
     /// A node is not going to start, so there is no need to wait for it.
     NoStart(String),

@@ -1,4 +1,4 @@
-//! What nodes report about themselves.
+//! The observer interface: the status and checksums that nodes report.
 
 use crate::BoxFuture;
 
@@ -14,15 +14,15 @@ pub trait Observer: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
-    /// Checksums of the operations that the node has applied lately, each of a few in a row; none if the target has none. Nodes
-    /// that have applied the same operations tell the same sums, so they can be compared while they work. An error if
-    /// the node does not answer in time.
+    /// Checksums of recently applied operations, one per block of consecutive operations; empty if the target has none. Nodes
+    /// that applied the same operations report the same sums, so they can be compared under load. An error if the node does not
+    /// answer in time.
     fn applied(&self, node: usize) -> BoxFuture<'_, Result<Vec<Checksum>, String>> {
         let _ = node;
         Box::pin(async { Ok(Vec::new()) })
     }
 
-    /// What the nodes have refused to tell so far though such a target usually does, and what to do about it, in words.
+    /// A note for the user if the nodes have refused information that this target usually gives, and what to do about it.
     fn lacks(&self) -> Option<String> {
         None
     }
@@ -42,7 +42,7 @@ pub struct Checksum {
 pub struct Status {
     /// `leader`, `follower`, `candidate`, ...
     pub role: String,
-    /// The current term, or whatever the target numbers its leaders by.
+    /// The current term, epoch or view number.
     pub term: u64,
     /// The node that it believes to be the leader.
     pub leader: Option<String>,

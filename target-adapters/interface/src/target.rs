@@ -1,4 +1,4 @@
-//! A system under test: how its nodes are started, and who talks to them.
+//! The [`Target`] trait: how to start a system's nodes, and how to create its clients and observers.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -27,7 +27,7 @@ pub trait Target: Send + Sync {
     /// What it is, in one line.
     fn summary(&self) -> &'static str;
 
-    /// Whether it is one of our own servers. Only they have defects, and options for snapshots and lease reads.
+    /// Whether it is one of Partita's own servers. Only they have defects, and options for snapshots and lease reads.
     fn is_ours(&self) -> bool {
         false
     }
@@ -37,8 +37,8 @@ pub trait Target: Send + Sync {
         None
     }
 
-    /// A new instance for one cluster, if the target has to remember something about it. All clusters of a process share the
-    /// registered targets, so those must remember nothing.
+    /// A new instance for one cluster, if the target keeps state per cluster. Registered targets are shared by all clusters of
+    /// a process, so they must keep none.
     fn for_cluster(&self) -> Option<Arc<dyn Target>> {
         None
     }
@@ -48,13 +48,13 @@ pub trait Target: Send + Sync {
         true
     }
 
-    /// Whether each term that its nodes report has at most one leader.
+    /// Whether nodes' statuses name at most one leader per term. If so, Partita checks that.
     fn has_one_leader_a_term(&self) -> bool {
         false
     }
 
-    /// The same of the terms that its nodes name in their logs when they become leader. Those tell of every leader, and a status
-    /// only of one that leads when it is asked.
+    /// Whether nodes' logs name at most one leader per term. Logs show every leader, while a status shows only one that leads
+    /// when it is polled.
     fn logs_one_leader_a_term(&self) -> bool {
         self.has_one_leader_a_term()
     }
@@ -72,12 +72,12 @@ pub trait Target: Send + Sync {
         &[]
     }
 
-    /// How many nodes a cluster has if the user doesn't say.
+    /// The default number of nodes.
     fn usual_nodes(&self) -> usize {
         DEFAULT_NODES
     }
 
-    /// What a run takes for the options that the user leaves out.
+    /// The target's defaults for options of a run.
     fn run_defaults(&self) -> RunDefaults {
         RunDefaults::default()
     }
@@ -140,23 +140,22 @@ pub trait Target: Send + Sync {
         ProcessEnv::default()
     }
 
-    /// The text of the definition file that describes the target, if there is one. The run keeps it.
+    /// The text of the target's definition file, if it has one. It is stored with the run.
     fn definition(&self) -> Option<&str> {
         None
     }
 
-    /// The nodes of a cluster that already runs, if the target is one.
+    /// The names and addresses of the nodes, if the target is a cluster that is already running.
     fn attached(&self) -> &[(String, SocketAddr)] {
         &[]
     }
 
-    /// Whether the address for clients is all that Partita needs to know of a node, so that it can test a cluster that it did not
-    /// start.
+    /// Whether Partita can test a cluster that it did not start (`--attach`), given only the nodes' client addresses.
     fn can_be_attached(&self) -> bool {
         false
     }
 
-    /// Names a folder for what is written about a node that Partita did not start.
+    /// Gives the target a directory for files about a node that Partita did not start.
     fn attach(&self, node: &Node, data: &Path) {
         let _ = (node, data);
     }
@@ -177,13 +176,13 @@ pub trait Target: Send + Sync {
         Vec::new()
     }
 
-    /// What it has noticed about the nodes of its cluster so far; see [`for_cluster`](Target::for_cluster).
+    /// Diagnostics about the cluster's nodes so far; see [`for_cluster`](Target::for_cluster).
     fn remarks(&self) -> Vec<Remark> {
         Vec::new()
     }
 
-    /// Runs a helper process of a node, which a [`command`](Target::command) started by [`Options::helper`]. Returns its exit
-    /// code.
+    /// Runs a node's helper process, and returns its exit code. A [`command`](Target::command) that begins with
+    /// [`Options::helper`] ends up here.
     ///
     /// # Errors
     /// Of kind `InvalidInput` when the arguments make no sense; otherwise when the process can't do its work.
@@ -195,8 +194,8 @@ pub trait Target: Send + Sync {
         })
     }
 
-    /// Creates what clients need, such as a stream or a lease, after the nodes have started and before any client connects.
-    /// This is repeated until it succeeds, so doing it twice must have the same effect as doing it once.
+    /// Initializes the cluster: creates what clients need, such as a stream or a lease. It is called after the nodes have
+    /// started and before any client connects. It is retried until it succeeds, so it must be idempotent.
     ///
     /// # Errors
     /// When it is not done yet, or may not be.
@@ -213,7 +212,7 @@ pub trait Target: Send + Sync {
     /// Creates a client that starts at `node`, an index into the cluster. Its `name` is unique within the cluster.
     ///
     /// # Errors
-    /// When the client itself can't be created. A node that does not answer is no such error.
+    /// When the client itself can't be created. An unreachable node is not such an error.
     fn client(
         &self,
         cluster: &[Node],
@@ -305,15 +304,14 @@ pub struct Options {
 }
 
 impl Options {
-    /// The beginning of a command that ends up in the [`helper`](Target::helper) of the target with this name. The
-    /// arguments follow.
+    /// The start of a command line that runs the [`helper`](Target::helper) of the named target. Append its arguments.
     pub fn helper(&self, target: &str) -> Vec<String> {
         let program = self.own_program.display().to_string();
         vec![program, "helper".into(), target.into()]
     }
 }
 
-/// A target's own defaults for options of a run. Where there is none, Partita's default holds.
+/// A target's defaults for options of a run. `None` leaves Partita's default.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct RunDefaults {
@@ -329,10 +327,10 @@ pub struct RunDefaults {
     pub nemesis_interval: Option<Duration>,
 }
 
-/// The folder and environment of a program.
+/// How a process is run: its directory, environment and stop signal.
 #[derive(Clone, Debug, Default)]
 pub struct ProcessEnv {
-    /// Its folder, if not the node's own.
+    /// Its working directory, if not the node's own.
     pub directory: Option<PathBuf>,
     /// Variables to add to its environment.
     pub environment: BTreeMap<String, String>,

@@ -1,4 +1,4 @@
-//! What an operator can change, as a definition says.
+//! Performs the administrative calls of a definition's `[change]` table.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub(super) struct DefinedAdministrator {
     http: reqwest::Client,
     cluster: Vec<Node>,
     timeout: Duration,
-    /// Who is asked first: the one that did the last change.
+    /// The node to ask first: the one that made the last change.
     first: AtomicUsize,
 }
 
@@ -78,7 +78,7 @@ impl DefinedAdministrator {
         }
     }
 
-    /// Asks one node for a change that is about another, or about itself.
+    /// Asks the node `at` for a change that concerns the node `about`.
     async fn ask(&self, at: usize, about: usize, how: &spec::ChangeSpec) -> Changed {
         let says = |matcher: &[ResponseMatcher], status, body: &[u8]| {
             matcher.iter().any(|matcher| matcher.is_in(status, body))

@@ -1,7 +1,7 @@
-//! How systems say, in an answer that claims success, that something went wrong or that there is no such key.
+//! Heuristics that spot an error, or a missing key, in a response with a success status.
 //!
-//! These are guesses, so they never make an operation `ok` or `fail`: they only keep an error from being taken for an
-//! acknowledgement or for a damaged value. What a definition says of an answer comes first.
+//! They are guesses, so they never make an operation `ok` or `fail`. They only keep an error from being taken for an
+//! acknowledgement or a corrupt value. The definition's own rules take precedence.
 
 use serde_json::Value as Json;
 
@@ -15,11 +15,11 @@ const ERROR_MEMBERS: &[&str] = &[
     "errormsg",
     "exception",
 ];
-/// What stands there if there is none.
+/// Values of those members that mean "no error".
 const NO_ERROR: &[&str] = &["", "ok", "none", "nil", "null", "success", "noerror"];
-/// Members that tell in words how it went.
+/// Members that describe the outcome in words.
 const REMARKS: &[&str] = &["status", "state", "result", "message", "msg", "reason", "detail"];
-/// Words that leave open what became of an operation.
+/// Words that make the outcome uncertain.
 const DOUBTS: &[&str] = &[
     "error",
     "exception",
@@ -61,7 +61,7 @@ fn members<'a>(answer: &'a Json, names: &'static [&str]) -> impl Iterator<Item =
     members.filter_map(move |(name, value)| names.contains(&letters(name).as_str()).then_some(value))
 }
 
-/// Is it a text that leaves open what became of an operation?
+/// Whether it is a string that makes the outcome uncertain.
 pub(super) fn is_doubt(text: &Json) -> bool {
     let text = letters(text.as_str().unwrap_or_default());
     !NO_ERROR.contains(&text.as_str()) && DOUBTS.iter().any(|doubt| text.contains(doubt))
@@ -83,7 +83,7 @@ pub(super) fn is_error(answer: &Json) -> bool {
             .is_some_and(|text| text.starts_with("<!DOCTYPE") || text.starts_with("<html"));
         is_doubt(remark) || is_page || letters(remark.as_str().unwrap_or_default()).contains("fail")
     };
-    // JSON that is damaged is a text, and the names of its members are no remarks.
+    // Corrupt JSON is parsed as a string, and the names of its members must not be taken for an error.
     let is_damaged = answer.as_str().is_some_and(|text| text.contains(['{', '}']));
     members(answer, ERROR_MEMBERS).any(is_set)
         || members(answer, REMARKS).any(is_bad)
@@ -96,7 +96,7 @@ pub(super) fn denies(answer: &Json) -> bool {
     flags.any(|flag| *flag == Json::Bool(false))
 }
 
-/// What it says in words: the whole answer, its error or its remarks.
+/// The strings that describe the outcome: the whole response, its error, or its status members.
 pub(super) fn words(answer: &Json) -> impl Iterator<Item = &str> {
     let said = members(answer, ERROR_MEMBERS).chain(members(answer, REMARKS));
     said.chain([answer]).filter_map(Json::as_str)

@@ -1,4 +1,4 @@
-//! Clients that speak HTTP, as templates say.
+//! The HTTP client of a definition: fills in request templates, and tries other nodes where that is safe.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -24,7 +24,7 @@ use crate::{Completion, Node, Reads, Request};
 /// The placeholders of a call.
 pub(super) const PLACEHOLDERS: &[&str] = &["key", "value", "from", "to", "client", "local"];
 
-/// What is called for a compare-and-set of what was never written.
+/// The call for a compare-and-set whose expected value is null.
 pub(super) const CREATE: &str = "create";
 
 /// An HTTP request. Its path begins with `/`, so that it can't leave the node.
@@ -39,31 +39,31 @@ pub(super) struct HttpRequest {
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub(super) ask: HttpRequest,
-    /// Where the result stands; it is the whole answer otherwise.
+    /// Where the result is; by default it is the whole response.
     pub(super) value: Option<Pointer>,
-    /// The answers that say that there is nothing.
+    /// Responses that mean "no value".
     pub(super) null: Vec<ResponseMatcher>,
     /// What must hold for the operation to have happened.
     pub(super) ok: Option<Condition>,
-    /// Whether it has not happened if the member of `ok` is missing, as in protobuf's JSON.
+    /// Whether a missing `ok` member means false, as in protobuf's JSON.
     pub(super) missing_is_false: bool,
-    /// The answers that say that it has happened, though they look otherwise.
+    /// Responses that mean success, although they look like errors.
     pub(super) done: Vec<ResponseMatcher>,
-    /// The answers that leave it open, whatever else they say.
+    /// Responses that mean an unknown outcome, whatever else matches.
     pub(super) info: Vec<ResponseMatcher>,
-    /// The answers that say that it certainly has not.
+    /// Responses that mean a definite failure.
     pub(super) fail: Vec<ResponseMatcher>,
-    /// Those by which a node refuses anything: another may do it.
+    /// Responses by which a node refuses any call, so that another node can be tried.
     pub(super) elsewhere: Vec<ResponseMatcher>,
-    /// What a refused compare-and-set saw.
+    /// Where a refused compare-and-set has the value that it observed.
     pub(super) observed: Option<Pointer>,
-    /// Has a value ever stood where it looks for one?
+    /// Whether the pointer has ever found a value.
     pub(super) has_found: Arc<AtomicBool>,
     /// Has a change of any object of this type been acknowledged?
     pub(super) is_written: Arc<AtomicBool>,
 }
 
-/// A status, or a text in the answer.
+/// Matches a response by its status, or by a text in its body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ResponseMatcher {
     Status(u16),
@@ -71,7 +71,7 @@ pub(super) enum ResponseMatcher {
 }
 
 impl ResponseMatcher {
-    /// Does an answer say so?
+    /// Whether the response matches.
     pub(super) fn is_in(&self, status: u16, body: &[u8]) -> bool {
         match self {
             ResponseMatcher::Status(named) => status == *named,
@@ -85,7 +85,7 @@ pub(super) type Calls = std::collections::BTreeMap<&'static str, Call>;
 
 /// How long to wait before all nodes are asked once more.
 const PAUSE: Duration = Duration::from_millis(50);
-/// With less time than this left, another try would only end in doubt.
+/// With less time left, another attempt would only end in a timeout.
 const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(150);
 
 pub(super) struct HttpClient {
@@ -105,7 +105,7 @@ pub(super) struct HttpClient {
 }
 
 impl HttpRequest {
-    /// The path and the body, with the placeholders as `value` has them.
+    /// The path and the body, with placeholders filled in by `value`.
     fn filled<'a>(
         &self,
         value: impl Fn(&str, Encoding, Location) -> Cow<'a, str>,
@@ -142,7 +142,7 @@ pub(super) fn request(
 /// Where a value is filled in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Location {
-    /// As text, with what has a meaning in a path written as `%20`.
+    /// As percent-encoded text.
     Path,
     /// As JSON.
     Body,
@@ -152,7 +152,7 @@ pub(super) fn base64(text: &str) -> String {
     BASE64.encode(text)
 }
 
-/// A value as it stands there.
+/// Formats a value for a path or a body.
 pub(super) fn written(value: &Value, form: Encoding, location: Location) -> Cow<'static, str> {
     let plain = || match value {
         Value::Str(text) => text.clone(),
@@ -181,7 +181,7 @@ pub(super) fn only_reads(f: &str) -> bool {
     object::signature(f).is_read_only
 }
 
-/// An answer in a line.
+/// A response, as one line.
 pub(super) fn describe(status: u16, body: &[u8]) -> String {
     format!("HTTP {status} {}", super::response::shown(body))
         .trim_end()
@@ -192,19 +192,19 @@ pub(super) fn contains(body: &[u8], text: &[u8]) -> bool {
     body.windows(text.len()).any(|window| window == text)
 }
 
-/// What came of asking one node.
+/// The result of asking one node.
 #[derive(Debug)]
 pub(super) enum Attempt {
     Done(Completion),
-    /// It was not even reached.
+    /// The node was not reached.
     Unreachable(Completion),
-    /// It certainly did nothing, and another node may do it. This is what is to be said if none does.
+    /// It certainly did nothing, so another node can be tried. The completion applies if none succeeds.
     Redirect(Completion),
 }
 
 impl Driver for HttpClient {
     async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
-        // Nothing can't be written as a value everywhere; many systems have another call for it.
+        // Not every system can express null as a value, so many have a separate call for this.
         let f = match request.value.as_pair() {
             Some((Value::Null, _)) if request.f == "cas" => CREATE,
             _ => request.f,
@@ -217,7 +217,7 @@ impl Driver for HttpClient {
         let nodes = self.cluster.len();
         let mut at = self.at[usize::from(only_reads(f))];
         let mut asked = 0;
-        // It goes back to its home after an operation for which a node could not be reached: others of its site do, too.
+        // After an operation that could not reach some node, the client returns to its home node, as others of its site do.
         let mut returns = false;
         loop {
             let tried = self.try_at(at, call, request, deadline).await;

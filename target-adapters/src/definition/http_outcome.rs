@@ -1,9 +1,9 @@
-//! What the answer to an HTTP call says of its operation.
+//! Decides the outcome of an operation from the response to its HTTP call.
 //!
-//! An answer is understood, says that there is nothing, or is neither. Then it is one of three things. A value that no client
-//! could have written is [unreadable](Completion::unreadable): a violation. An error, or an acknowledgement that
-//! acknowledges nothing, is [unclear](Completion::unclear): `info`. And a read of which the definition does not say enough has
-//! [no result](Completion::NO_RESULT): the run does not pass, and the system is not blamed.
+//! A response that gives neither a result nor "no value" is one of three things. A value that no client could have written is
+//! [unreadable](Completion::unreadable): a violation. An error, or an acknowledgement that confirms nothing, is
+//! [unclear](Completion::unclear): `info`. A read that the definition does not describe well enough has [no
+//! result](Completion::NO_RESULT): the run does not pass, but the system is not blamed.
 
 use std::borrow::Cow;
 use std::sync::atomic::Ordering::Relaxed;
@@ -22,7 +22,7 @@ const ACCEPTED: u16 = 202;
 const NO_CONTENT: u16 = 204;
 const NOT_FOUND: u16 = 404;
 
-/// Can the function find nothing? For any other, a 404 does not tell what was done.
+/// Whether the function can find no value. For any other, a 404 does not say what happened.
 fn may_find_nothing(f: &str) -> bool {
     only_reads(f) || f == "dequeue"
 }
@@ -72,7 +72,7 @@ impl Call {
         Attempt::Done(self.understand(object, request, answer, &json, is_done))
     }
 
-    /// What an answer says whose status tells of success.
+    /// Interprets a response with a success status.
     fn understand(
         &self,
         object: &str,
@@ -147,7 +147,7 @@ impl Call {
         }
         let is_empty = found.as_str() == Some("") && (self.null.is_empty() || answer.status == NO_CONTENT);
         match &result {
-            // It is no JSON any more, so that nothing can be found in it.
+            // The body is not valid JSON, so no pointer can match.
             None if json.is_string() && !is_empty && signature(request.f).returns_written => {
                 Completion::unreadable(&answer.body)
             }
@@ -163,8 +163,8 @@ impl Call {
         found.is_some_and(|found| !found.is_null())
     }
 
-    /// Where a missing member means that there is nothing, a wrong pointer makes every write look lost. So once something is
-    /// written, that is believed only of a pointer that has found a value.
+    /// If a missing member means "no value", a wrong pointer makes every write look lost. So after a write, that is believed
+    /// only if the pointer has found a value before.
     fn may_look_past_it(&self, answer: &Json) -> bool {
         let is_missing = self
             .value
@@ -176,7 +176,7 @@ impl Call {
         self.is_written.load(Relaxed) && !self.has_found.load(Relaxed)
     }
 
-    /// What stands there. What is not there counts as an empty text, unless it is missing from an item that is there.
+    /// The value at the pointer. A missing member counts as an empty string, unless it is missing from an item that exists.
     fn result<'a>(&self, pointer: Option<&Pointer>, answer: &'a Json) -> Option<Cow<'a, Json>> {
         let found = match pointer {
             Some(pointer) => pointer.find(answer),
@@ -202,7 +202,7 @@ fn no_result(request: Request<'_>, answer: &HttpResponse) -> Completion {
     response::no_result(request, &describe(answer.status, &answer.body))
 }
 
-/// Where the end of the connection is the end of the answer, a server that is killed sends the beginning of one.
+/// If the body ends with the connection, a server that is killed leaves a truncated one.
 fn may_be_cut_off(answer: &HttpResponse) -> bool {
     !answer.is_framed && serde_json::from_slice::<Json>(&answer.body).is_err_and(|error| error.is_eof())
 }

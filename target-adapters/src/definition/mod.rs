@@ -1,10 +1,10 @@
-//! Systems that Partita knows from a file alone (`docs/definitions.md`).
+//! Targets that are described by a TOML definition file (`docs/definitions.md`).
 //!
-//! - [`toml_schema`]: the file as it is written. [`parse`]: what it means ([`spec`]), or what is wrong with it.
-//! - [`template`]: texts with placeholders. [`placeholders`]: those for nodes.
-//! - [`response`]: what answers say. [`http_client`]: clients that speak HTTP. [`program_client`]: clients that are programs.
-//! - [`http_outcome`]: what the answer to a call means for its operation. [`error_heuristics`]: how systems word their troubles.
-//! - [`observer`]: how nodes are. [`administrator`]: what an operator can change. [`subprocess`]: what Partita runs itself. [`request_log`]: what was sent and answered.
+//! - [`toml_schema`]: the file's syntax. [`parse`]: validates it, and builds a [`spec`].
+//! - [`template`]: strings with placeholders. [`placeholders`]: the values for a node.
+//! - [`http_client`], [`program_client`]: the two kinds of client. [`request_log`]: what they sent and received.
+//! - [`response`], [`http_outcome`], [`error_heuristics`]: from a response to an outcome.
+//! - [`observer`]: status and checksums. [`administrator`]: changes. [`subprocess`]: runs the definition's commands.
 
 mod administrator;
 mod error_heuristics;
@@ -48,7 +48,7 @@ use crate::{
     Node, Observer, Options, ProcessEnv, Program, Reads, Start, Target, executable, lock,
 };
 
-/// A system that a file defines. Clones are the same one.
+/// A target that a file defines. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct DefinedTarget {
     definition: &'static Definition,
@@ -59,7 +59,7 @@ pub(crate) struct DefinedTarget {
     behavior: Arc<ReadBehavior>,
 }
 
-/// The target that the file defines. It is read once, so that what it says holds for the whole run.
+/// The target that the file defines. The file is read once, so that edits don't affect a running test.
 ///
 /// # Errors
 /// When it can't be read: why, or what is wrong with it and in which line.
@@ -108,7 +108,7 @@ impl DefinedTarget {
         }
     }
 
-    /// A request to the address, about a node.
+    /// A request to the address `to`, with the placeholders of `node`.
     fn request(
         &self,
         http: &reqwest::Client,
@@ -128,7 +128,7 @@ impl DefinedTarget {
         PathBuf::from(&self.definition.placeholders.folder)
     }
 
-    /// A program that is named by its path lies in the definition's folder.
+    /// Resolves the path of a command's program against the definition's directory.
     fn resolve_program(&self, mut words: Vec<String>) -> Vec<String> {
         if let Some(program) = words.first_mut().filter(|program| program.contains('/')) {
             *program = self.folder().join(&*program).display().to_string();
@@ -185,7 +185,7 @@ impl Target for DefinedTarget {
             .resolve_program(vec![named.unwrap_or_default().to_owned()])
             .remove(0);
         let path = options.binary.clone().unwrap_or_else(|| PathBuf::from(&own));
-        // What sets nodes up may also build their program.
+        // A setup command may be what builds the program.
         let specs = [&self.definition.plain, &self.definition.first];
         let is_built = own.contains('/') && specs.iter().any(|node_spec| node_spec.setup.is_some());
         if options.binary.is_some() || (named.is_some() && !is_built) {
@@ -292,7 +292,7 @@ impl Target for DefinedTarget {
             let Some(found) = found.filter(|_| !self.is_set_up.load(Relaxed)) else {
                 return Ok(());
             };
-            // It is for nodes that answer.
+            // The cluster's setup runs only once all nodes respond.
             let observer = self
                 .observer(cluster, source, timeout)
                 .map_err(|error| error.to_string())?;
@@ -333,7 +333,7 @@ impl Target for DefinedTarget {
                 return Ok(client.into_client(options.timeout));
             }
         };
-        // To clients a node is where it is reached, and not where it listens.
+        // Clients use a node's advertised addresses, not those that it listens on.
         let home = Node {
             client_listen: cluster[node].client,
             peer_listen: cluster[node].peer,
@@ -396,14 +396,14 @@ fn ask_version(words: &[String], folder: &Path) -> Result<String, String> {
         .current_dir(folder)
         .stdin(Stdio::null())
         .output()
-        .map_err(|error| format!("`{name}`, which is to tell the version, can't be run: {error}"))?;
+        .map_err(|error| format!("the version command `{name}` can't be run: {error}"))?;
     let printed = [output.stdout, output.stderr].concat();
     let printed = String::from_utf8_lossy(&printed);
     let line = printed.lines().map(str::trim).find(|line| !line.is_empty());
     match line {
         Some(line) if output.status.success() => Ok(line.to_owned()),
         _ => Err(format!(
-            "`{name}`, which is to tell the version, ended with {}: {}",
+            "the version command `{name}` ended with {}: {}",
             output.status,
             printed.trim()
         )),

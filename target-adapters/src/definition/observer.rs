@@ -1,4 +1,4 @@
-//! How nodes are, as far as a definition says how to ask.
+//! Polls nodes as a definition's `[ready]`, `[status]` and `[checksum]` tables say.
 
 use std::net::IpAddr;
 use std::sync::Mutex;
@@ -18,7 +18,7 @@ pub(super) struct DefinedObserver {
     cluster: Vec<Node>,
     source: Option<IpAddr>,
     timeout: Duration,
-    /// The terms in which nodes said that they lead, when they were last asked.
+    /// For each node, the term in which it claimed to lead when it was last polled.
     leading: Mutex<Vec<Option<u64>>>,
 }
 
@@ -66,7 +66,7 @@ impl DefinedObserver {
                 let log = self.target.data(&self.cluster[node]).with_file_name("node.log");
                 let log = tokio::fs::read(log).await.unwrap_or_default();
                 if !http_client::contains(&log, text.as_bytes()) {
-                    return Err(format!("`{text}` does not stand in its log"));
+                    return Err(format!("`{text}` is not in its log"));
                 }
                 self.listens(node).await
             }
@@ -94,7 +94,7 @@ impl DefinedObserver {
         Ok(self.to_status(node, spec, &answer))
     }
 
-    /// A node's word in our terms.
+    /// Converts a node's response to a [`Status`].
     fn to_status(&self, node: usize, spec: &StatusSpec, answer: &Json) -> Status {
         let number = |pointer: &Option<Pointer>| {
             let found = pointer.as_ref().and_then(|pointer| pointer.find(answer));
@@ -109,7 +109,7 @@ impl DefinedObserver {
         };
         let mut leading = lock(&self.leading);
         leading[node] = leads.then_some(term);
-        // Where nodes don't say whom they follow, it is the one that says it leads, in the highest term.
+        // If nodes don't name their leader, it is the node that claims to lead in the highest term.
         let known = || {
             (0..leading.len())
                 .filter(|&node| leading[node].is_some())
@@ -141,7 +141,7 @@ impl DefinedObserver {
         nodes.map(|node| self.cluster[node].name.clone()).collect()
     }
 
-    /// The node that this means: by its name, its number, or one of its addresses.
+    /// Identifies a node by its name, its number, or one of its addresses.
     fn named(&self, text: &str) -> Option<usize> {
         let numbered = || (0..self.cluster.len()).find(|node| text.trim() == (node + 1).to_string());
         placeholders::named(&self.cluster, text).or_else(numbered)

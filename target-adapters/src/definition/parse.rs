@@ -1,4 +1,4 @@
-//! From the text of a definition to what it means, or to what is wrong with it, and where.
+//! Parses and validates a definition file. Errors name the line.
 
 mod attached;
 mod clients;
@@ -24,7 +24,7 @@ use super::template::Template;
 use super::toml_schema::{self, Command, Text};
 use crate::Capability;
 
-/// Between two peers.
+/// The default separator between peers.
 const SEPARATOR: &str = ",";
 
 /// Reads the definition in this text, which was found at this path.
@@ -56,7 +56,7 @@ impl Source<'_> {
         format!("{}:{line}: {what}", self.path.display())
     }
 
-    /// Has something that stands in the file read.
+    /// Parses a value of the file, and adds its line to any error.
     fn parse<T, R>(
         &self,
         what: &Spanned<T>,
@@ -84,7 +84,7 @@ impl Source<'_> {
         };
         let advice = "Write it as name = \"...\" above all tables";
         crate::check_name(&name).map_err(|wrong| self.wrong(at, &format!("{wrong}. {advice}")))?;
-        // Where the file is, or where the file was that this one is a copy of.
+        // The file's directory; for a copy, that of the original.
         let home = self.path.parent().unwrap_or(Path::new("."));
         let own = tables.folder.as_ref().map(|folder| folder.get_ref().as_path());
         let folder = own.map_or_else(|| home.to_owned(), |own| home.join(own));
@@ -110,7 +110,7 @@ impl Source<'_> {
             Some(peer) => self.template(peer, &of_peer)?,
             None => Template::parse("{peer_address}", &of_peer)?,
         };
-        // Such nodes talk over the port for clients. Only where each has an address of its own is it known who does.
+        // Such nodes talk to each other over the client port. Telling that traffic apart needs an address per node.
         let is_shared = peer.has("address") || peer.has("port");
         let placeholders = Placeholders {
             peer,
@@ -192,7 +192,7 @@ impl Source<'_> {
         })
     }
 
-    /// The same definition as it can be read anywhere else.
+    /// The text of the definition, changed so that it means the same in any directory.
     fn copy(&self, name: Option<&String>, folder: Option<&Spanned<PathBuf>>, at: &Path) -> String {
         let at = toml::Value::from(at.display().to_string());
         let name = name
@@ -207,7 +207,7 @@ impl Source<'_> {
         }
     }
 
-    /// How some nodes are started, where that differs from how most are.
+    /// Applies `[first]` or `[joining]` to the settings of `[node]`.
     fn overridden(
         &self,
         plain: &NodeSpec,
@@ -263,7 +263,7 @@ impl Source<'_> {
             if !is_inside || name.get_ref().is_empty() {
                 return Err(self.wrong(
                     name.span(),
-                    "a file stands in the node's own folder, {data}: give its name alone",
+                    "files are written to the node's own folder, {data}: give a path within it",
                 ));
             }
             Ok((name.get_ref().clone(), self.template(text, words)?))
@@ -271,7 +271,7 @@ impl Source<'_> {
         texts.iter().map(read).collect()
     }
 
-    /// What goes with every request. Bodies are JSON unless it says otherwise.
+    /// The headers of every request. The content type is JSON by default.
     fn headers(&self, texts: &BTreeMap<Spanned<String>, Spanned<String>>) -> Result<HeaderMap, String> {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -343,7 +343,7 @@ impl Source<'_> {
         if status.leads.is_none() && status.leader.is_none() && status.position.is_none() {
             return Err(self.wrong(
                 table.span(),
-                "say where the answer tells who leads: leads = \"/role = leader\", or leader = \"/leader\"",
+                "say where the response names the leader: leads = \"/role = leader\", or leader = \"/leader\"",
             ));
         }
         if status.one_leader_a_term && status.term.is_none() {
@@ -426,7 +426,7 @@ fn signal(name: &str) -> Result<i32, String> {
     })
 }
 
-/// The second where it says something.
+/// The first map, overridden by the second.
 fn merged<T: Clone>(plain: &BTreeMap<String, T>, own: BTreeMap<String, T>) -> BTreeMap<String, T> {
     let mut merged = plain.clone();
     merged.extend(own);
@@ -556,13 +556,13 @@ write = { put = "/{key}", body = "{value}" }
                 "get = \"/{key}\"",
                 "get = \"/{key}\", value = \"value\"",
                 6,
-                "is no JSON pointer",
+                "is not a JSON pointer",
             ),
             (
                 "get = \"/{key}\"",
                 "get = \"/{key}\", null = 4040",
                 6,
-                "4040 is no HTTP status",
+                "4040 is not an HTTP status",
             ),
             ("get = \"/{key}\"", "", 6, "say one method and its path"),
             (", body = \"{value}\"", "", 7, "does not send its value"),
@@ -570,7 +570,7 @@ write = { put = "/{key}", body = "{value}" }
                 "\"{value}\"",
                 "'{\"v\": \"{key}\", \"w\": {value}}'",
                 7,
-                "the body is no JSON",
+                "the body is not valid JSON",
             ),
         ] {
             let text = SMALLEST.replacen(right, wrong, 1);

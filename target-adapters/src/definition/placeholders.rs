@@ -1,4 +1,4 @@
-//! What a definition can say of a node: its name, its addresses, its folder, its peers.
+//! The values of a node's placeholders: its name, addresses, directory and peers.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ pub(super) const OF_PEER: &[&str] = &[
     "peer_port",
     "peer_address",
 ];
-/// Those for the node itself: the same, and these.
+/// The further placeholders for the node itself.
 pub(super) const OF_NODE: &[&str] = &[
     "advertised_address",
     "advertised_peer_address",
@@ -30,19 +30,19 @@ pub(super) const OF_NODE: &[&str] = &[
 /// Ports beyond the two that every node has are numbered from here.
 const FIRST_PORT: u16 = 9_000;
 
-/// How nodes are written.
+/// A definition's settings for filling in placeholders.
 #[derive(Clone, Debug)]
 pub(super) struct Placeholders {
-    /// One of the peers, and what stands between two.
+    /// The template for one peer, and the separator between two.
     pub(super) peer: Template,
     pub(super) separator: String,
     /// The names of further ports.
     pub(super) ports: Vec<String>,
-    /// Where the definition is at home.
+    /// The definition's directory.
     pub(super) folder: String,
 }
 
-/// A node, as it is written for itself.
+/// The node for which placeholders are filled in.
 #[derive(Clone, Copy)]
 pub(super) struct NodeContext<'a> {
     pub(super) cluster: &'a [Node],
@@ -83,7 +83,7 @@ impl Placeholders {
         })
     }
 
-    /// All nodes but one, as others reach them.
+    /// All nodes except `but`, with their advertised addresses.
     fn list(&self, cluster: &[Node], but: Option<&Node>) -> String {
         let listed = cluster
             .iter()
@@ -96,7 +96,7 @@ impl Placeholders {
         listed.collect::<Vec<_>>().join(&self.separator)
     }
 
-    /// What can be said of any node. The addresses are those for clients and for peers.
+    /// The value of one of the placeholders in [`OF_PEER`], or of a further port.
     fn word(&self, cluster: &[Node], node: &Node, [client, peer]: [SocketAddr; 2], name: &str) -> String {
         let number = || cluster.iter().position(|other| other.name == node.name);
         match name {
@@ -123,7 +123,7 @@ fn formed(text: String, form: Encoding) -> Cow<'static, str> {
     }
 }
 
-/// The node that a text means: by its name, by one of its addresses, or by its host if no other is there.
+/// Identifies a node by its name, by one of its addresses, or by its host if no other node is there.
 pub(super) fn named(cluster: &[Node], text: &str) -> Option<usize> {
     let text = text.trim();
     let is_at = |address: &std::net::SocketAddr| {

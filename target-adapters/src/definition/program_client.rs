@@ -1,11 +1,10 @@
-//! Clients that are programs: one operation a line in, one answer a line out, both as JSON.
+//! Clients that are external programs: one JSON request per line on stdin, one JSON response per line on stdout.
 //!
-//! A program is trusted with what its answers mean, and with nothing else. One that does not answer in time, answers
-//! what it was not asked, or writes without end is killed; its operation may then have happened, and a new program takes
-//! its place.
+//! A program is trusted only with the meaning of its responses. One that times out, answers the wrong request, or writes
+//! without end is killed. Its operation may then have happened, and a new process replaces it.
 //!
-//! A program need not say that it is up. Every operation begins with `{`, so that byte is sent ahead: once the program has
-//! taken it from the pipe, it is waiting for the rest.
+//! A program need not announce that it is ready. Every request begins with `{`, so that byte is sent ahead: once the program
+//! has read it, it is waiting for the rest.
 
 use std::fs::File;
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -33,11 +32,11 @@ use crate::client_skeleton::OpError;
 use crate::{BoxFuture, Client, Completion, Node, Request};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
-/// Longer answers than this are none.
+/// A longer response is an error.
 const LINE_BYTES_MAX: u64 = 1 << 20;
-/// How much of what a node's clients complain of is kept, in bytes.
+/// How much of the stderr of a node's clients is kept, in bytes.
 const STDERR_BYTES_MAX: u64 = 10 << 20;
-/// How long to wait after a program broke, so that one that always does leaves time for others.
+/// How long to wait after a program failed, so that one that always fails does not spin.
 const RESTART_PAUSE: Duration = Duration::from_millis(100);
 
 /// How to start a client's program.
@@ -50,14 +49,14 @@ pub(super) struct Launch {
     pub(super) behavior: Arc<ReadBehavior>,
 }
 
-/// What the programs of a definition have shown of themselves.
+/// What has been observed about a definition's client programs.
 #[derive(Debug, Default)]
 pub(super) struct ReadBehavior {
     /// One has answered an operation whose first byte was sent ahead.
     waits_for_the_rest: AtomicBool,
-    /// One has not. It may take whatever one `read` gives it for a whole line.
+    /// One has not. It may treat the result of a single `read` as a whole line.
     stumbled: AtomicBool,
-    /// One has told the value that a refused compare-and-set saw.
+    /// One has reported the value that a refused compare-and-set observed.
     has_observed: AtomicBool,
 }
 
@@ -80,11 +79,11 @@ struct Running {
     child: Child,
     stdin: ChildStdin,
     stdout: BufReader<ChildStdout>,
-    /// Until when it may take to begin to read; none once it has been sent an operation.
+    /// The deadline for its first read; `None` once it has been sent an operation.
     starts_until: Option<Instant>,
     /// Was the first byte of the next operation sent ahead?
     is_ahead: bool,
-    /// The number of the next operation. It starts anywhere, so that nothing can be answered before it is asked.
+    /// The id of the last request. It starts at random, so that a program can't answer ahead.
     id: u64,
 }
 
@@ -142,13 +141,13 @@ impl ProgramClient {
             && self.start.behavior.bears_a_byte_ahead()
         {
             running.is_ahead = running.is_ahead || running.write(b"{", RESTART_PAUSE).await.is_ok();
-            // What keeps it from reading is found again, and told, with the operation.
+            // Any error shows up again, and is reported, with the operation.
             let _ = running.wait_until_read(deadline).await;
         }
     }
 
     async fn perform_op(&mut self, request: Request<'_>) -> Completion {
-        // It has not been told of any operation, so another program can take this one.
+        // It has not received any operation, so a new process can take this one.
         if self.running.take_if(Running::has_stumbled).is_some() {
             self.start.behavior.stumbled.store(true, Relaxed);
         }
@@ -188,7 +187,7 @@ impl ProgramClient {
             _ => {}
         }
         let completion = match judged {
-            // Whoever says `info` may yet be told what became of it, and take that for the next answer.
+            // A program that says `info` may still get the late response, and take it for the next one. So it is replaced.
             Ok(completion) if completion.outcome == Outcome::Info => return completion,
             Ok(completion) => completion,
             Err(error) => {
@@ -205,7 +204,7 @@ impl ProgramClient {
     fn interpret(&self, id: u64, request: Request<'_>, line: &[u8]) -> Result<Completion, OpError> {
         let shown = || response::shown(line);
         let answered: ProgramResponse = serde_json::from_slice(line).map_err(|error| {
-            // A program that puts what it has read into the line as it is breaks the line with a damaged value.
+            // A program that copies a corrupt value into its response verbatim breaks the JSON.
             let has_read = object::signature(request.f).returns_written
                 && contains(line, id.to_string().as_bytes())
                 && contains(line, b"\"ok\"");
@@ -287,7 +286,7 @@ impl Running {
         written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
 
-    /// Has it taken the byte that was sent ahead, and then ended or said something?
+    /// Whether it read the byte that was sent ahead, and then exited or wrote something.
     fn has_stumbled(&mut self) -> bool {
         self.is_ahead
             && !waits(&self.stdin)
@@ -296,7 +295,7 @@ impl Running {
 
     /// Waits until it has read what it was sent.
     async fn wait_until_read(&mut self, deadline: Instant) -> Result<(), OpError> {
-        // Whatever it says before it has read is to be looked at, too.
+        // Output before it has read the request must be examined too.
         while waits(&self.stdin) && !waits(self.stdout.get_ref()) {
             if let Ok(Some(status)) = self.child.try_wait() {
                 return Err(OpError::Definite(format!(
@@ -312,7 +311,7 @@ impl Running {
         Ok(())
     }
 
-    /// What to say of a program that neither reads nor writes any more.
+    /// The error for a program that no longer reads or writes.
     async fn ended(&mut self, error: &io::Error) -> OpError {
         OpError::Indefinite(match timeout(RESTART_PAUSE, self.child.wait()).await {
             Ok(Ok(status)) => format!("the client ended by itself ({status})"),
@@ -351,13 +350,13 @@ impl Launch {
             stdout: BufReader::new(stdout),
             starts_until: Some(Instant::now() + self.limit),
             is_ahead: false,
-            // Exact in every language, as it keeps to 52 bits.
+            // 52 bits are exact in every language.
             id: RandomState::new().build_hasher().finish() >> 12,
         })
     }
 }
 
-/// Keeps what a program complains of, up to a limit, and reads on beyond it, so that no program waits for us.
+/// Logs a program's stderr up to a limit, and keeps draining it so that the program never blocks.
 async fn copy_stderr(stderr: ChildStderr, log: Option<PathBuf>) {
     let open = |path: &Path| File::options().create(true).append(true).open(path).ok();
     let log = log.as_deref().and_then(open);
@@ -371,7 +370,7 @@ async fn copy_stderr(stderr: ChildStderr, log: Option<PathBuf>) {
         if let Some(mut log) = log.as_ref()
             && log.metadata().is_ok_and(|log| log.len() < STDERR_BYTES_MAX)
         {
-            // What can't be kept is lost: it is no reason to end a run.
+            // A failed write to the log is no reason to end a run.
             let _ = log.write_all(&line);
         }
         line.clear();

@@ -1,13 +1,13 @@
-//! What clients sent and were answered, for whoever wants to see it.
+//! Records the requests and responses of a definition's clients, for `partita check-target`.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// Keeps nothing until it is told to.
+/// It records nothing before the first call of `take`.
 #[derive(Debug, Default)]
 pub(super) struct RequestLog {
     is_on: AtomicBool,
-    /// Each as it was sent, and as it was answered.
+    /// Pairs of a request and its response.
     kept: Mutex<Vec<(String, String)>>,
 }
 
@@ -18,7 +18,7 @@ impl RequestLog {
         }
     }
 
-    /// Gives those that were kept since it was last asked, and keeps those to come.
+    /// Returns the pairs recorded since the last call, and turns recording on.
     pub(super) fn take(&self) -> Vec<(String, String)> {
         self.is_on.store(true, Relaxed);
         std::mem::take(&mut *crate::lock(&self.kept))

@@ -1,4 +1,4 @@
-//! What answers say: where in them something stands, and what it means for an operation.
+//! Extracts values from responses, and turns them into completions.
 
 use std::borrow::Cow;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -14,7 +14,7 @@ use super::error_heuristics;
 use crate::micro_ops::{self, with_reads};
 use crate::{Completion, Request};
 
-/// Where in an answer something stands: a JSON pointer (RFC 6901), as in `/kvs/0/value`, or with `:base64` behind it.
+/// A JSON pointer (RFC 6901) such as `/kvs/0/value`, optionally followed by `:base64`.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Pointer {
     path: String,
@@ -23,7 +23,7 @@ pub(super) struct Pointer {
 
 impl Pointer {
     /// # Errors
-    /// When it is none.
+    /// If the text is not a pointer.
     pub(super) fn parse(text: &str) -> Result<Pointer, String> {
         let (path, is_base64) = match text.strip_suffix(":base64") {
             Some(path) => (path, true),
@@ -31,7 +31,7 @@ impl Pointer {
         };
         if !path.is_empty() && !path.starts_with('/') {
             return Err(format!(
-                "`{text}` is no JSON pointer: it begins with `/`, as in \"/value\" or \"/items/0/value\""
+                "`{text}` is not a JSON pointer: it begins with `/`, as in \"/value\" or \"/items/0/value\""
             ));
         }
         Ok(Pointer {
@@ -40,7 +40,7 @@ impl Pointer {
         })
     }
 
-    /// What stands there; nothing if there is nothing. What can't be decoded stands in an object, which is no value of ours.
+    /// The value at the pointer. Invalid base64 is wrapped in an object, which no client could have written.
     pub(super) fn find<'a>(&self, answer: &'a Json) -> Option<Cow<'a, Json>> {
         let found = answer.pointer(&self.path)?;
         if !self.is_base64 {
@@ -64,7 +64,7 @@ impl Pointer {
     }
 }
 
-/// Something that holds of an answer: `/done` (which must be true), `/role = leader`, `/leader = /id`.
+/// A condition on a response: `/done` (which must be true), `/role = leader`, `/leader = /id`.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Condition {
     left: Pointer,
@@ -79,7 +79,7 @@ enum Right {
 
 impl Condition {
     /// # Errors
-    /// When it is none.
+    /// If the text is not a condition.
     pub(super) fn parse(text: &str) -> Result<Condition, String> {
         let (left, right) = match text.split_once('=') {
             None => (text, None),
@@ -128,12 +128,12 @@ impl Condition {
     }
 }
 
-/// An answer as JSON; what is none is a string.
+/// A response as JSON. Invalid JSON becomes a string.
 pub(super) fn json(bytes: &[u8]) -> Json {
     serde_json::from_slice(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).trim().into())
 }
 
-/// What a node tells of itself. Lines such as `Role: leader` are an object, as many programs tell their status so.
+/// A status response. Lines such as `Role: leader`, which many programs print, become an object.
 pub(super) fn status(bytes: &[u8]) -> Json {
     let told = json(bytes);
     let members = told.as_str().into_iter().flat_map(str::lines).filter_map(|line| {
@@ -157,7 +157,7 @@ pub(super) fn number(value: &Json) -> Option<u64> {
     value.as_u64().or_else(|| text(value).trim().parse().ok())
 }
 
-/// Can it be what `add` or `remove` tell: whether the item was new, the count after it, or nothing?
+/// Whether it can be the result of `add` or `remove`: whether the item was new, the count after it, or null.
 pub(super) fn is_count(result: &Json) -> bool {
     matches!(value(result), Value::Int(_) | Value::Bool(_) | Value::Null)
 }
@@ -176,12 +176,12 @@ pub(super) fn no_result(request: Request<'_>, answer: &str) -> Completion {
     Completion::unknown(request, format!("{}: {answer}", Completion::NO_RESULT))
 }
 
-/// What the answer to an operation that was carried out says. `result` is what it gave, if anything, and `raw` all of it.
+/// The completion of an operation that happened. `result` is its result, if any, and `raw` the whole response.
 pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, raw: &[u8]) -> Completion {
     let argument = request.value.clone();
     let result = result.map(value);
     if !object::signature(request.f).has_result {
-        // What it says beyond the argument: whether that was new, or the count after it.
+        // `add` and `remove` may also report whether the item was new, or the count after it.
         return Completion::ok(match (request.f, result) {
             ("add" | "remove", Some(Value::Int(result))) => Value::pair(argument, result.into()),
             ("add" | "remove", Some(Value::Bool(result))) => Value::pair(argument, i64::from(result).into()),
@@ -241,8 +241,8 @@ fn undecodable<'a>(contents: Contents, f: &str, result: &'a Value) -> Option<&'a
     }
 }
 
-/// A compare-and-set was not done, because of what it saw. That counts as a read, if it can be one. Until a refusal
-/// `has_observed` a value, one that can't be read may be the definition's mistake.
+/// The completion of a compare-and-set that was refused. The observed value counts as a read if it is valid. Until some refusal
+/// `has_observed` a valid value, an invalid one may be a mistake in the definition.
 pub(super) fn refused(
     request: Request<'_>,
     observed: Option<&Json>,
@@ -274,7 +274,7 @@ pub(super) fn refused(
     }
 }
 
-/// A value as Partita wrote it. Many systems keep text only, and give a number back in quotes.
+/// Converts JSON to the value that Partita wrote. Many systems store only text, and return numbers in quotes.
 pub(super) fn value(json: &Json) -> Value {
     match json {
         Json::String(text) => text

@@ -1,4 +1,4 @@
-//! What a definition means, once it is read.
+//! A definition after parsing and validation.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ use crate::{Capability, CommandFault, RunDefaults};
 pub(super) type Functions = Vec<(&'static str, &'static [&'static str])>;
 
 pub(super) struct Definition {
-    /// Its text, as it can be read anywhere else.
+    /// Its text, changed so that it means the same in any directory.
     pub(super) copy: String,
     pub(super) name: &'static str,
     pub(super) summary: &'static str,
@@ -30,9 +30,9 @@ pub(super) struct Definition {
     pub(super) plain: NodeSpec,
     /// How the first node is started.
     pub(super) first: NodeSpec,
-    /// How one is started that is to become a member.
+    /// How a node is started that is going to join.
     pub(super) joining: Option<NodeSpec>,
-    /// What is run once, when the nodes have been started.
+    /// The cluster's setup command, run once after the nodes have started.
     pub(super) found: Option<Vec<Template>>,
     /// How long the cluster may take to start, and to recover.
     pub(super) limits: [Option<Duration>; 2],
@@ -49,7 +49,7 @@ pub(super) struct Definition {
     pub(super) functions: Functions,
     pub(super) reads_locally: bool,
     pub(super) needs_own_addresses: bool,
-    /// When a node counts as one that answers; if nothing is said, when it tells its status.
+    /// When a node counts as ready; by default, when it reports its status.
     pub(super) ready: Option<Ready>,
     pub(super) status: Option<StatusSpec>,
     pub(super) sum: Option<ChecksumSpec>,
@@ -61,7 +61,7 @@ pub(super) struct Definition {
 pub(super) struct NodeSpec {
     pub(super) command: Vec<Template>,
     pub(super) environment: BTreeMap<String, Template>,
-    /// What is written into its folder first.
+    /// Files to write into its directory before the first start.
     pub(super) files: BTreeMap<String, Template>,
     /// What is run before its first start.
     pub(super) setup: Option<Vec<Template>>,
@@ -73,13 +73,13 @@ pub(super) enum Clients {
     Http(BTreeMap<&'static str, Calls>),
 }
 
-/// What shows that a node answers.
+/// How to tell that a node is ready.
 pub(super) enum Ready {
-    /// Somebody listens at its port for clients.
+    /// Its client port is open.
     Port,
-    /// This stands in its log, and somebody listens.
+    /// Its log contains this text, and its client port is open.
     Log(String),
-    /// It has an answer to this.
+    /// It answers this query.
     Answer(Query),
 }
 
@@ -89,37 +89,37 @@ pub(super) enum Query {
     Command(Vec<Template>),
 }
 
-/// What a node says of itself.
+/// How to get a node's status.
 pub(super) struct StatusSpec {
     pub(super) query: Query,
     pub(super) leads: Option<Condition>,
     pub(super) leader: Option<Pointer>,
     pub(super) term: Option<Pointer>,
     pub(super) position: Option<Pointer>,
-    /// Is it wrong for two nodes to say that they lead in one term?
+    /// Whether two leaders in one term are a violation.
     pub(super) one_leader_a_term: bool,
     pub(super) members: Option<Pointer>,
     /// The last position in its newest snapshot.
     pub(super) snapshot: Option<Pointer>,
 }
 
-/// What an operator can do.
+/// The administrative calls.
 pub(super) struct Changes {
     pub(super) add: Option<ChangeSpec>,
     pub(super) remove: Option<ChangeSpec>,
     pub(super) transfer: Option<ChangeSpec>,
     pub(super) snapshot: Option<ChangeSpec>,
     pub(super) ends_when_removed: bool,
-    /// What all that amounts to.
+    /// The capabilities that these calls give.
     pub(super) capabilities: &'static [Capability],
 }
 
-/// How a change is asked for, and what answers mean other than that it is done.
+/// How a change is requested, and the responses other than success.
 pub(super) struct ChangeSpec {
     pub(super) query: Query,
-    /// It had no effect; another node may do it.
+    /// It had no effect, so another node can be tried.
     pub(super) fail: Vec<ResponseMatcher>,
-    /// It was so before.
+    /// The change was already made.
     pub(super) done: Vec<ResponseMatcher>,
 }
 
@@ -130,10 +130,10 @@ impl StatusSpec {
     }
 }
 
-/// All that a node holds, summed up.
+/// How to get a checksum of a node's state.
 pub(super) struct ChecksumSpec {
     pub(super) query: Query,
     pub(super) position: Pointer,
-    /// The whole answer otherwise.
+    /// By default, the whole response.
     pub(super) sum: Option<Pointer>,
 }

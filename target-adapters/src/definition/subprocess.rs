@@ -1,4 +1,4 @@
-//! Commands of a definition that Partita runs itself: clients, questions, changes.
+//! Runs the commands of a definition: client programs, status queries and changes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
 
-/// Some commands need seconds only to start.
+/// Some commands take seconds just to start.
 const MIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A command, ready to be run.
@@ -28,7 +28,7 @@ pub(super) struct CommandSpec {
 }
 
 impl CommandSpec {
-    /// In a process group of its own, so that it ends with all that it has started.
+    /// It runs in its own process group, so that its children can be killed with it.
     pub(super) fn command(&self) -> Command {
         let mut command = Command::from(crate::helper_process::process(&self.words));
         command
@@ -40,7 +40,7 @@ impl CommandSpec {
         command
     }
 
-    /// Runs it to its end; gives what it printed.
+    /// Runs it to completion, and returns its stdout.
     ///
     /// # Errors
     /// When it can't be run, takes too long, or does not end with 0.
@@ -73,7 +73,7 @@ const OUTPUT_BYTES_MAX: u64 = 16 << 20;
 async fn all(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
     let mut bytes = Vec::new();
     if let Some(pipe) = pipe {
-        // What it printed before that failed is there.
+        // After an error, what was read so far is kept.
         let _ = pipe.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes).await;
     }
     bytes
@@ -91,7 +91,7 @@ type Job = (Command, Handle, mpsc::SyncSender<io::Result<Child>>);
 
 /// Starts a program that ends with the controller, even if that is killed.
 ///
-/// The kernel sees to that when the thread ends that started the program. So it is one that ends with the process.
+/// The kernel kills it when the thread that started it ends. So it is started by a thread that lives as long as the process.
 pub(super) fn spawn(mut command: Command) -> io::Result<Child> {
     static STARTER: OnceLock<mpsc::Sender<Job>> = OnceLock::new();
     let starter = STARTER.get_or_init(|| {
@@ -102,7 +102,7 @@ pub(super) fn spawn(mut command: Command) -> io::Result<Child> {
                 let _ = done.send(command.spawn());
             }
         };
-        // Without it the channel is closed, which whoever asks is told.
+        // If the thread can't start, the channel closes, and the caller gets an error.
         let _ = std::thread::Builder::new().name("starter".into()).spawn(work);
         jobs
     });

@@ -1,4 +1,4 @@
-//! Texts with placeholders, as in `--port {port}`.
+//! Strings with placeholders, as in `--port {port}`.
 //!
 //! A placeholder is one word in braces, perhaps with a form: `{value:base64}`. All other braces stand for themselves, as
 //! in `{"a": 1}`; `{{port}}` gives `{port}`.
@@ -28,7 +28,7 @@ impl Template {
     /// Reads a template whose placeholders are among `names`.
     ///
     /// # Errors
-    /// When it has another placeholder: which, and what there is.
+    /// If it has an unknown placeholder. The message lists the known ones.
     pub(super) fn parse(text: &str, names: &[&str]) -> Result<Template, String> {
         let mut parts = Vec::new();
         let mut plain = String::new();
@@ -118,7 +118,7 @@ fn hole(text: &str) -> Option<&str> {
     (is_ended && begins && word.chars().all(plain)).then_some(word)
 }
 
-/// The words of a command: separated by blanks, but for those in quotes.
+/// Splits a command into words at whitespace, except within quotes.
 ///
 /// # Errors
 /// When a quote is not closed.

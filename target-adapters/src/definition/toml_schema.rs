@@ -1,4 +1,4 @@
-//! The tables of a definition, as they are written. What they mean is in `docs/definitions.md`.
+//! The serde types of a definition file. Their meaning is in `docs/definitions.md`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,12 +12,12 @@ use toml::Spanned;
 use super::http_client::ResponseMatcher;
 use super::template;
 
-/// A text with placeholders, and where it stands.
+/// A string with placeholders, and its position in the file.
 pub(super) type Text = Spanned<String>;
-/// A command with placeholders, and where it stands.
+/// A command with placeholders, and its position in the file.
 pub(super) type Command = Spanned<Words>;
 
-/// The version of the format, for files that say it. There is only the first.
+/// The optional version of the format, which must be 1.
 #[derive(Default, Deserialize)]
 #[serde(try_from = "u32")]
 pub(super) struct Format;
@@ -109,7 +109,7 @@ pub(super) struct Fault {
     pub(super) probe: Command,
 }
 
-/// What differs at some nodes.
+/// `[first]` or `[joining]`: overrides of `[node]`.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct NodeOverride {
@@ -190,7 +190,7 @@ pub(super) struct Checksum {
     pub(super) sum: Option<Spanned<String>>,
 }
 
-/// What an operator can do.
+/// The administrative calls.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Changes {
@@ -301,7 +301,7 @@ impl<'de> Visitor<'de> for MatchersVisitor {
     fn visit_i64<E: Error>(self, status: i64) -> Result<Matchers, E> {
         match u16::try_from(status) {
             Ok(status @ 100..=599) => Ok(Matchers(vec![ResponseMatcher::Status(status)])),
-            _ => Err(E::custom(format!("{status} is no HTTP status"))),
+            _ => Err(E::custom(format!("{status} is not an HTTP status"))),
         }
     }
 

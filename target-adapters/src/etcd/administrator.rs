@@ -1,4 +1,4 @@
-//! What an operator does with etcd: `member add` and `member remove`, `move-leader`, `compaction` and `defrag`.
+//! etcd's administrative calls: `member add`, `member remove`, `move-leader`, `compaction` and `defrag`.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,8 +14,7 @@ use crate::error_table::{KnownError, definite};
 use crate::http;
 use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node, Program};
 
-/// What etcd says when it refuses a change before it has any effect, why, and where that was read. After anything else
-/// it may yet happen.
+/// The errors with which etcd refuses a change before it has any effect. After any other, it may still happen.
 const REFUSALS: &[KnownError<&str>] = &[
     definite(
         "etcdserver: unhealthy cluster",
@@ -59,7 +58,7 @@ const REFUSALS: &[KnownError<&str>] = &[
     ),
 ];
 
-/// A refusal of what is so already.
+/// Errors that mean that the change was already made.
 const NO_MEMBER: &str = "etcdserver: member not found";
 const MEMBER_ALREADY: &str = "etcdserver: Peer URLs already exists";
 
@@ -75,7 +74,7 @@ pub(super) struct EtcdAdministrator {
     timeout: Duration,
 }
 
-/// How a change ended that was not seen to be done.
+/// `Rejected` or `Unknown`.
 type ChangeError = Changed;
 
 impl EtcdAdministrator {
@@ -103,7 +102,7 @@ impl EtcdAdministrator {
         let Some(member) = member_at(&members, &peer_url(&self.cluster[node])) else {
             return Ok(());
         };
-        // By its number, which nobody has again: what comes late removes no other one.
+        // Remove by id, which is never reused, so that a late request can't remove another member.
         let body = json!({ "ID": member.id });
         let answer = self.request(leader, "/v3/cluster/member/remove", &body, deadline);
         unless_already(NO_MEMBER, answer.await)
@@ -114,7 +113,7 @@ impl EtcdAdministrator {
         let (leader, _) = leader(&replies).ok_or_else(no_leader)?;
         let target = match to {
             Some(to) => replies.iter().find(|(node, _)| *node == to),
-            // etcd leaves it to who asks; the one that has the most of the log is the soonest ready.
+            // etcd needs a target. The node with the longest log is ready soonest.
             None => successor(&replies, leader),
         };
         let silent = || Changed::Rejected("the node that should take over does not answer".into());
@@ -125,8 +124,8 @@ impl EtcdAdministrator {
             .await
     }
 
-    /// Drops the history of all that this node has, which each node does when it applies that, and has this one write
-    /// its database anew. The log itself etcd cuts when it sees fit.
+    /// Compacts history up to this node's revision, on all nodes, and defragments this node's database. etcd truncates its log
+    /// on its own.
     async fn compact(&self, node: usize, deadline: Instant) -> Result<(), ChangeError> {
         let at = self.cluster[node].control;
         let asked = async {
@@ -142,27 +141,27 @@ impl EtcdAdministrator {
             )));
         }
         let body = json!({ "revision": revision.to_string(), "physical": true });
-        // Another node may just have been told the same, and have had more.
+        // Another node may just have compacted to a later revision.
         let answer = self.request(at, "/v3/kv/compaction", &body, deadline).await;
         unless_already(COMPACTED, answer)?;
         let answer = self
             .request(at, "/v3/maintenance/defragment", &json!({}), deadline)
             .await;
-        // History is gone by now, whatever became of the file.
+        // The compaction has happened, whatever became of the defragmentation.
         answer.map_err(|not_done| match not_done {
             Changed::Rejected(why) | Changed::Unknown(why) => Changed::Unknown(why),
             Changed::Done => Changed::Done,
         })
     }
 
-    /// The leader, and who the members are: with all changes that anybody was told of before this was asked.
+    /// The leader, and the members with all changes that were acknowledged before this call.
     async fn members(&self, deadline: Instant) -> Result<(SocketAddr, Vec<Member>), ChangeError> {
         let replies = self.statuses(deadline).await;
         let (leader, _) = leader(&replies).ok_or_else(no_leader)?;
         let at = self.cluster[leader].control;
         let asked = async {
-            // A linearizable read: when it is answered, the node has applied all that was committed before. Of the
-            // list of members etcd 3.4 gives what the node has, which may have been deposed without knowing it.
+            // After a linearizable read the node has applied all earlier commits. etcd 3.4 lists members from the node's local
+            // state, and the node may have been deposed without knowing it.
             let RangeResponse { .. } =
                 http::query(&self.http, at, "/v3/kv/range", json!({ "key": "AA==" })).await?;
             observer::members(&self.http, at).await
@@ -170,7 +169,7 @@ impl EtcdAdministrator {
         Ok((at, read_only_step(deadline, asked).await?.members))
     }
 
-    /// What those nodes say that answer soon.
+    /// The statuses of the nodes that answer promptly.
     async fn statuses(&self, deadline: Instant) -> Vec<(usize, StatusBody)> {
         let mut asked = JoinSet::new();
         for (node, Node { control, .. }) in self.cluster.iter().enumerate() {
@@ -206,13 +205,13 @@ impl EtcdAdministrator {
     }
 }
 
-/// The answer to a read, of which only matters that it came, and from which revision.
+/// The response to a read, of which only the revision matters.
 #[derive(serde::Deserialize)]
 struct RangeResponse {
     header: Header,
 }
 
-/// Asks for something that changes nothing: without an answer it is certain that nothing happened.
+/// Awaits a request that changes nothing, so any error means that the change was rejected.
 async fn read_only_step<T>(
     deadline: Instant,
     asked: impl Future<Output = Result<T, String>>,
@@ -223,14 +222,14 @@ async fn read_only_step<T>(
         .map_err(Changed::Rejected)
 }
 
-/// Of those who say that they lead, the one of the highest term.
+/// The node that claims to lead in the highest term.
 fn leader(replies: &[(usize, StatusBody)]) -> Option<(usize, &StatusBody)> {
     let leading = replies.iter().filter(|(_, status)| status.leads());
     let latest = leading.max_by_key(|(_, status)| number(&status.raft_term));
     latest.map(|(node, status)| (*node, status))
 }
 
-/// Of the others, the one that has the most of the log.
+/// The other node with the longest log.
 fn successor(replies: &[(usize, StatusBody)], leader: usize) -> Option<&(usize, StatusBody)> {
     let others = replies.iter().filter(|(node, _)| *node != leader);
     others.max_by_key(|(_, status)| number(&status.raft_index))
@@ -244,7 +243,7 @@ fn refused(status: u16, bytes: &[u8]) -> ChangeError {
     errors::classify(REFUSALS, status, &GatewayResponse::parse(bytes)).into()
 }
 
-/// Being refused because it is so already is as good as done.
+/// Treats the error that says "already done" as success.
 fn unless_already(so_already: &str, answer: Result<(), ChangeError>) -> Result<(), ChangeError> {
     match answer {
         Err(Changed::Unknown(why)) if why.contains(so_already) => Ok(()),

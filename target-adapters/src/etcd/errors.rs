@@ -1,12 +1,11 @@
-//! What etcd's errors say of a request to read or write keys.
+//! etcd's errors for requests on keys, and which of them are definite.
 //!
-//! A request that changes something goes through these stages: it is checked, proposed to Raft, and, once committed,
-//! applied alike by every member. An error from before the proposal is a certain refusal, and so is one from the checks
-//! that come first when the request is applied. After any other error the request may have happened, or may yet
-//! happen.
+//! A write is validated, proposed to Raft and, once committed, applied by every member. An error from before the proposal is
+//! definite, and so is one from the checks that run first when it is applied. After any other error the request may have
+//! happened, or may still happen.
 //!
-//! Paths are those of 3.4; from 3.5 on they begin with `server/`. They were read in 3.4.23 and, for what 3.5 and later
-//! have in another way, in the release that is named.
+//! Source paths are those of 3.4; from 3.5 on they begin with `server/`. The errors were read in 3.4.23, and in the named
+//! release where later ones differ.
 
 use super::GatewayResponse;
 use crate::client_skeleton::OpError;

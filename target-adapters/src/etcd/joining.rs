@@ -1,4 +1,4 @@
-//! A node of etcd that waits to become a member.
+//! Starts an etcd node that joins a running cluster, once it has been added as a member.
 //!
 //! etcd itself can't wait: it exits at once if it is started before it was added, or with a list of members that differs from
 //! that of the others. So a [helper process](crate::Target::helper) waits, and then starts etcd with the current list. It
@@ -81,7 +81,7 @@ impl Joining {
             return Err(not_started(&command, &process(&command).exec()));
         }
         let http = http::client(REQUEST_TIMEOUT, None).map_err(io::Error::other)?;
-        // While etcd runs, a request to end is ignored here: etcd gets it too, and its end is the node's.
+        // While etcd runs, SIGTERM is ignored here: etcd gets it too, and the node ends when etcd does.
         let mut asked_to_end = signal(SignalKind::terminate())?;
         loop {
             log(LOG_PREFIX, "waiting to be added");
@@ -99,7 +99,7 @@ impl Joining {
             let ended = ended.map_err(|error| not_started(&command, &error))?;
             if self.is_member() {
                 if let Some(signal) = ended.signal().and_then(|signal| Signal::try_from(signal).ok()) {
-                    // The signal that ended a node matters: a kernel that is out of memory kills. We raise it twice, because
+                    // Pass on the signal that ended the node, which may show an out-of-memory kill. It is raised twice, because
                     // Rust's runtime catches the first of some signals.
                     let _ = (raise(signal), raise(signal));
                 }
@@ -111,7 +111,7 @@ impl Joining {
         }
     }
 
-    /// Waits until the node was added; the members then.
+    /// Waits until the node has been added, and returns the members.
     async fn wait(&self, http: &reqwest::Client) -> Vec<&(String, String)> {
         loop {
             if let Some(members) = self.members(&self.ask(http).await) {
@@ -121,14 +121,14 @@ impl Joining {
         }
     }
 
-    /// Did it get so far that it has a log?
+    /// Whether it has a write-ahead log yet.
     fn is_member(&self) -> bool {
         let files = std::fs::read_dir(self.data.join("member/wal"));
         let mut files = files.into_iter().flatten().flatten();
         files.any(|file| file.path().extension().is_some_and(|kind| kind == "wal"))
     }
 
-    /// What the other nodes take for the members, where they answer.
+    /// The member lists of the other nodes that answer.
     async fn ask(&self, http: &reqwest::Client) -> Vec<(&str, Vec<Member>)> {
         let mut replies = Vec::new();
         for (_, url) in self.nodes.iter().filter(|(name, _)| *name != self.name) {
@@ -139,7 +139,7 @@ impl Joining {
         replies
     }
 
-    /// The members, if this node was added to them, and they all say so.
+    /// The members, if this node was added and all of them agree.
     fn members(&self, replies: &[(&str, Vec<Member>)]) -> Option<Vec<&(String, String)>> {
         let own = self.nodes.iter().find(|(name, _)| *name == self.name)?;
         let (_, list) = replies.iter().find(|(_, list)| {
@@ -166,7 +166,7 @@ fn sorted(members: &[Member]) -> Vec<&Member> {
     members
 }
 
-/// The command that starts etcd with these for the members.
+/// Adds these members to etcd's command.
 fn with_members<'a>(
     mut command: Vec<String>,
     members: impl Iterator<Item = &'a (String, String)>,

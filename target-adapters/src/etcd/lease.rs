@@ -1,4 +1,4 @@
-//! One lease, on which all keys hang, and which is kept alive for the whole run: so no key may ever vanish.
+//! The lease of `etcd-leased`. All keys are attached to it, and it is kept alive for the whole run, so no key may ever vanish.
 //!
 //! etcd promises to keep a lease for its time to live after each keepalive. One answer alone does not prove that the
 //! promise was made:
@@ -6,19 +6,17 @@
 //!   16822).
 //! - A keepalive may be answered while the lease ends (before 3.4.38, 3.5.23 and 3.6.5, pull request 20590).
 //!
-//! So all nodes are asked all the time, each on its own. What a majority has answered came from the present leader, and
-//! that each was answered once more shows that the lease had not ended. Then the keepalive before counts, whatever the
-//! release.
+//! So every node gets keepalives all the time. A response from a majority came from the current leader, and a further response
+//! from each shows that the lease had not expired. Then the earlier keepalive counts, in any release.
 //!
-//! Keepalives are the controller's own business, which no fault of the network touches. When they go unanswered for too
-//! long, etcd may soon be right to end the lease: what a key then says proves nothing, and clients say so
-//! ([`Keepalives::is_proven_alive`]). A later answer proves that the lease never ended, as nobody grants it a second time.
+//! Keepalives use the control addresses, which network faults don't affect. If they go unanswered for too long, etcd may
+//! rightly expire the lease. A read then proves nothing, and clients fail it ([`Keepalives::is_proven_alive`]). A later
+//! response proves that the lease never expired, because it is never granted again.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
-use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::OnceCell;
 
@@ -26,16 +24,16 @@ use crate::Node;
 use crate::http;
 use crate::lock;
 
-/// The lease has a number that everybody knows.
+/// The lease's fixed id.
 pub(super) const LEASE: u32 = 1;
-/// What is granted to it: longer than an election takes by far, and so short that it matters in a test.
+/// Much longer than an election, but short enough to matter in a test.
 const TIME_TO_LIVE: Duration = Duration::from_secs(4);
-/// For so long after a keepalive was sent that counts, the lease is beyond doubt.
+/// How long the lease is proven alive after a confirmed keepalive was sent.
 const PROVEN_FOR: Duration = Duration::from_secs(3);
 /// How often each node is asked to keep it alive, and how long it may take to answer.
 const PERIOD: Duration = Duration::from_millis(300);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_millis(500);
-/// How often to look whether the lease is beyond doubt, when it is new.
+/// How often to check whether a new lease is proven alive.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The lease of one cluster, granted when it is first needed.
@@ -64,7 +62,7 @@ impl Lease {
 /// What is known of the lease.
 #[derive(Debug)]
 pub(super) struct Keepalives {
-    /// For each node, when the last keepalives were sent that it answered.
+    /// For each node, when its last acknowledged keepalives were sent.
     acked: Mutex<Vec<LastAcks>>,
 }
 
@@ -81,12 +79,12 @@ impl Keepalives {
         }
     }
 
-    /// Was the lease beyond doubt all the time until `now`?
+    /// Whether the lease was certainly alive until `now`.
     pub(super) fn is_proven_alive(&self, now: Instant) -> bool {
         let acked = lock(&self.acked);
         let mut proven: Vec<_> = acked.iter().map(|node| node.last_but_one).collect();
         proven.sort_by(|a, b| b.cmp(a));
-        // As many as make a majority have answered one that was sent then, or later.
+        // A majority has acknowledged a keepalive that was sent at this time or later.
         let by_majority = proven.get(acked.len() / 2).copied().flatten();
         by_majority.is_some_and(|sent| now < sent + PROVEN_FOR)
     }
@@ -100,23 +98,7 @@ impl Keepalives {
     }
 }
 
-/// An answer to a grant or, in the gateway's `result`, to a keepalive.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct LeaseResponse {
-    result: Granted,
-    error: serde_json::Value,
-}
-
-/// 64-bit numbers are strings in protobuf's JSON, and absent if they are 0: then there is no such lease.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Granted {
-    #[serde(rename = "TTL")]
-    time_to_live: String,
-}
-
-/// Grants the lease, unless it is granted already, and keeps it alive for as long as anybody has what is returned.
+/// Grants the lease if necessary, and keeps it alive until the result is dropped.
 async fn bootstrap(
     nodes: &[SocketAddr],
     source: Option<IpAddr>,
@@ -155,7 +137,7 @@ async fn grant(nodes: &[SocketAddr], source: Option<IpAddr>, timeout: Duration) 
     }
 }
 
-/// Has one node keep the lease alive, for as long as anybody wants to know of it.
+/// Sends keepalives to one node until the record of them is dropped.
 async fn keep_alive(node: usize, at: SocketAddr, http: reqwest::Client, keepalives: Weak<Keepalives>) {
     let body = json!({ "ID": LEASE.to_string() });
     while keepalives.strong_count() > 0 {
@@ -170,10 +152,14 @@ async fn keep_alive(node: usize, at: SocketAddr, http: reqwest::Client, keepaliv
     }
 }
 
+/// Whether the response to a keepalive confirms the lease. 64-bit numbers are strings in protobuf's JSON, and absent if
+/// they are 0: then there is no such lease.
 fn is_alive(text: &[u8]) -> bool {
-    let answer: LeaseResponse = serde_json::from_slice(text).unwrap_or_default();
-    let seconds: i64 = answer.result.time_to_live.parse().unwrap_or(0);
-    answer.error.is_null() && seconds > 0
+    let response: serde_json::Value = serde_json::from_slice(text).unwrap_or_default();
+    let seconds = response["result"]["TTL"]
+        .as_str()
+        .and_then(|ttl| ttl.parse::<i64>().ok());
+    response["error"].is_null() && seconds.is_some_and(|seconds| seconds > 0)
 }
 
 #[cfg(test)]

@@ -5,12 +5,12 @@ use serde_json::Value;
 
 use crate::Node;
 
-/// A member: its number, its name once it has told it, and where its peers find it.
+/// A member: its id, its name, and its peer URLs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub(super) struct Member {
     #[serde(rename = "ID", alias = "id", deserialize_with = "number")]
     pub(super) id: String,
-    /// Empty from when it was added until it has started and told the others.
+    /// Empty from when it was added until it has started.
     #[serde(default)]
     pub(super) name: String,
     #[serde(default, rename = "peerURLs")]
@@ -24,19 +24,19 @@ pub(super) struct Members {
     pub(super) members: Vec<Member>,
 }
 
-/// Where others find a node as their peer, in etcd's words.
+/// A node's peer URL.
 pub(super) fn peer_url(node: &Node) -> String {
     format!("http://{}", node.peer)
 }
 
-/// The member that is found where the node is.
+/// The member with this peer URL.
 pub(super) fn member_at<'a>(members: &'a [Member], url: &str) -> Option<&'a Member> {
     members
         .iter()
         .find(|member| member.peer_urls.iter().any(|known| known == url))
 }
 
-/// Clients are told a number as a string, as protobuf's JSON has it; peers are told a number.
+/// An id is a string in the client API, as in all of protobuf's JSON, and a number in the peer API.
 fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     Ok(match Value::deserialize(deserializer)? {
         Value::String(text) => text,

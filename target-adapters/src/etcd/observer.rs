@@ -1,4 +1,4 @@
-//! What etcd's nodes say of themselves: of their Raft, of the members, of how far history was compacted.
+//! The status of etcd's nodes: Raft state, members, and the compacted revision.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::net::SocketAddr;
@@ -17,12 +17,11 @@ use crate::{BoxFuture, Checksum, Node, Observer, Status, lock};
 pub(super) struct EtcdObserver {
     http: reqwest::Client,
     cluster: Vec<Node>,
-    /// How long one node may take for all that it is asked.
+    /// How long all requests for one node's status may take.
     timeout: Duration,
     /// The revision up to which each node was seen to have compacted history.
     compacted: Mutex<Vec<u64>>,
-    /// The number that each node gave as its own. Where the nodes of a cluster that already runs find each other, nobody has told
-    /// us.
+    /// Each node's own member id. It identifies the nodes of an attached cluster, whose peer URLs are unknown.
     ids: Mutex<Vec<String>>,
 }
 
@@ -74,14 +73,14 @@ pub(super) async fn status(http: &reqwest::Client, at: SocketAddr) -> Result<Sta
     http::query(http, at, "/v3/maintenance/status", json!({})).await
 }
 
-/// Asks a node who the members are, as far as it has applied what changed them.
+/// The member list in a node's local state.
 pub(super) async fn members(http: &reqwest::Client, at: SocketAddr) -> Result<Members, String> {
     http::query(http, at, "/v3/cluster/member/list", json!({})).await
 }
 
 /// The revision up to which a node has compacted history, as its metrics tell; 0 if it never did.
 ///
-/// A debugging metric, but in all versions from 3.4 to 3.7; and nothing else tells the number.
+/// It is a debugging metric, but exists from 3.4 to 3.7, and there is no other source.
 pub(super) async fn compact_revision(http: &reqwest::Client, at: SocketAddr) -> Result<u64, String> {
     let response = http.get(format!("http://{at}/metrics")).send().await;
     let response = response.map_err(|error| error.to_string())?;
@@ -116,15 +115,15 @@ impl EtcdObserver {
         // One after the other: they share one connection.
         let status = status(&self.http, at).await?;
         let members = members(&self.http, at).await?;
-        // A read, which a disk that stands still may hold up, as nothing else of this.
+        // This is a read, so unlike the other requests it can hang on a stalled disk.
         let compacted = within(self.timeout / 5, self.compacted(node)).await.ok();
         let mut ids = lock(&self.ids);
         ids[node].clone_from(&status.header.member_id);
         Ok(to_status(&self.cluster, &ids, &status, &members, compacted))
     }
 
-    /// The revision up to which a node has compacted history. Its metrics are long, and are read only when a read at
-    /// that revision is refused, as it then is no more the one that it was.
+    /// The revision up to which a node has compacted history. The metrics are long, so they are fetched only when a read at the
+    /// last known revision is refused.
     async fn compacted(&self, node: usize) -> Result<u64, String> {
         let at = self.cluster[node].control;
         let known = lock(&self.compacted)[node];
@@ -146,8 +145,8 @@ impl EtcdObserver {
         Ok(now)
     }
 
-    /// From what a read of all keys at this one node gives: the gateway of etcd 3.4 offers a sum of the whole
-    /// database file only, in which nodes may differ.
+    /// Hashes a local read of all keys. The gateway of etcd 3.4 offers only a hash of the whole database file, which may differ
+    /// between nodes.
     async fn sum_of(&self, node: usize) -> Result<Checksum, String> {
         let address = self.cluster[node].control;
         let all = json!({ "key": "AA==", "range_end": "AA==", "serializable": true });
@@ -164,7 +163,7 @@ impl EtcdObserver {
     }
 }
 
-/// A node's word in our terms.
+/// Converts a node's responses to a [`Status`].
 fn to_status(
     cluster: &[Node],
     ids: &[String],
@@ -183,12 +182,12 @@ fn to_status(
         _ => "follower",
     };
     let is_leader = |node: &&Node| listed(node).is_some_and(|member| member.id == status.leader);
-    // One that was added and has not started yet is no member on whom anybody can count.
+    // A member that was added but has not started does not count yet.
     let has_started = |node: &&Node| listed(node).is_some_and(|member| !member.name.is_empty());
     let names = |node: &Node| node.name.clone();
     Status {
         role: role.into(),
-        // That of the last entry applied, and so a new leader's is too low at first: two may tell of one term.
+        // The term of the last applied entry. So a new leader's is too low at first, and two leaders may report the same.
         term: number(&status.raft_term),
         leader: cluster.iter().find(is_leader).map(names),
         commit: number(&status.raft_index),

@@ -1,10 +1,10 @@
-//! Transactions of reads, writes and appends.
+//! Multi-key transactions on etcd, by optimistic concurrency control.
 //!
-//! A transaction of etcd compares, and then does one of two lists of things that were fixed before: it can't write what depends on
-//! what it reads. So a client reads all keys first, at one revision, and then has etcd write on the condition that no key that was
-//! read has changed since. If one has, nothing was written, and the client begins again. After some tries it gives up: `fail`.
+//! An etcd transaction can't write values that depend on its own reads. So a client first reads all keys at one revision, and
+//! then writes on the condition that none of them has changed. If one has, nothing is written, and the client starts over.
+//! After some tries it gives up with `fail`.
 //!
-//! What only reads needs no second step, and what only writes no first.
+//! A read-only transaction skips the second step, and a write-only one the first.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use super::{EtcdClient, GatewayResponse, KeyValue, Undecodable, decode, encode};
 use crate::client_skeleton::OpError::{self, Definite, Indefinite};
 use crate::{Completion, Reads, Request, micro_ops};
 
-/// How often a transaction is tried if others come between.
+/// How often a transaction is tried on conflicts.
 const TRIES: u32 = 5;
 
 /// A key as it was read.
@@ -27,7 +27,7 @@ struct KeyState {
     revision: String,
 }
 
-/// What a transaction comes to.
+/// The result of evaluating a transaction.
 #[derive(Debug, PartialEq)]
 enum Evaluation {
     /// The parts, with what was read.
@@ -38,16 +38,17 @@ enum Evaluation {
         /// The keys on whose state that depends.
         seen: Vec<Value>,
     },
-    /// A condition does not hold: this is there instead.
+    /// A condition does not hold: the key has this value instead.
     ConditionFailed(Value),
-    /// This is there in the place of a list to append to.
+    /// An append found this value instead of a list.
     NoList(Value),
 }
 
-/// Goes through the parts, with keys as they are held. `["if", key, value]` asks for a value from before the transaction.
+/// Evaluates the micro-operations on the values that were read. `["if", key, value]` tests the value from before the
+/// transaction.
 ///
 /// # Errors
-/// When there is something that can't be done, in words.
+/// If a micro-operation is malformed or unknown.
 fn evaluate(transaction: &Value, held: &BTreeMap<Value, KeyState>) -> Result<Evaluation, String> {
     let before = |key: &Value| held.get(key).map(|held| held.value.clone()).unwrap_or_default();
     let mut writes: BTreeMap<Value, Value> = BTreeMap::new();
@@ -91,7 +92,7 @@ fn evaluate(transaction: &Value, held: &BTreeMap<Value, KeyState>) -> Result<Eva
     })
 }
 
-/// The keys of which a transaction must know what they hold.
+/// The keys that a transaction must read first.
 fn to_read(transaction: &Value) -> Vec<Value> {
     let mut keys = Vec::new();
     let mut written = Vec::new();
@@ -126,7 +127,7 @@ fn writing(writes: &BTreeMap<Value, Value>, seen: &[Value], held: &BTreeMap<Valu
     })
 }
 
-/// What an answer with a range for each of the keys says that they hold.
+/// The state of the keys, from a response with one range per key.
 fn held(keys: &[Value], answer: &GatewayResponse) -> Result<BTreeMap<Value, KeyState>, Undecodable> {
     let held = |(key, response): (&Value, &super::TxnOpResponse)| {
         let held = match response.response_range.kvs.first() {

@@ -1,8 +1,8 @@
-//! Which releases of etcd can follow each other, and how a cluster is told that its nodes go back.
+//! Which upgrades etcd supports, and how a cluster is prepared for a downgrade.
 //!
-//! A cluster has a version: the lowest minor release among its members. It rises by itself some seconds after the last
-//! member got the newer release, and an older one then ends at once ("invalid downgrade"). From 3.6 on an operator can
-//! have it sink by one minor release (`/v3/maintenance/downgrade`), and with it the format of the data.
+//! A cluster's version is the lowest minor release among its members. It rises some seconds after the last member is upgraded,
+//! and a node of an older release then exits at once ("invalid downgrade"). From 3.6 on, an operator can lower it, and the
+//! storage format, by one minor release (`/v3/maintenance/downgrade`).
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -19,11 +19,11 @@ use crate::{Compatibility, Downgrade, Program};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Minor(u32, u32);
 
-/// The first that lets a cluster go back.
+/// The first release that supports downgrades.
 const FIRST_WITH_DOWNGRADE: Minor = Minor(3, 6);
 
 impl Minor {
-    /// Of `3.5.23`, or of `etcd 3.5.23`.
+    /// Parses `3.5.23` or `etcd 3.5.23`.
     fn of(version: &str) -> Option<Minor> {
         let version = version.strip_prefix("etcd ").unwrap_or(version);
         let mut numbers = version.split('.').map(str::parse);
@@ -40,7 +40,7 @@ impl std::fmt::Display for Minor {
     }
 }
 
-/// What nodes bear that change from one release to another.
+/// Which changes between two releases etcd supports.
 pub(super) fn compatibility(from: &Program, to: &Program) -> Compatibility {
     let (Some(old), Some(new)) = (Minor::of(&from.version), Minor::of(&to.version)) else {
         return Compatibility::FORWARD;
@@ -68,12 +68,11 @@ pub(super) fn compatibility(from: &Program, to: &Program) -> Compatibility {
     }
 }
 
-/// How long a cluster may take until it lets nodes go back. It looks at its versions every 4 s, and may have to raise
-/// its own first.
+/// How long a cluster may take to allow a downgrade. It checks versions every 4 s, and may have to raise its own first.
 const READY: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What a node tells of the versions (`/version`). Storage has one since 3.6.
+/// The response to `/version`. `storage` exists since 3.6.
 #[derive(Debug, Deserialize)]
 struct Versions {
     #[serde(rename = "etcdserver")]
@@ -84,14 +83,14 @@ struct Versions {
     storage: String,
 }
 
-/// What stands between a cluster and nodes of an earlier release.
+/// What must be done before a cluster accepts nodes of an earlier release.
 #[derive(Debug, PartialEq, Eq)]
 enum DowngradeStep {
-    /// Nothing: one of them is still a member, and so the cluster's version has not risen.
+    /// Nothing: such a node is still a member, so the cluster's version has not risen.
     None,
-    /// It has to be told, by the downgrade call.
+    /// The downgrade call.
     Call,
-    /// There is no such call yet in the release that it has.
+    /// It is impossible, because this release has no such call.
     NoCall,
 }
 
@@ -104,7 +103,7 @@ fn downgrade_step(replies: &[Versions], to: Minor) -> DowngradeStep {
     }
 }
 
-/// Have the cluster and the data of all nodes gone back?
+/// Whether the cluster version and every node's storage version are lowered.
 fn is_downgraded(replies: &[Versions], nodes: usize, to: Minor) -> bool {
     let is_it = |version: &str| Minor::of(version) == Some(to);
     replies.len() == nodes
@@ -113,7 +112,7 @@ fn is_downgraded(replies: &[Versions], nodes: usize, to: Minor) -> bool {
             .all(|replies| is_it(&replies.cluster) && is_it(&replies.storage))
 }
 
-/// Has the cluster take nodes of an earlier release. Says what was done for it; the error says what is in the way.
+/// Makes the cluster accept nodes of an earlier release. Returns what was done, or what prevents it.
 pub(super) async fn allow_downgrade(
     http: &reqwest::Client,
     nodes: &[SocketAddr],
@@ -139,7 +138,7 @@ pub(super) async fn allow_downgrade(
                         "all members have a newer release than {to}, and etcd before 3.6 supports no downgrade"
                     ));
                 }
-                // It may still be told so from the last time, and then refuses to be told again.
+                // A downgrade may still be enabled from last time, and enabling it again is refused.
                 DowngradeStep::Call if is_downgrade_enabled(http, nodes, to).await => called = true,
                 DowngradeStep::Call => match downgrade(http, nodes, "ENABLE", to).await {
                     Ok(()) => called = true,
@@ -151,7 +150,7 @@ pub(super) async fn allow_downgrade(
     }
     if called {
         why = "not all nodes were ready for it".to_owned();
-        // Nodes of the newer release bear it either way.
+        // Nodes of the newer release work whether or not this succeeds.
         let _ = downgrade(http, nodes, "CANCEL", to).await;
     }
     Err(format!(
@@ -160,7 +159,7 @@ pub(super) async fn allow_downgrade(
     ))
 }
 
-/// What those nodes tell that answer.
+/// The versions of the nodes that answer.
 async fn versions(http: &reqwest::Client, nodes: &[SocketAddr]) -> Vec<Versions> {
     let mut replies = Vec::new();
     for node in nodes {
@@ -169,41 +168,22 @@ async fn versions(http: &reqwest::Client, nodes: &[SocketAddr]) -> Vec<Versions>
     replies
 }
 
-/// The part of a node's status that says whether the cluster was told to go back. It is there since 3.6.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct DowngradeStatus {
-    #[serde(rename = "downgradeInfo")]
-    downgrade: DowngradeInfo,
+fn is_downgrading(status: &serde_json::Value, to: Minor) -> bool {
+    let info = &status["downgradeInfo"];
+    info["enabled"] == true && info["targetVersion"].as_str().and_then(Minor::of) == Some(to)
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct DowngradeInfo {
-    enabled: bool,
-    #[serde(rename = "targetVersion")]
-    target: String,
-}
-
-impl DowngradeStatus {
-    fn is_downgrading_to(&self, to: Minor) -> bool {
-        self.downgrade.enabled && Minor::of(&self.downgrade.target) == Some(to)
-    }
-}
-
-/// Does a node say that the cluster was told to go back?
+/// Whether a downgrade is enabled, according to the first node that answers. The status has that since 3.6.
 async fn is_downgrade_enabled(http: &reqwest::Client, nodes: &[SocketAddr], to: Minor) -> bool {
     for node in nodes {
-        if let Ok(status) =
-            http::query::<DowngradeStatus>(http, *node, "/v3/maintenance/status", json!({})).await
-        {
-            return status.is_downgrading_to(to);
+        if let Ok(status) = http::query(http, *node, "/v3/maintenance/status", json!({})).await {
+            return is_downgrading(&status, to);
         }
     }
     false
 }
 
-/// Begins to go back, or ends that, at the first node that answers.
+/// Enables or cancels a downgrade, at the first node that answers.
 async fn downgrade(
     http: &reqwest::Client,
     nodes: &[SocketAddr],
@@ -229,7 +209,7 @@ async fn downgrade(
     Err(why)
 }
 
-/// What etcd says when it was told before.
+/// The error if a downgrade is already enabled.
 const IN_PROGRESS: &str = "etcdserver: cluster has a downgrade job in progress";
 
 #[cfg(test)]
@@ -274,11 +254,7 @@ mod tests {
 
     #[test]
     fn a_cluster_says_whether_it_was_told_to_go_back() {
-        let says = |text: &str| {
-            serde_json::from_str::<DowngradeStatus>(text)
-                .unwrap()
-                .is_downgrading_to(Minor(3, 6))
-        };
+        let says = |text: &str| is_downgrading(&serde_json::from_str(text).unwrap(), Minor(3, 6));
         assert!(says(
             r#"{"downgradeInfo":{"enabled":true,"targetVersion":"3.6.0"}}"#
         ));

@@ -33,10 +33,9 @@ use crate::lock;
 
 /// How many messages may wait for the node to read them, or for the controller to be there.
 const QUEUE_CAPACITY: usize = 10_000;
-/// The client that sends `init`. The others have the numbers of their processes, none of which comes this far.
+/// The client that sends `init`. Other clients are numbered by their processes, which never get this high.
 const INIT_CLIENT: &str = "c1000000000";
-/// When the user is told of a node that has not answered `init`, when it is given up (as by Maelstrom), and how often
-/// that is looked at.
+/// When to warn about a node that has not answered `init`, when to give up (as Maelstrom does), and how often to check.
 const INIT_LATE: Duration = Duration::from_secs(2);
 const INIT_LIMIT: Duration = Duration::from_secs(10);
 const INIT_STEP: Duration = Duration::from_millis(100);
@@ -110,7 +109,7 @@ impl BridgeOptions {
         if bridge.log.is_continued && !has_files {
             bridge.report(DiagnosticKind::StatelessRestart, STATELESS_RESTART.into());
         }
-        // Before anybody else's. A node that does not take it has ended, which is seen below.
+        // `init` must be the first message. If the write fails, the node has exited, which is noticed below.
         let init = json!({"type": "init", "msg_id": 1, "node_id": bridge.id, "node_ids": bridge.names});
         let init = Message::new(INIT_CLIENT, &bridge.id, &init)?.line();
         let _ = input.write_all(init.as_bytes()).await;
@@ -118,7 +117,7 @@ impl BridgeOptions {
         tokio::spawn(async move { forward(&mut for_node, &mut input).await });
         tokio::spawn(Arc::clone(&bridge).accept(listener));
         tokio::spawn(Arc::clone(&bridge).deliver(from_peers));
-        // Until the node closes its output, and so to its last word.
+        // Read until the node closes its output, so that no message is lost.
         bridge.read(output).await;
         let status = node.wait().await?;
         log("partita", &format!("the node ended: {status}"));
@@ -145,7 +144,7 @@ struct Bridge {
 }
 
 impl Bridge {
-    /// Tells the controller of the first of each kind.
+    /// Reports the first diagnostic of each kind to the controller.
     fn report(&self, kind: DiagnosticKind, text: String) {
         let mut reported = lock(&self.reported);
         if !reported.contains(&kind) {
@@ -163,7 +162,7 @@ impl Bridge {
         self.report(kind, text);
     }
 
-    /// Tells of a node that does not answer `init`. The time counts from when it has read it, as some take long to start.
+    /// Reports a node that does not answer `init`. The time counts from when it has read it, because some start slowly.
     async fn await_init(self: Arc<Self>, input: OwnedFd) {
         let mut waited = Duration::ZERO;
         while !self.is_up.load(Ordering::Acquire) {
@@ -232,7 +231,7 @@ impl Bridge {
         let line = quoted(line);
         self.complain(
             kind,
-            format!("wrote a line to standard output that is no message: {line}. {advice}"),
+            format!("wrote a line to standard output that is not a message: {line}. {advice}"),
         );
     }
 
@@ -293,7 +292,7 @@ impl Bridge {
                 Ok(message) => {
                     self.to_client(&message);
                 }
-                // A fault has spoilt it on the way.
+                // A fault corrupted it in transit.
                 Err(_) => {}
             }
         }
@@ -315,7 +314,7 @@ impl Bridge {
             if let Ok((stream, _)) = listener.accept().await {
                 let bridge = Arc::clone(&self);
                 tokio::spawn(async move {
-                    // Whoever was served sees how it ended.
+                    // The other end sees any error.
                     let _ = bridge.serve(stream).await;
                 });
             }
@@ -355,7 +354,7 @@ impl Bridge {
         }
     }
 
-    /// Has the node read what comes in.
+    /// Forwards incoming messages to the node.
     async fn pass_on(&self, mut reader: impl AsyncBufReadExt + Unpin) -> io::Result<()> {
         let mut line = String::new();
         while reader.read_line(&mut line).await? > 0 {

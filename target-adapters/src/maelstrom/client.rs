@@ -127,7 +127,7 @@ impl MaelstromClient {
         Err(why)
     }
 
-    /// Sends the request, and judges the reply to it.
+    /// Sends the request, and interprets the reply.
     async fn call(&mut self, request: Request<'_>, body: &Body<'_>) -> io::Result<Completion> {
         let message = Message::new(&self.name, &self.cluster[self.at].name, body)?;
         // It is put back when the answer is there. After a timeout or an error, the next operation needs another.
@@ -144,7 +144,7 @@ impl MaelstromClient {
                 Some(id) if id == body.msg_id => interpret(request, &reply),
                 // A second reply to an earlier request.
                 Some(id) if (1..body.msg_id).contains(&id) => continue,
-                // No reply at all, which Maelstrom's clients pass over, too.
+                // Not a reply. Maelstrom's clients ignore these too.
                 None if !is_reply(&reply) => continue,
                 _ => Err(format!(
                     "`in_reply_to` must be the request's `msg_id`, {}",

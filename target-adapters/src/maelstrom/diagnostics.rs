@@ -1,4 +1,4 @@
-//! What bridges and clients notice about the nodes of one cluster.
+//! Diagnostics about Maelstrom nodes that break the protocol, collected from bridges and clients.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

@@ -1,4 +1,4 @@
-//! What the error codes of the protocol say about an operation.
+//! Maelstrom's error codes, and which of them are definite.
 //!
 //! Source: `doc/protocol.md` and `src/maelstrom/client.clj` of Maelstrom, which call an error *definite* if the operation did
 //! not happen and never will.

@@ -1,9 +1,9 @@
-//! Messages: who sends what to whom.
+//! The message format of Maelstrom, and the handshake with a bridge.
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// A message as it is carried. Its body is for the receiver alone.
+/// A message. Its body is passed on unparsed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Message {
     /// Its number, which the bridge of its sender gives it. Maelstrom numbers messages, too.
@@ -33,7 +33,7 @@ impl Message {
     }
 }
 
-/// What the protocol knows of any body.
+/// The part that every body has.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct BodyHeader {
     #[serde(rename = "type", default)]

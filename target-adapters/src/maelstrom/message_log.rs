@@ -1,4 +1,4 @@
-//! A record of the messages that a bridge carries, from which the report draws them.
+//! Logs the messages that a bridge carries, for the report's diagram.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -14,14 +14,14 @@ const BODY_MAX: usize = 300;
 
 pub(super) struct MessageLog {
     file: File,
-    /// Numbers go on after a restart, as they begin with the time.
+    /// The next id. Ids start at the current time, so they keep rising after a restart.
     next: AtomicU64,
     /// Whether the node has run before.
     pub(super) is_continued: bool,
 }
 
 impl MessageLog {
-    /// Goes on with the record beside the node's data.
+    /// Opens the log beside the node's data directory, for appending.
     pub(super) fn open(data: &Path) -> io::Result<MessageLog> {
         let path = data.with_file_name(MESSAGES);
         let file = File::options().create(true).append(true).open(path)?;
@@ -59,7 +59,7 @@ impl MessageLog {
         };
         let mut line = serde_json::to_vec(&record).unwrap_or_default();
         line.push(b'\n');
-        // At one stroke, so that a killed bridge leaves whole lines. The test goes on without a record.
+        // One write, so that a killed bridge leaves whole lines. An error does not stop the test.
         let _ = (&self.file).write_all(&line);
     }
 }

@@ -1,8 +1,7 @@
 //! Messages between nodes, over the network of the test.
 //!
-//! A message is one datagram, so a fault that loses, delays, repeats or reorders packets does so to messages. Where there are no
-//! datagrams (nodes that share loopback are connected by forwarders of TCP), or a message is too large for one, it goes over
-//! a TCP connection. Nothing is sent twice: what is lost is lost.
+//! A message is one datagram, so packet loss, delay, duplication and reordering act on whole messages. TCP is used for messages
+//! that are too large, and on loopback, where nodes are connected by TCP proxies. Nothing is retransmitted.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,7 +23,7 @@ const QUEUE_CAPACITY: usize = 1_000;
 /// How long a connection, or one message over it, may take.
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The way to the other nodes.
+/// The connections to the other nodes.
 pub(super) struct Peers {
     datagrams: Option<Arc<UdpSocket>>,
     nodes: BTreeMap<String, Peer>,
@@ -94,7 +93,7 @@ impl Peers {
 async fn receive(socket: Arc<UdpSocket>, received: mpsc::Sender<String>) {
     let mut datagram = vec![0; 1 << 16];
     loop {
-        // An error tells that an earlier datagram found nobody, which is no news.
+        // An error only means that an earlier datagram was not delivered.
         if let Ok(length) = socket.recv(&mut datagram).await
             && let Ok(line) = std::str::from_utf8(&datagram[..length])
             && received.send(line.to_owned()).await.is_err()

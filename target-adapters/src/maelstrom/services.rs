@@ -1,7 +1,7 @@
-//! The services that nodes may call: key-value stores of three strengths, and a source of timestamps.
+//! Maelstrom's services: key-value stores with three consistency levels, and a timestamp oracle.
 //!
-//! All nodes share them, no fault affects them, and they live as long as the cluster. The weaker ones are as weak as they may
-//! be, so that nodes that rely on more are found out.
+//! All nodes share them, faults don't affect them, and they live as long as the cluster. The weaker ones are as weak as
+//! allowed, to expose nodes that assume more.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -113,7 +113,7 @@ fn no_such_key() -> Reply {
     refusal(errors::NO_SUCH_KEY, "the key does not exist")
 }
 
-/// One order of states for all, but what changes nothing may see an old one. No client ever goes back.
+/// `seq-kv`: all clients share one order of states, but a read may see an old one. No client ever goes back.
 #[derive(Default)]
 struct Sequential {
     /// The newest is last.

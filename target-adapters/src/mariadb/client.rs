@@ -1,4 +1,4 @@
-//! A client of one server: one transaction for each operation.
+//! The MariaDB client: one transaction per operation, on one server.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout_at};
 use super::connection::{Connection, MariaDbError};
 use super::errors;
 use super::operations;
-use super::protocol::{QueryResult, Row};
+use super::protocol::QueryResult;
 use super::session_settings;
 use crate::client_skeleton::{Driver, OpError, back_off, reconnect};
 use crate::{ClientOptions, Completion, Request};
@@ -22,18 +22,17 @@ pub(super) struct MariaDbClient {
 
 /// A connection in use, and what is known of the changes made with it.
 pub(super) struct Transaction {
-    connection: Connection,
+    pub(super) connection: Connection,
     /// Was a statement sent that commits changes?
     is_committing: bool,
+    /// Has it begun, and not been committed?
+    is_open: bool,
 }
 
 impl Transaction {
     pub(super) async fn begin(&mut self) -> Result<(), MariaDbError> {
+        self.is_open = true;
         self.connection.query("START TRANSACTION").await.map(drop)
-    }
-
-    pub(super) async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, MariaDbError> {
-        self.connection.rows(statement).await
     }
 
     /// Changes something within a transaction.
@@ -48,11 +47,11 @@ impl Transaction {
     }
 
     pub(super) async fn commit(&mut self, has_changes: bool) -> Result<(), MariaDbError> {
-        self.is_committing = has_changes;
+        (self.is_committing, self.is_open) = (has_changes, false);
         self.connection.query("COMMIT").await.map(drop)
     }
 
-    pub(super) async fn roll_back(&mut self) -> Result<(), MariaDbError> {
+    async fn roll_back(&mut self) -> Result<(), MariaDbError> {
         self.connection.query("ROLLBACK").await.map(drop)
     }
 
@@ -74,8 +73,15 @@ impl Driver for MariaDbClient {
         let mut transaction = Transaction {
             connection: reconnect(kept, half_time, open, "no connection in time").await?,
             is_committing: false,
+            is_open: false,
         };
-        let performed = operations::perform(&mut transaction, self.options.object, request);
+        let performed = async {
+            let completion = operations::perform(&mut transaction, self.options.object, request).await?;
+            if transaction.is_open {
+                transaction.roll_back().await?;
+            }
+            Ok(completion)
+        };
         let error = match timeout_at(deadline, performed).await {
             Ok(Ok(completion)) => {
                 self.connection = Some(transaction.connection);

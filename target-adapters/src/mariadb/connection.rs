@@ -22,7 +22,7 @@ const ANSWER_BYTES_MAX: usize = 64 << 20;
 pub(super) enum MariaDbError {
     /// The server reported an error, and can be asked again.
     Refused(ServerError),
-    /// The connection is of no more use.
+    /// The connection is unusable.
     Broken(io::Error),
 }
 
@@ -45,7 +45,7 @@ fn unreadable() -> MariaDbError {
     tcp::malformed(Completion::UNCLEAR).into()
 }
 
-/// A connection. After [`MariaDbError::Broken`], or a statement that was not awaited, it is of no more use.
+/// A connection. It is unusable after [`MariaDbError::Broken`], or after a statement that was not awaited.
 pub(super) struct Connection {
     stream: BufReader<TcpStream>,
     /// The number of the next packet of this exchange.
@@ -68,7 +68,7 @@ impl Connection {
             match protocol::packet(&answer).ok_or_else(unreadable)? {
                 Packet::Ok { .. } => return Ok(connection),
                 Packet::Error(error) => return Err(MariaDbError::Refused(error)),
-                // The account uses another plugin, which gets nothing either.
+                // The account uses another plugin, which also gets an empty password.
                 Packet::End => connection.send(&[]).await?,
                 Packet::Columns(_) => return Err(unreadable()),
             }

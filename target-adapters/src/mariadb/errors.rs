@@ -1,8 +1,7 @@
-//! What the errors of MariaDB say of a transaction.
+//! MariaDB's errors, and which of them are definite.
 //!
-//! Before a client sends `COMMIT`, every error is a certain refusal, and so is a connection that breaks: a server rolls back
-//! whatever was not committed. So the table is about the statements that commit: `COMMIT` itself, and single statements that
-//! change something outside a transaction, which are committed as they end. What is not listed may have been committed.
+//! Before `COMMIT` is sent, every error and every broken connection is definite, because the server rolls back. So the table is
+//! about statements that commit: `COMMIT`, and writes in autocommit mode. After an unlisted error they may have committed.
 //!
 //! Read in MariaDB 10.11, wsrep-lib (which MariaDB contains) and Galera 26.4.
 
@@ -12,9 +11,9 @@ use crate::error_table::{KnownError, definite, indefinite, why_definite};
 pub(super) const NOT_READY: u16 = 1047;
 /// Galera could not complete a transaction.
 const ERROR_DURING_COMMIT: u16 = 1180;
-/// Also what Galera says of a transaction that conflicts with one from another node.
+/// Galera also returns it for a conflict with a transaction on another node.
 pub(super) const DEADLOCK: u16 = 1213;
-/// What a release says that does not know a setting.
+/// The error for a setting that this release does not have.
 pub(super) const UNKNOWN_VARIABLE: u16 = 1193;
 
 const INNODB: &str = "storage/innobase/handler/ha_innodb.cc, convert_error_code_to_mysql";
@@ -53,7 +52,7 @@ pub(super) const ERRORS: &[KnownError<u16>] = &[
     ),
 ];
 
-/// Why it is certain that nothing was committed when the statement that commits ended with this error, if it is.
+/// Why this error of a committing statement means that nothing was committed, if it does.
 pub(super) fn refusal(number: u16) -> Option<&'static str> {
     why_definite(ERRORS, |&code| code == number)
 }

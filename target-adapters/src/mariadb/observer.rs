@@ -1,4 +1,4 @@
-//! How a server is, and what it holds.
+//! The status and checksums of MariaDB nodes.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -19,7 +19,7 @@ pub(super) struct MariaDbObserver {
 /// How long a node may take to say whether it has joined.
 const SYNC_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What servers are asked for.
+/// The status variables to read.
 const VARIABLES: &str = "'Innodb_lsn_current', 'Innodb_checkpoint_age', 'wsrep_cluster_status', 'wsrep_cluster_conf_id', \
      'wsrep_incoming_addresses', 'wsrep_last_committed', 'wsrep_local_state_comment'";
 
@@ -111,7 +111,7 @@ fn number(reported: &Variables, name: &str) -> u64 {
         .unwrap_or(0)
 }
 
-/// A server that has no others: its position is that of its log.
+/// The status of a standalone server. Its position is the log sequence number.
 fn alone(reported: &Variables) -> Status {
     let position = number(reported, "innodb_lsn_current");
     Status {

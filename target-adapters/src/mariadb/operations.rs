@@ -1,4 +1,4 @@
-//! What operations are in SQL. Each object is a row, whose key and value are JSON texts.
+//! The SQL for each operation on MariaDB. Each object is a row with a JSON key and value.
 
 use partita_history::Value;
 
@@ -23,7 +23,7 @@ pub(super) fn open_accounts() -> String {
     format!("INSERT IGNORE INTO accounts VALUES {}", accounts.join(", "))
 }
 
-/// Performs an operation in a transaction of its own.
+/// Performs an operation in a transaction of its own. One that it leaves open must be rolled back.
 pub(super) async fn perform(
     transaction: &mut Transaction,
     object: &str,
@@ -59,7 +59,7 @@ pub(super) async fn perform(
     }
 }
 
-/// The key of a row, as a literal. What belongs to a group has the group's name before its own.
+/// The key of a row, as a literal. A key in a group is prefixed with the group's name.
 fn row(group: Option<&Value>, key: &Value) -> String {
     let texts = [group.unwrap_or(&Value::Null), key].map(|part| match part {
         Value::Null => String::new(),
@@ -88,11 +88,11 @@ async fn look_up(
     lock: &str,
 ) -> Result<Option<String>, MariaDbError> {
     let statement = format!("SELECT held FROM {table} WHERE name = {row}{lock}");
-    let rows = transaction.rows(&statement).await?;
+    let rows = transaction.connection.rows(&statement).await?;
     Ok((!rows.is_empty()).then(|| text(&rows)))
 }
 
-/// Rows as a text. Only that of a single column that is not NULL can be read as a value.
+/// Rows as text. Only a single column that is not NULL can be parsed as a value.
 fn text(rows: &[Row]) -> String {
     let columns = rows
         .iter()
@@ -136,13 +136,8 @@ async fn compare_and_set(
             transaction.commit(true).await?;
             Ok(Completion::ok(request.value.clone()))
         }
-        held => {
-            transaction.roll_back().await?;
-            Ok(match held {
-                Ok(held) => Completion::not_applied(request, held),
-                Err(text) => Completion::unreadable(text),
-            })
-        }
+        Ok(held) => Ok(Completion::not_applied(request, held)),
+        Err(text) => Ok(Completion::unreadable(text)),
     }
 }
 
@@ -171,17 +166,11 @@ async fn transact(
                 transaction.change(&write(&row, value)).await?;
                 Ok(value.clone())
             }
-            _ => {
-                transaction.roll_back().await?;
-                return Ok(Completion::refused(request, format!("a {object} has no `{f}`")));
-            }
+            _ => return Ok(Completion::refused(request, format!("a {object} has no `{f}`"))),
         };
         let value = match value {
             Ok(value) => value,
-            Err(text) => {
-                transaction.roll_back().await?;
-                return Ok(Completion::unreadable(text));
-            }
+            Err(text) => return Ok(Completion::unreadable(text)),
         };
         done.push(Value::List(vec![f.into(), key.clone(), value]));
     }
@@ -195,19 +184,22 @@ fn account(name: &Value) -> String {
 }
 
 async fn balances(transaction: &mut Transaction) -> Result<Completion, MariaDbError> {
-    let rows = transaction.rows("SELECT name, balance FROM accounts").await?;
+    let rows = transaction
+        .connection
+        .rows("SELECT name, balance FROM accounts")
+        .await?;
     let pair = |row: &Row| match &row[..] {
         [Some(name), Some(balance)] => Some((name.as_str().into(), Value::Int(balance.parse().ok()?))),
         _ => None,
     };
     let pairs: Option<Vec<_>> = rows.iter().map(pair).collect();
-    // Of two rows of one account a map would keep one.
+    // A map would hide a duplicate row of an account.
     let balances = pairs.map(Value::map);
     let balances = balances.filter(|all| matches!(all, Value::Map(map) if map.entries().len() == rows.len()));
     Ok(completed(balances.ok_or_else(|| text(&rows))))
 }
 
-/// Reads both balances, and writes what they then have to be: so it rests on the isolation alone that no money is lost.
+/// Reads both balances and writes the new ones, so that only isolation prevents lost money.
 async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result<Completion, MariaDbError> {
     let Some((from, to, amount)) = bank_client::transfer(request.value) else {
         return Ok(Completion::refused(request, "a transfer is [from, to, amount]"));
@@ -215,15 +207,12 @@ async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result
     transaction.begin().await?;
     let (has, gets) = (balance(transaction, from).await?, balance(transaction, to).await?);
     let (Some(has), Some(gets)) = (has, gets) else {
-        transaction.roll_back().await?;
         return Ok(Completion::refused(request, "there is no such account"));
     };
     let (Ok(has), Ok(gets)) = (has.parse::<i64>(), gets.parse::<i64>()) else {
-        transaction.roll_back().await?;
         return Ok(Completion::unreadable(format!("{from}: {has}, {to}: {gets}")));
     };
     if has < amount {
-        transaction.roll_back().await?;
         return Ok(Completion::refused(request, format!("{from} has only {has}")));
     }
     for (name, balance) in [(from, has - amount), (to, gets.saturating_add(amount))] {
@@ -237,7 +226,7 @@ async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result
 
 async fn balance(transaction: &mut Transaction, name: &Value) -> Result<Option<String>, MariaDbError> {
     let statement = format!("SELECT balance FROM accounts WHERE name = {}", account(name));
-    let rows = transaction.rows(&statement).await?;
+    let rows = transaction.connection.rows(&statement).await?;
     Ok((!rows.is_empty()).then(|| text(&rows)))
 }
 

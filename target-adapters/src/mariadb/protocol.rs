@@ -1,10 +1,10 @@
-//! MariaDB's client protocol, as far as statements without parameters need it: pure functions from and to bytes.
+//! Encodes and decodes MariaDB's client protocol, as far as statements without parameters need it.
 //!
 //! It is described under "Clientserver Protocol" in MariaDB's documentation, whose names of flags and fields are used here.
 
 use std::fmt;
 
-/// What we can do: `CLIENT_MYSQL`, `PROTOCOL_41`, `TRANSACTIONS`, `SECURE_CONNECTION` and `PLUGIN_AUTH`.
+/// The client's capabilities: `CLIENT_MYSQL`, `PROTOCOL_41`, `TRANSACTIONS`, `SECURE_CONNECTION` and `PLUGIN_AUTH`.
 const CAPABILITIES: u32 = 1 | 1 << 9 | 1 << 13 | 1 << 15 | 1 << 19;
 /// utf8mb4_general_ci.
 const CHARACTER_SET: u8 = 45;
@@ -16,7 +16,7 @@ const PLUGIN: &str = "mysql_native_password";
 /// A row: the text of each column, or nothing for NULL.
 pub(super) type Row = Vec<Option<String>>;
 
-/// What a statement came to.
+/// The result of a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum QueryResult {
     /// It has no rows.
@@ -40,7 +40,7 @@ impl fmt::Display for ServerError {
     }
 }
 
-/// What a packet begins with that is no row and no greeting.
+/// A packet other than a row or the greeting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Packet {
     /// `OK_Packet`.
@@ -79,7 +79,7 @@ pub(super) fn query(statement: &str) -> Vec<u8> {
     [&[COM_QUERY], statement.as_bytes()].concat()
 }
 
-/// Reads a packet that is no row; nothing if it can't be read.
+/// Parses a packet that is not a row; `None` if it is malformed.
 pub(super) fn packet(packet: &[u8]) -> Option<Packet> {
     match packet.first()? {
         0x00 => {
@@ -93,7 +93,7 @@ pub(super) fn packet(packet: &[u8]) -> Option<Packet> {
     }
 }
 
-/// Reads a row of so many columns; nothing if it can't be read.
+/// Parses a row with this many columns; `None` if it is malformed.
 pub(super) fn row(packet: &[u8], columns: u64) -> Option<Row> {
     let mut fields = Fields(packet);
     let column = |_| match fields.length()? {
@@ -115,7 +115,7 @@ pub(super) fn ends_rows(packet: &[u8]) -> bool {
 fn error(packet: &[u8]) -> Option<ServerError> {
     let mut fields = Fields(&packet[1..]);
     let number = u16::from_le_bytes(fields.take(2)?.try_into().ok()?);
-    // The state comes between, except in an answer to the first packet of a connection.
+    // The SQLSTATE comes first, except in the first packet of a connection.
     let text = match fields.0 {
         [b'#', _, _, _, _, _, text @ ..] => text,
         text => text,
@@ -126,7 +126,7 @@ fn error(packet: &[u8]) -> Option<ServerError> {
     })
 }
 
-/// What of a packet is still to be read.
+/// The unread rest of a packet.
 struct Fields<'a>(&'a [u8]);
 
 impl<'a> Fields<'a> {

@@ -1,4 +1,4 @@
-//! What a client sets for its connection: above all, how its transactions are isolated from others.
+//! The session settings of a MariaDB client, above all its isolation level.
 
 use super::DATABASE;
 use super::connection::{Connection, MariaDbError};
@@ -29,7 +29,7 @@ pub(super) async fn apply(
     options: &ClientOptions,
     is_cluster: bool,
 ) -> Result<(), MariaDbError> {
-    // Whoever gives up waiting for a lock should not keep others waiting.
+    // A client that has timed out should not keep others waiting for its locks.
     let patience = options.timeout.as_secs().max(1);
     let mut settings =
         format!("SET SESSION sql_mode = 'STRICT_ALL_TABLES', innodb_lock_wait_timeout = {patience}");

@@ -1,8 +1,8 @@
-//! How a node is started: by a [helper process](crate::Target::helper) that the server then replaces.
+//! Starts a MariaDB node: a [helper process](crate::Target::helper) prepares its data, and then executes the server.
 //!
-//! Before its first start a server needs its system tables. The first node of a cluster has its own, and founds the cluster. The
-//! others join one after another, and each receives everything from one that is there. A node that was killed is told where it
-//! had got, so that it receives only what it missed. Debian's service does the same (`galera_recovery`).
+//! A server needs system tables before its first start. The first node creates its own, and bootstraps the cluster. The others
+//! join one by one, each with a full state transfer. A node that was killed recovers its position first, so that it receives
+//! only what it missed, as with Debian's `galera_recovery`.
 
 use std::fs;
 use std::io;
@@ -17,14 +17,14 @@ use crate::Options;
 use crate::drop_root::drop_root;
 use crate::helper_process::{invalid, log, not_started, process};
 
-/// How often the node before is asked whether it has joined.
+/// How often to ask whether the previous node has joined.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// In the folder of a node's data: the server's own folder, and that for its temporary files.
+/// Subdirectories of a node's data directory: the database, and temporary files.
 pub(super) const DATABASE_FOLDER: &str = "mariadb";
 pub(super) const TEMPORARY_FOLDER: &str = "tmp";
-/// Beside the folder of a node's data, because a node that loses its disk must not found another cluster.
+/// A marker file. It is beside the data directory, because a node that loses its disk must not bootstrap a second cluster.
 const STARTED: &str = "started";
-/// What is written there: how it was started last.
+/// Its contents: how the node was last started.
 const FOUNDING: &str = "to found the cluster";
 const JOINING: &str = "to join the cluster";
 
@@ -32,15 +32,15 @@ const JOINING: &str = "to join the cluster";
 const ACCOUNT: &str =
     "FLUSH PRIVILEGES;\nCREATE USER root@'%';\nGRANT ALL PRIVILEGES ON *.* TO root@'%' WITH GRANT OPTION;\n";
 
-/// rsync gives its privileges up where it is root, and can then not write the files of the server.
+/// rsync drops its privileges if it is root, and then can't write the server's files.
 const NOT_AS_ROOT: &str = "Galera's nodes can't copy data as root";
 
-/// What a node is in its cluster.
+/// A node's role in forming the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BootstrapRole {
     /// A server without a cluster.
     Alone,
-    /// It founds the cluster.
+    /// It bootstraps the cluster.
     First,
     /// It joins after the node with this address for clients.
     After(SocketAddr),
@@ -124,7 +124,7 @@ impl Startup {
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
             }
-            // Everything comes from the others.
+            // It gets a full state transfer.
             BootstrapRole::First | BootstrapRole::After(_) => {}
         }
         fs::create_dir_all(&database)?;
@@ -152,7 +152,7 @@ impl Startup {
         if nix::unistd::geteuid().is_root() {
             command.push("--user=root".into());
         }
-        // A server that starts removes all temporary tables in its folder for them, those of other servers included.
+        // A starting server removes all temporary tables in its temporary directory, even those of other servers.
         let temporary = self.data.join(TEMPORARY_FOLDER);
         fs::create_dir_all(&temporary)?;
         let ended = process(&command)
@@ -167,11 +167,11 @@ impl Startup {
         fs::rename(unfinished, database)
     }
 
-    /// Where the server had got when it ended, for it to go on from; nothing if it can't tell, and then it receives everything.
+    /// The option that resumes from the recovered position. Without one, the node gets a full state transfer.
     fn position(&self, database: &Path, server: &[String]) -> Option<String> {
         let state = fs::read_to_string(database.join("grastate.dat")).unwrap_or_default();
         if state.contains("uuid:    00000000-0000-0000-0000-000000000000") {
-            // It was killed while it received everything.
+            // It was killed during a full state transfer.
             return None;
         }
         let mut command = server.to_vec();
@@ -183,8 +183,8 @@ impl Startup {
     }
 }
 
-/// Whether the first node, which knows of no cluster, may found one, by how it was started last. It may have been killed before it
-/// had done so; but if it has lost its disk, there is a cluster already.
+/// Whether the first node, which has no Galera state, may bootstrap a cluster. It may have been killed before it finished doing
+/// so. But if it has lost its disk, a cluster already exists.
 fn may_bootstrap(last: Option<&str>, has_database: bool) -> bool {
     match last {
         None => true,
@@ -192,7 +192,7 @@ fn may_bootstrap(last: Option<&str>, has_database: bool) -> bool {
     }
 }
 
-/// The position in what a server says that was started to find it.
+/// The position in the output of `--wsrep-recover`.
 fn recovered(said: &str) -> Option<String> {
     let (_, position) = said.rsplit_once("WSREP: Recovered position: ")?;
     let position = position.split_whitespace().next()?;

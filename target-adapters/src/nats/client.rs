@@ -1,4 +1,4 @@
-//! Registers: each a subject of the stream, holding what its last message says.
+//! The NATS client. A register is a subject of the stream, and holds its last message.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::{Completion, Request};
 /// The header that makes a publication conditional. 0 stands for: there is no message of this subject.
 const EXPECTED: &str = "Nats-Expected-Last-Subject-Sequence";
 
-/// How long a message that is on its way may take until it is in the stream, and how often we look for it.
+/// How long to wait for a message in flight to reach the stream, and how many times.
 const ARRIVAL_WAIT: Duration = Duration::from_millis(50);
 const ARRIVAL_LOOKS: u32 = 3;
 
@@ -91,9 +91,9 @@ impl NatsClient {
         parse_message(self.ask(&api, None, &question.to_string(), deadline).await?)
     }
 
-    /// What became of a message that a server refused to put behind the one at `sequence`. Another server, which takes
-    /// itself for the leader, too, may have stored it. But once something else follows there, ours can't be in the
-    /// stream, nor come into it.
+    /// Finds out what became of a message that a server refused to store after `sequence`. Another server that also believes
+    /// itself leader may have stored it. But once a different message follows there, ours is not in the stream and never will
+    /// be.
     pub(super) async fn resolve_refusal(
         &mut self,
         subject: &str,

@@ -1,4 +1,4 @@
-//! One connection to one server: messages that want an answer, one at a time.
+//! A connection to one NATS server, for one request at a time.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -10,13 +10,13 @@ use super::protocol::{self, Frame};
 use crate::Completion;
 use crate::tcp::{self, ParseError};
 
-/// Without echo, so that nobody hears himself; with the word of the server if nobody listens to a message.
+/// Without echo of our own messages, and with a status if a subject has no responders.
 const CONNECT: &str = "CONNECT {\"verbose\":false,\"pedantic\":false,\"echo\":false,\"headers\":true,\
     \"no_responders\":true,\"lang\":\"rust\",\"version\":\"0\",\"name\":\"partita\"}\r\n";
 /// The code by which a server says that nobody listens.
 const NO_RESPONDERS: u16 = 503;
 
-/// What came of a message.
+/// The response to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Reply {
     /// Nobody listens to its subject: the server has dropped it.
@@ -24,7 +24,7 @@ pub(super) enum Reply {
     Text(Vec<u8>),
 }
 
-/// A connection. After an error, or a message whose answer was not awaited, it is of no more use.
+/// A connection. It is unusable after an error, or after a request that was not awaited.
 pub(super) struct Connection {
     stream: TcpStream,
     received: Vec<u8>,
@@ -34,7 +34,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// `name` is one word, which nobody else in this cluster has.
+    /// `name` must be one word, and unique in the cluster.
     pub(super) async fn open(at: SocketAddr, source: Option<IpAddr>, name: &str) -> io::Result<Connection> {
         let mut connection = Connection {
             stream: tcp::connect(at, source).await?,
@@ -88,7 +88,7 @@ impl Connection {
         }
     }
 
-    /// The next frame that is not for the connection's own sake.
+    /// The next frame other than a ping or a notice.
     async fn next(&mut self) -> io::Result<Frame> {
         loop {
             match protocol::parse(&self.received) {

@@ -1,10 +1,9 @@
-//! What servers answer, and what follows from it.
+//! JetStream's responses and errors, and what they say about a publication.
 //!
-//! Each server that takes itself for the leader of a stream listens to the stream's subjects, and is sent every
-//! publication (`stream.go`, `setLeader` and `subscribeToStream`). So one that was deposed and does not know it yet may
-//! refuse what the new leader stores, and its answer may come first. No error of a publication is therefore a certain
-//! refusal by itself. Those in [`REFUSALS`] are certain of the server that answers; for a publication under a condition
-//! the stream tells the rest (`NatsClient::resolve_refusal`).
+//! Every server that believes it leads a stream subscribes to its subjects, and gets every publication (`stream.go`,
+//! `setLeader` and `subscribeToStream`). So a deposed leader may refuse what the new leader stores, and its response may come
+//! first. No error of a publication is therefore definite on its own. Those in [`REFUSALS`] are definite for the responding
+//! server; for a conditional publication the stream shows the rest (`NatsClient::resolve_refusal`).
 //!
 //! Read in nats-server 2.9.10 and 2.10.27, and for what came with 2.11 in its `main` at `00c3827` (2025).
 
@@ -21,9 +20,8 @@ use crate::Completion;
 use crate::client_skeleton::OpError;
 use crate::error_table::{KnownError, definite, why_definite};
 
-/// The errors after which the responding server has stored nothing, by their number in `server/errors.json`.
-/// Others come up after a message was proposed, or both before and after: of "insufficient resources"
-/// (10023) the leader speaks for itself, and other copies may have room.
+/// The errors after which the responding server has stored nothing, by their number in `server/errors.json`. Others can occur
+/// after a message was proposed. "Insufficient resources" (10023) is about the leader alone: other replicas may have room.
 pub(super) const REFUSALS: &[KnownError<u32>] = &[
     definite(
         10071,
@@ -56,7 +54,7 @@ pub(super) enum Ack {
 /// A message of the stream.
 #[derive(Debug, Deserialize, PartialEq, Eq)]
 pub(super) struct Message {
-    /// Its place.
+    /// Its sequence number.
     pub(super) seq: u64,
     #[serde(default, rename = "data", deserialize_with = "decode")]
     pub(super) text: Vec<u8>,
@@ -76,8 +74,7 @@ struct ApiResponse {
     seq: u64,
 }
 
-/// The server to which we are connected knows of nobody who listens, and has dropped the message (`client.go`,
-/// `processInboundClientMsg`).
+/// Our server knows of no subscriber, and has dropped the message (`client.go`, `processInboundClientMsg`).
 const NO_RESPONDERS: &str = "no server says that it leads the stream";
 
 /// The message that was asked for, if there is one.

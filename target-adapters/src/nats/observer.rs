@@ -1,6 +1,6 @@
-//! How a node is, by what its server tells over HTTP.
+//! The status of NATS nodes, from their HTTP monitoring. It has no terms.
 
-use serde::Deserialize;
+use serde_json::Value as Json;
 
 use super::{STREAM, monitoring};
 use crate::{BoxFuture, Node, Observer, Status, http};
@@ -8,41 +8,6 @@ use crate::{BoxFuture, Node, Observer, Status, http};
 pub(super) struct NatsObserver {
     pub(super) http: reqwest::Client,
     pub(super) cluster: Vec<Node>,
-}
-
-/// What a server knows of JetStream, as far as it matters. (Its terms it does not tell.)
-#[derive(Deserialize)]
-struct JetStream {
-    #[serde(default)]
-    account_details: Vec<Account>,
-}
-
-#[derive(Deserialize)]
-struct Account {
-    #[serde(default)]
-    stream_detail: Vec<Stream>,
-}
-
-#[derive(Deserialize)]
-struct Stream {
-    name: String,
-    #[serde(default)]
-    cluster: Group,
-    #[serde(default)]
-    state: State,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Group {
-    leader: String,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct State {
-    last_seq: u64,
-    bytes: u64,
 }
 
 impl Observer for NatsObserver {
@@ -53,18 +18,21 @@ impl Observer for NatsObserver {
     }
 }
 
-fn status(cluster: &[Node], node: usize, reported: &JetStream) -> Status {
-    let mut streams = reported
-        .account_details
-        .iter()
-        .flat_map(|account| &account.stream_detail);
-    let Some(stream) = streams.find(|stream| stream.name == STREAM) else {
+fn status(cluster: &[Node], node: usize, reported: &Json) -> Status {
+    let accounts = reported["account_details"].as_array().into_iter().flatten();
+    let mut streams = accounts
+        .filter_map(|account| account["stream_detail"].as_array())
+        .flatten();
+    let Some(stream) = streams.find(|stream| stream["name"] == STREAM) else {
         return Status {
             role: "without the stream".into(),
             ..Status::default()
         };
     };
-    let leader = cluster.iter().find(|node| node.name == stream.cluster.leader);
+    let leader = cluster
+        .iter()
+        .find(|node| stream["cluster"]["leader"] == node.name);
+    let state = |name: &str| stream["state"][name].as_u64().unwrap_or(0);
     let role = match leader {
         Some(leader) if *leader == cluster[node] => "leader",
         Some(_) => "follower",
@@ -73,9 +41,9 @@ fn status(cluster: &[Node], node: usize, reported: &JetStream) -> Status {
     Status {
         role: role.into(),
         leader: leader.map(|leader| leader.name.clone()),
-        commit: stream.state.last_seq,
-        applied: stream.state.last_seq,
-        log_bytes: stream.state.bytes,
+        commit: state("last_seq"),
+        applied: state("last_seq"),
+        log_bytes: state("bytes"),
         ..Status::default()
     }
 }

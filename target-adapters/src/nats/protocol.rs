@@ -1,4 +1,4 @@
-//! The protocol of NATS' clients: lines of text, of which those with a payload say how long it is.
+//! Encodes and decodes NATS' client protocol: lines of text, some of which announce a payload.
 
 use crate::tcp::{ParseError, split_payload};
 
@@ -14,7 +14,7 @@ pub(super) enum Frame {
     Error(String),
     Message {
         subject: String,
-        /// The code in the first line of the headers, where it stands for a message: 503 if nobody listens.
+        /// The status code in the first header line, if any: 503 if there are no responders.
         status: Option<u16>,
         payload: Vec<u8>,
     },

@@ -1,4 +1,4 @@
-//! `POST /v1/admin`.
+//! Administrative calls to Partita's own servers (`POST /v1/admin`).
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -15,8 +15,8 @@ pub(super) struct PartitaAdministrator {
     http: reqwest::Client,
     cluster: Vec<Node>,
     timeout: Duration,
-    /// Who is asked first: the one that did the last change, or one that has not kept silent since. A change
-    /// must not lie with a node that sleeps, to be made when nobody wants it any more.
+    /// The node to ask first: the one that made the last change, unless it has since timed out. A change must not wait at a
+    /// paused node, and then be made when nobody wants it any more.
     first: AtomicUsize,
 }
 
@@ -60,8 +60,7 @@ impl PartitaAdministrator {
             Change::Snapshot(node) => node,
             _ => self.first.load(Relaxed),
         };
-        // Who is asked when nobody names a leader goes round by itself: one that was removed may name for ever a node
-        // that names nobody.
+        // The fallback rotates independently of redirects: a removed node may forever name a node that knows no leader.
         let mut round = at;
         loop {
             let answer = http::post(&self.http, self.cluster[at].control, "/v1/admin", &body).await;
@@ -103,8 +102,8 @@ impl PartitaAdministrator {
     }
 }
 
-/// Is the refusal one of what is so already? A leader says it only when no change is under way, and of what is
-/// committed.
+/// Whether the refusal says that the change was already made. A leader says that only of committed membership, with no change
+/// in progress.
 fn is_already_done(change: Change, message: &str) -> bool {
     match change {
         Change::Add(_) => message.ends_with("is a member already"),

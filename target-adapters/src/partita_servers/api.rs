@@ -1,6 +1,6 @@
-//! What each function is in the servers' interface, and what their answers say.
+//! The requests and responses of `POST /v1/op` on Partita's own servers.
 
-use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use partita_history::Value;
 use serde::{Deserialize, Serialize};
@@ -15,19 +15,11 @@ pub(super) struct Op<'a> {
     kind: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<&'a Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<Cow<'a, Value>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    from: Option<&'a Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    to: Option<&'a Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    owner: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    token: Option<&'a Value>,
+    #[serde(flatten)]
+    arguments: BTreeMap<&'a str, Value>,
 }
 
-/// What the servers answer, whatever it is.
+/// Any response of the servers.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct OpResponse {
@@ -47,52 +39,30 @@ pub(super) struct OpResponse {
 
 /// The operation for the servers. `owner` is who holds the lock that it may acquire.
 pub(super) fn op<'a>(object: &'a str, request: Request<'a>, owner: &'a str) -> Op<'a> {
-    let op = Op {
-        f: request.f,
+    let arguments = match (request.f, request.value.as_pair()) {
+        ("cas", Some((from, to))) => [("from", from.clone()), ("to", to.clone())].into(),
+        ("read" | "dequeue" | "peek" | "cas", _) => [].into(),
+        ("acquire", _) => [("owner", owner.into())].into(),
+        ("release", _) => [("token", request.value.clone())].into(),
+        ("generate", _) => [("value", Value::Int(1))].into(),
+        ("txn", _) => [("value", micro_ops::in_group(request))].into(),
+        _ => [("value", request.value.clone())].into(),
+    };
+    Op {
+        f: if request.f == "generate" { "add" } else { request.f },
         kind: match object {
-            // A list is what a register holds.
+            // A list is stored in a register.
             "list" | "multi-register" | "multi-list" | "write-once-register" => "register",
-            // Each count is given once.
+            // A counter gives each count once.
             "ids" => "counter",
             object => object,
         },
-        key: Some(request.key.unwrap_or(&Value::Null)),
-        value: None,
-        from: None,
-        to: None,
-        owner: None,
-        token: None,
-    };
-    let (from, to) = request.value.as_pair().unzip();
-    match request.f {
-        "read" | "dequeue" | "peek" => op,
-        "cas" => Op { from, to, ..op },
-        "acquire" => Op {
-            owner: Some(owner),
-            ..op
-        },
-        "release" => Op {
-            token: Some(request.value),
-            ..op
-        },
-        "generate" => Op {
-            f: "add",
-            value: Some(Cow::Owned(Value::Int(1))),
-            ..op
-        },
-        "txn" => Op {
-            key: None,
-            value: Some(Cow::Owned(micro_ops::in_group(request))),
-            ..op
-        },
-        _ => Op {
-            value: Some(Cow::Borrowed(request.value)),
-            ..op
-        },
+        key: (request.f != "txn").then(|| request.key.unwrap_or(&Value::Null)),
+        arguments,
     }
 }
 
-/// What an answer says that has the status 200; nothing if it is no answer to that operation.
+/// The completion for a response with status 200; `None` if it does not fit the operation.
 pub(super) fn done(object: &str, request: Request<'_>, answer: OpResponse) -> Option<Completion> {
     let ok = |value| Some(Completion::ok(value));
     match (object, request.f) {
@@ -104,7 +74,7 @@ pub(super) fn done(object: &str, request: Request<'_>, answer: OpResponse) -> Op
             ok(Value::pair(request.value.clone(), answer.value?))
         }
         ("lock", "acquire") if answer.acquired? => ok(Value::Int(answer.token?)),
-        // Who holds it instead: not what a checker needs, but whoever is to free the lock of a dead client does.
+        // The checker does not need the holder, but it helps to free the lock of a dead client.
         ("lock", "acquire") => Some(Completion {
             error: answer.holder.map(|holder| format!("held by {holder}")),
             ..Completion::not_applied(request, Value::Int(answer.token?))

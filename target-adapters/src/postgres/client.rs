@@ -1,4 +1,4 @@
-//! Clients. Every operation is a transaction: `BEGIN`, a statement for each read and write, `COMMIT`.
+//! The PostgreSQL client. Every operation is a transaction: `BEGIN`, a statement for each read and write, `COMMIT`.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -15,14 +15,14 @@ use crate::{ClientOptions, Completion, Node, Reads, Request, micro_ops};
 /// The SQLSTATE of a privilege that is missing.
 const NOT_ALLOWED: &str = "42501";
 
-/// A replica has no serializable transactions. One that only reads sees there what it would see in this one.
+/// A replica has no serializable transactions. A read-only transaction sees the same at this level.
 const LEVEL_OF_REPLICAS: &str = "repeatable-read";
 
 pub(super) struct PostgresClient {
     cluster: Vec<Node>,
     home: usize,
     options: ClientOptions,
-    /// The server that took writes when it was connected to, an index into the cluster.
+    /// The index of the node that was writable when the client connected, and the connection.
     writable: Option<(usize, Connection)>,
     /// A connection to the node where it begins, for local reads.
     local: Option<Connection>,
@@ -116,8 +116,8 @@ fn logins(cluster: &[Node]) -> Vec<Login> {
     cluster.iter().map(|_| Login::default()).collect()
 }
 
-/// Connects to the first server that takes writes, beginning with the node `home`. Each is given its share of the time, since one
-/// that is cut off does not answer at all. A login that needs longer is taken up by the next call.
+/// Connects to the first writable server, starting at `home`. Each gets a share of the time, since one that is cut off never
+/// answers. The next call resumes a login that takes longer.
 async fn find_writable(
     cluster: &[Node],
     logins: &mut [Login],
@@ -149,7 +149,7 @@ async fn find_writable(
             _ => format!("{} does not answer", node.name),
         });
     }
-    // In the same words from whichever node a client begins.
+    // Give the same message whichever node a client starts at.
     why.sort();
     Err(why.join("; "))
 }

@@ -11,7 +11,7 @@ use tokio_postgres::{Config, NoTls, SimpleQueryMessage};
 
 use crate::{Node, tcp};
 
-/// Whom clients are in clusters of ours, and the database that they use.
+/// The role and database of clients in clusters that Partita starts.
 pub(super) const USER: &str = "partita";
 pub(super) const DATABASE: &str = "postgres";
 
@@ -39,7 +39,7 @@ impl PostgresError {
         }
     }
 
-    /// Has the server answered, if only by asking for a password that there is not?
+    /// Whether the server responded, if only by asking for a missing password.
     pub(super) fn is_refusal(&self) -> bool {
         self.code.is_some() || self.why == NO_PASSWORD
     }
@@ -97,7 +97,7 @@ impl Connection {
             error if error.why.ends_with("password missing") => PostgresError::new(NO_PASSWORD),
             error => error,
         })?;
-        // How it ends is told to whoever waits for an answer.
+        // Callers that wait for a response get any error.
         let io_task = tokio::spawn(async move { drop(connection.await) });
         Ok(Connection { client, io_task })
     }
@@ -111,10 +111,10 @@ impl Connection {
         let messages = self.client.simple_query(statement).await?;
         let rows = messages.iter().filter_map(|message| match message {
             SimpleQueryMessage::Row(row) => {
-                // The server does not check what it reads from its disk, and the driver keeps such bytes to itself.
+                // The server does not validate what it reads from disk, and the driver does not expose invalid bytes.
                 let values = (0..row.len()).map(|column| match row.try_get(column) {
                     Ok(text) => text.map(str::to_owned),
-                    Err(_) => Some("(bytes that are no UTF-8)".to_owned()),
+                    Err(_) => Some("(bytes that are not UTF-8)".to_owned()),
                 });
                 Some(values.collect())
             }
@@ -140,14 +140,14 @@ impl Drop for Connection {
     }
 }
 
-/// A login at one server, which goes on when nobody waits for it any more. With SCRAM it takes thousands of hashes, and all
-/// clients log in at once: if each began anew whenever its time was over, none would ever be done.
+/// A login that continues in the background after its caller times out. SCRAM takes thousands of hashes, and all clients log in
+/// at once: if each started over at its timeout, none would finish.
 #[derive(Default)]
 pub(super) struct Login(Option<JoinHandle<Result<Connection, PostgresError>>>);
 
 impl Login {
-    /// Waits for the login that is under way, or begins one. The server must accept the connection within `time`, since
-    /// the system would try ever more rarely to reach one that is cut off.
+    /// Waits for the login in progress, or starts one. The server must accept the connection within `time`, because the
+    /// kernel's retries to a node that is cut off get ever rarer.
     pub(super) async fn finish(
         &mut self,
         node: &Node,
@@ -182,11 +182,10 @@ impl Drop for Login {
     }
 }
 
-/// Who connects to which database. For a cluster that already runs that is what the environment says, by the names that every
-/// client of PostgreSQL reads.
+/// The role and database. For an attached cluster they come from the usual environment variables.
 fn access(node: &Node) -> Config {
     let mut config = Config::new();
-    // Only of a node that Partita did not start is one address all that is known.
+    // Only an attached node has the same address for peers and clients.
     if node.peer != node.client {
         config.user(USER).dbname(DATABASE);
         return config;

@@ -1,9 +1,8 @@
-//! What errors say of a transaction.
+//! PostgreSQL's errors, and which of them are definite.
 //!
-//! Before `COMMIT` is sent, every error and every broken connection is certain: the server undoes a transaction whose client is
-//! gone. What remains is the answer to `COMMIT`. The server looks for conflicts first, and reports them; then it makes the commit
-//! durable, during which it can't be interrupted; and after that a client that waits for replicas may still be cut off, though
-//! the transaction has happened.
+//! Before `COMMIT` is sent, every error and every broken connection is definite, because the server rolls back. That leaves the
+//! response to `COMMIT`. The server first checks for conflicts, and reports them. Then it makes the commit durable, which can't
+//! be interrupted. After that, a client that waits for replicas may still be cut off, although the transaction has committed.
 //!
 //! Read in PostgreSQL 15. Other systems that speak its protocol use the same codes.
 
@@ -15,7 +14,7 @@ use crate::error_table::{KnownError, definite, indefinite, why_definite};
 const COMMIT: &str = "src/backend/access/transam/xact.c, CommitTransaction";
 const INTERRUPTS: &str = "src/backend/tcop/postgres.c, ProcessInterrupts";
 
-/// The errors that are known. Any other leaves open whether the transaction happened.
+/// The known errors of `COMMIT`, by SQLSTATE. Any other is indefinite.
 pub(super) const ERRORS: &[KnownError<&str>] = &[
     definite(
         "40001",
@@ -50,7 +49,7 @@ pub(super) const ERRORS: &[KnownError<&str>] = &[
     ),
 ];
 
-/// Why it is certain that a transaction has not happened whose `COMMIT` was answered by this error, if it is.
+/// Why this error of `COMMIT` means that the transaction did not commit, if it does.
 pub(super) fn refusal(code: &str) -> Option<&'static str> {
     why_definite(ERRORS, |&known| known == code)
 }

@@ -1,4 +1,4 @@
-//! The programs of PostgreSQL: the server, and beside it those that create its data.
+//! Finds PostgreSQL's executables: the server, and the tools beside it.
 
 use std::path::{Path, PathBuf};
 
@@ -41,7 +41,7 @@ fn newest(releases: &Path) -> Option<PathBuf> {
     Some(path)
 }
 
-/// The file itself, wherever a link or the search path has led to it: the other programs are beside that one.
+/// Resolves the search path and links, because the tools are beside the real file.
 fn resolved(path: &Path) -> PathBuf {
     let search = std::env::var_os("PATH").unwrap_or_default();
     let found = match path.components().count() {
@@ -77,7 +77,7 @@ pub(super) fn recent(program: Program) -> Result<Program, String> {
     }
 }
 
-/// Data belong to a major release: the number before the point.
+/// Data is compatible only within a major release.
 pub(super) fn compatibility(from: &Program, to: &Program) -> Compatibility {
     let major = |program: &Program| program.version.split('.').next().map(str::to_owned);
     if major(from) == major(to) {

@@ -1,4 +1,4 @@
-//! How a server is, by its own word.
+//! The status of PostgreSQL nodes.
 
 use std::net::IpAddr;
 use std::sync::OnceLock;
@@ -10,7 +10,7 @@ use super::connection::{Connection, Login, PostgresError, Row};
 use crate::client_skeleton::within;
 use crate::{BoxFuture, Node, Observer, Status};
 
-/// How much a server is asked. If it answers with an error, whichever it is, it is asked for less.
+/// How much to ask a server. After any error it is asked for less.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Detail {
     /// It needs the privileges of `pg_monitor`.
@@ -18,7 +18,7 @@ enum Detail {
     All,
     /// What PostgreSQL tells every role.
     Public,
-    /// What else than PostgreSQL speaks its protocol answers at least this.
+    /// What any system that speaks PostgreSQL's protocol answers.
     Alive,
 }
 
@@ -53,30 +53,30 @@ impl Detail {
         }
     }
 
-    /// What a run does without, after this answer to the question for more.
+    /// The note for the user after this error forced the observer down to this level.
     fn lacks(self, error: &PostgresError) -> String {
         match self {
             Detail::Alive => format!(
                 "no roles and no log positions; the verdict needs neither: the server said \"{error}\""
             ),
             _ => format!(
-                "no size of the log, and not whom a replica follows; the verdict needs neither, and a role in pg_monitor \
+                "no log size, and no upstream of a replica; the verdict needs neither, and a role in pg_monitor \
                  gets both: the server said \"{error}\""
             ),
         }
     }
 }
 
-/// The classes of SQLSTATE that will be the answer next time, too: what is not supported, and what is unknown or not allowed.
+/// The SQLSTATE classes of permanent errors: unsupported, unknown or not allowed.
 const LASTING: [&str; 2] = ["0A", "42"];
 
 /// What is kept for a node.
 #[derive(Default)]
 struct NodeSession {
-    /// Each is a process of the server.
+    /// It is reused, because each connection is a server process.
     connection: Option<Connection>,
     login: Login,
-    /// The most that it may tell. To ask for more again and again would fill its log with errors.
+    /// The most that it will answer. Asking for more each time would fill its log with errors.
     detail: Detail,
 }
 
@@ -102,7 +102,7 @@ impl PostgresObserver {
     async fn ask(&self, index: usize) -> Result<Status, String> {
         let node = &self.cluster[index];
         let mut kept = self.kept[index].lock().await;
-        // Whatever comes between, it is not used again.
+        // After an error or a timeout it is not reused.
         let connection = match kept.connection.take().filter(|open| !open.is_closed()) {
             Some(open) => open,
             None => {
@@ -126,7 +126,7 @@ impl PostgresObserver {
         if lasts {
             kept.detail = detail;
         }
-        // An error that passes, as while a replica is promoted, takes nothing from the run.
+        // A transient error, as during a promotion, is not worth a note.
         if let Some(lacks) = lacks.filter(|_| lasts || detail == Detail::Alive) {
             self.lacks.get_or_init(|| lacks);
         }
@@ -152,7 +152,7 @@ fn status(cluster: &[Node], node: &Node, detail: Detail, rows: &[Row]) -> Result
         });
     }
     let [row] = rows else {
-        return Err("the server does not tell its state".into());
+        return Err("the server does not report its state".into());
     };
     let text = |column: usize| row.get(column).cloned().flatten();
     // A sum has a fraction.

@@ -1,4 +1,4 @@
-//! What each operation does within its transaction.
+//! The SQL statements that each operation runs on PostgreSQL, within its transaction.
 
 use partita_history::{Outcome, Value};
 
@@ -7,7 +7,7 @@ use super::schema::{self, RowKind};
 use crate::bank_client::{ACCOUNTS, INITIAL};
 use crate::{Completion, Request, bank_client, micro_ops};
 
-/// Why the statements of an operation were not carried out to their end.
+/// Why an operation stopped early.
 enum Abort {
     Error(PostgresError),
     Unreadable(String),
@@ -183,7 +183,7 @@ fn balance(rows: &[Row], account: &str) -> Result<i64, Abort> {
     balance.ok_or_else(|| unreadable(&rows))
 }
 
-/// Reads both balances, and writes what they then are, as many programs do: only isolation makes that right.
+/// Reads both balances and writes the new ones, as many programs do. Only isolation makes that correct.
 async fn transfer(connection: &Connection, bank: &str, request: Request<'_>) -> Result<Completion, Abort> {
     let Some((from, to, amount)) = bank_client::transfer(request.value) else {
         return Ok(Completion::refused(request, "a transfer is [from, to, amount]"));

@@ -1,7 +1,7 @@
-//! Patroni: of servers that follow a primary, one takes its place when it is gone.
+//! Patroni, which fails over from a PostgreSQL primary to a replica.
 //!
-//! A node is a server, the Patroni that looks after it, and a member of the etcd cluster by which they agree upon the primary. Its
-//! process starts etcd and Patroni, which starts the server, and ends when one of them does.
+//! A node consists of a server, its Patroni, and a member of the etcd cluster that elects the primary. The node's helper
+//! process starts etcd and Patroni, which starts the server, and exits when either does.
 
 use std::fs;
 use std::io;
@@ -23,7 +23,7 @@ use crate::drop_root::drop_root;
 use crate::helper_process::invalid;
 use crate::{Node, Program, executable, http};
 
-/// How Patroni looks after the servers.
+/// Patroni's replication mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Patroni {
     /// As it is by default.
@@ -46,7 +46,7 @@ const ETCD_CLIENTS: u16 = 2379;
 const ETCD_PEERS: u16 = 2380;
 const API: u16 = 8008;
 
-/// How long Patroni waits, in seconds: as short as it allows, since a short test must see failovers.
+/// Patroni's timeouts in seconds: as short as it allows, since a short test must see failovers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Timeouts {
     /// Until the lock of a primary that is gone expires, and a replica may take over.
@@ -72,7 +72,7 @@ impl Timeouts {
 /// How often Patroni looks at its server, in seconds.
 const LOOP_WAIT: u32 = 1;
 
-/// What the process must know.
+/// The argument of the helper process.
 #[derive(Debug, Serialize, Deserialize)]
 struct NodeConfig {
     patroni: PathBuf,
@@ -101,7 +101,7 @@ pub(super) fn locate(named: Option<&Path>) -> Result<Program, String> {
 }
 
 impl Patroni {
-    /// What the process that [`run`]s must be told.
+    /// The argument for [`run`].
     pub(super) fn arguments(
         self,
         program: &Program,
@@ -124,8 +124,8 @@ impl Patroni {
         serde_json::to_string(&config).ok()
     }
 
-    /// Does it work as its name says? Patroni chooses the synchronous replica some seconds after the start. Until then no commit
-    /// waits, and no replica may take over.
+    /// Checks that the replication mode is in effect. Patroni chooses the synchronous replica some seconds after the start.
+    /// Until then no commit waits, and no replica may take over.
     ///
     /// # Errors
     /// When it does not yet.
@@ -162,7 +162,7 @@ pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
     lock_data(&config.data)?;
     forget_dead_server(&config.data.join(DATABASE))?;
     drop_root(postgres::NOT_AS_ROOT)?;
-    // Patroni lets go of the server that it starts. It stays a part of this node nevertheless, which is killed as a whole.
+    // Patroni detaches the server, which must stay part of this node so that it is killed with it.
     prctl::set_child_subreaper(true)?;
     let server = postgres::locate(None).map_err(io::Error::other)?;
     let file = config.data.join("patroni.yml");
@@ -179,15 +179,14 @@ pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
             Ok(WaitStatus::Signaled(pid, signal, _)) if [etcd, patroni].contains(&pid.as_raw()) => {
                 return Ok(128 + signal as u8);
             }
-            // A process that was left to us, as a server is that Patroni has stopped.
+            // An adopted process, such as a server that Patroni has stopped.
             Ok(_) | Err(Errno::EINTR) => {}
             Err(error) => return Err(error.into()),
         }
     }
 }
 
-/// Removes the file that names the server's process, if that has ended. As long as nobody has asked how it ended, its number
-/// stays taken, and Patroni would wait for it for ever.
+/// Removes the pid file of a server that has exited. A zombie keeps its pid, and Patroni would wait for it forever.
 fn forget_dead_server(database: &Path) -> io::Result<()> {
     let file = database.join("postmaster.pid");
     let named = fs::read_to_string(&file).unwrap_or_default();

@@ -1,10 +1,10 @@
-//! The tables in which objects are, and the statements that read and write them.
+//! The PostgreSQL tables that store objects, and the statements that read and write them.
 
 use partita_history::Value;
 
 use crate::client_skeleton::to_json;
 
-/// Objects of one kind are spread over so many tables: a transaction that uses several objects mostly uses several tables.
+/// Objects of one kind are spread over this many tables, so that most transactions touch several.
 const SPREAD: u64 = 3;
 
 /// What a row holds.

@@ -1,4 +1,4 @@
-//! The process of a node before it becomes the server: it creates the data at the first start.
+//! Starts a PostgreSQL node: a helper process creates its data on the first start, and then executes the server.
 
 use std::fs::{self, File};
 use std::io;
@@ -17,7 +17,7 @@ use crate::Node;
 use crate::drop_root::drop_root;
 use crate::helper_process::invalid;
 
-/// What differs from a server as it is installed.
+/// Settings that differ from the defaults.
 const SETTINGS: &[(&str, &str)] = &[
     // Clients find the server by its address, and a socket would be a file outside the node's folder.
     ("unix_socket_directories", ""),
@@ -25,8 +25,8 @@ const SETTINGS: &[(&str, &str)] = &[
     ("max_connections", "1200"),
     // Deadlocks are found before clients give up.
     ("deadlock_timeout", "100ms"),
-    // The tables are small. A scan of a whole table, for which the planner would then decide, conflicts with every transaction
-    // that writes into it, and few serializable transactions would be left.
+    // The tables are small, so the planner would choose sequential scans. These conflict with every writer, and few
+    // serializable transactions would commit.
     ("enable_seqscan", "off"),
     // A partition must not end replication for longer than it lasts.
     ("wal_retrieve_retry_interval", "200ms"),
@@ -63,7 +63,7 @@ fn access_file() -> String {
     )
 }
 
-/// Clients are no superusers, since these can run programs, and there is no password.
+/// Clients are not superusers, because superusers can run programs and there is no password.
 fn setup_sql() -> String {
     format!(
         "CREATE ROLE {USER} LOGIN REPLICATION IN ROLE pg_monitor;\n\
@@ -74,7 +74,7 @@ fn setup_sql() -> String {
 /// How long a replica waits before it tries again to copy the primary's data.
 const COPY_PAUSE: Duration = Duration::from_millis(200);
 
-/// What the process that [`run`]s must be told.
+/// The arguments for [`run`].
 pub(super) fn arguments(program: &Path, data: &Path, node: &Node, primary: Option<&Node>) -> Vec<String> {
     let mut arguments = vec![
         program.display().to_string(),
@@ -122,9 +122,8 @@ pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
     Err(command.exec())
 }
 
-/// Waits until no process of an earlier server uses the data any more, and then holds them for the next one: the lock belongs
-/// to all processes that inherit the descriptor. PostgreSQL would know its processes by their shared memory, but each server
-/// has its own.
+/// Waits until no process of an earlier server uses the data, and locks it for the next server, whose processes inherit the
+/// lock. PostgreSQL would detect old processes by their shared memory, but each server has its own IPC namespace.
 pub(super) fn lock_data(data: &Path) -> io::Result<()> {
     let lock = Flock::lock(File::open(data)?, FlockArg::LockExclusive).map_err(|(_, error)| error)?;
     fcntl(&*lock, FcntlArg::F_SETFD(FdFlag::empty()))?;

@@ -1,4 +1,4 @@
-//! Registers: each a key of its own, at the server that a sentinel names as the master.
+//! The Redis client. A register is a key on the server that a sentinel names as the master.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use super::resp::Reply;
 use crate::client_skeleton::{Driver, OpError, from_json, reconnect, to_json, until};
 use crate::{Completion, Node, Request};
 
-/// Compare-and-set, which Redis runs at one stroke. Nil if it was applied, and else what was seen. It writes once
-/// at most, so that an error of that write is the end of it all.
+/// An atomic compare-and-set. It returns nil if it was applied, and otherwise the value seen. It writes at most once, so an
+/// error of that write means that nothing changed.
 pub(super) const COMPARE_AND_SET: &str = "local seen = redis.call('GET', KEYS[1]) or 'null' \
     if seen ~= ARGV[1] then return seen end \
     redis.call('SET', KEYS[1], ARGV[2]) \
@@ -27,7 +27,7 @@ pub(super) struct RedisClient {
     cluster: Vec<Node>,
     /// Where it begins, an index into the cluster.
     home: usize,
-    /// Whose sentinel it asks: that of its home first, and the next when that one does not answer.
+    /// The sentinel to ask: its home node's first, and the next one when that does not answer.
     asks: usize,
     sentinel: Option<Connection>,
     /// The server that was the master when it was connected to. One that is made a replica closes its

@@ -12,7 +12,7 @@ use crate::tcp::{self, ParseError, malformed};
 /// A longer reply is an error.
 const REPLY_BYTES_MAX: usize = 1 << 20;
 
-/// A connection. After an error, or a command that was not awaited, it is of no more use.
+/// A connection. It is unusable after an error, or after a command that was not awaited.
 pub(super) struct Connection {
     stream: TcpStream,
 }

@@ -1,4 +1,4 @@
-//! What Redis and Valkey say before they do anything.
+//! Redis' and Valkey's definite errors, which they return before doing anything.
 //!
 //! Read in Redis 7.0.15 (`src/server.c`, `processCommand`, for commands; `src/script.c`, `scriptCall`, for those in
 //! scripts) and compared with Valkey 8.1.1, which has taken them over. Any other error of a write leaves open whether it
@@ -24,7 +24,7 @@ pub(super) const REFUSALS: &[KnownError<&str>] = &[
     definite("NOPERM", "it does not allow that", SOURCE),
 ];
 
-/// The refusal that an error is. Our scripts write once at most, so that the error of that write is the end of it all.
+/// The table's entry for an error. Our scripts write at most once, so an error of that write is definite too.
 pub(super) fn find(error: &str) -> Option<&'static KnownError<&'static str>> {
     let error = of_script(error).unwrap_or(error);
     let code = error.split(' ').next().unwrap_or_default();

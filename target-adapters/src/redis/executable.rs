@@ -1,4 +1,4 @@
-//! The programs of Redis and of its fork Valkey, which differ only in their names.
+//! Finds the executable of Redis or its fork Valkey, which differ only in their names.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

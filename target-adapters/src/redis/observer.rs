@@ -1,4 +1,4 @@
-//! How a node is, by the word of its server and of its sentinel.
+//! The status of Redis nodes, from each server and its sentinel.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -41,7 +41,7 @@ impl Observer for RedisObserver {
     }
 }
 
-/// Names and values by turns, as a sentinel describes a master.
+/// The alternating names and values with which a sentinel describes a master.
 fn fields(reply: &Reply) -> Option<BTreeMap<String, String>> {
     let Reply::Array(items) = reply else { return None };
     let text = |reply: &Reply| match reply {
@@ -74,7 +74,7 @@ fn status(
         cluster.iter().find(|node| node.client == at)
     };
     let by_sentinel = named(seen("ip"), seen("port"));
-    // `master,s_down,o_down,disconnected`: a master that the sentinel takes for gone leads nobody.
+    // `master,s_down,o_down,disconnected`: a master that the sentinel considers down is not the leader.
     let is_up = seen("flags") == Some("master");
     let (role, offset, by_server) = match field("role") {
         Some("master") => ("leader", field("master_repl_offset"), Some(node)),
@@ -93,11 +93,11 @@ fn status(
         role: role.into(),
         // Each failover has an epoch of its own, by which sentinels know the newest master.
         term: number(seen("config-epoch")),
-        // Whom both take for it.
+        // Only if the server and the sentinel agree.
         leader: by_sentinel
             .filter(|leader| is_up && by_server == Some(*leader))
             .map(|leader| leader.name.clone()),
-        // Redis knows of no commitment: a master acknowledges what it alone has.
+        // Redis has no commit point: a master acknowledges writes before replicating them.
         commit: number(offset),
         applied: number(offset),
         log_bytes: number(field("aof_current_size")),

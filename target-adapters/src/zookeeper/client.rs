@@ -1,4 +1,4 @@
-//! Registers: each a znode of its own.
+//! The ZooKeeper client. A register is a znode.
 
 use std::net::SocketAddr;
 
@@ -18,7 +18,7 @@ pub(super) struct ZooKeeperClient {
     pub(super) at: SocketAddr,
     pub(super) reads: Reads,
 
-    /// Is there one, and has it not failed yet?
+    /// The current session, unless it has failed.
     pub(super) session: Option<Session>,
 }
 
@@ -45,7 +45,7 @@ impl Driver for ZooKeeperClient {
                     return Ok(Completion::ok(request.value.clone()));
                 }
             },
-            // Its reads decide what it does, and what it says that it saw: so they are never local.
+            // Its reads decide what it does and what it reports, so they are never local.
             ("cas", Some((from, to))) => loop {
                 let held = self.read(&path, Reads::Linearizable, deadline).await?;
                 let seen = match held.as_ref().map(|held| &held.value) {
@@ -71,9 +71,9 @@ impl Driver for ZooKeeperClient {
 }
 
 impl ZooKeeperClient {
-    /// What is there, if anything. A linearizable read is what ZooKeeper's manual advises: a sync, then a read. It
-    /// is weaker than its name, as a leader syncs without asking a quorum whether it still leads
-    /// (ZOOKEEPER-1675), and without waiting until it has itself applied what its followers have.
+    /// Reads a znode. A linearizable read is a sync and then a read, as ZooKeeper's manual advises. That is weaker than
+    /// linearizable: a leader syncs without confirming its leadership with a quorum (ZOOKEEPER-1675), and without waiting until
+    /// it has applied what its followers have.
     async fn read(&mut self, path: &str, reads: Reads, deadline: Instant) -> Result<Option<Znode>, OpError> {
         if reads == Reads::Linearizable {
             let record = Writer::default().bytes(path.as_bytes());
@@ -133,7 +133,7 @@ impl ZooKeeperClient {
         }
     }
 
-    /// Asks in a session that was not closed, as far as is known; in a new one if need be.
+    /// Sends a request in the current session, or in a new one if that was closed.
     async fn ask(&mut self, kind: OpCode, record: Writer, deadline: Instant) -> Result<Reply, OpError> {
         let kept = self.session.take().filter(|session| !session.is_closed());
         // A server without a quorum turns everybody away at once.

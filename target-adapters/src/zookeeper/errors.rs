@@ -1,8 +1,8 @@
-//! What ZooKeeper's errors say of a request to create or set a znode.
+//! ZooKeeper's errors for creating or setting a znode, and which of them are definite.
 //!
-//! The leader checks a request before it proposes it. If a check fails, it proposes an error in its place, which changes
-//! nothing at any server (`PrepRequestProcessor.pRequestHelper`); the code of that error is the answer. So all codes of
-//! such checks are certain refusals, and so are those by which a server turns a request away before the leader has it.
+//! The leader checks a request before proposing it. If a check fails, it proposes an error instead, which changes nothing
+//! (`PrepRequestProcessor.pRequestHelper`). So the codes of these checks are definite, as are those with which a server rejects
+//! a request before the leader gets it.
 //!
 //! Read in ZooKeeper 3.8.0, below `zookeeper-server/src/main/java/org/apache/zookeeper/`; the codes are those of
 //! `KeeperException.Code`. What is not listed can't be an answer to such a request: it is about reconfiguration, watches,
@@ -23,8 +23,7 @@ const SESSIONS: &str = "server/SessionTrackerImpl.java, checkSession";
 const SERVER: &str = "server/ZooKeeperServer.java";
 
 pub(super) const ERRORS: &[KnownError<i32>] = &[
-    // Also said of a request that can't be read. But a server that fails to put the answer together says it of one that
-    // was carried out.
+    // Returned for a malformed request, but also when a server fails to serialize the response to one that was applied.
     indefinite(
         -5,
         "marshalling error",

@@ -1,9 +1,7 @@
-//! Where ZooKeeper is, and what Java needs to run it.
+//! Finds ZooKeeper's jar, and builds the Java command that runs it.
 //!
-//! Debian's jar names all others that it needs, but none that writes a log. Upstream's needs its neighbours:
-//! the archive unpacks to a folder that has
-//! them in `lib/`, together with `zookeeper-X.Y.Z.jar` itself (before 3.5.5 that lay beside `lib/`), and in `conf/`
-//! what the log is to hold.
+//! Debian's jar names its dependencies, except a logger. Upstream's archive has them in `lib/`, along with
+//! `zookeeper-X.Y.Z.jar` itself (beside `lib/` before 3.5.5), and its logging settings in `conf/`.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -17,7 +15,7 @@ const LOGGER: &str = "/usr/share/java/slf4j-simple.jar";
 const ADVICE: &str =
     "(Debian: apt-get install zookeeper; or give --binary the folder that ZooKeeper's archive unpacks to)";
 
-/// ZooKeeper, there or where Debian has it.
+/// Finds ZooKeeper at the given path, or where Debian installs it.
 pub(super) fn locate(named: Option<&Path>) -> Result<Program, String> {
     let jar = jar(named.unwrap_or(Path::new(JAR)))?;
     let shown = jar.display();
@@ -40,7 +38,7 @@ pub(super) fn locate(named: Option<&Path>) -> Result<Program, String> {
             )
         })?;
     if named.is_some() {
-        // Without arguments it says how it is to be used, if it can be loaded.
+        // If the class can be loaded, it prints its usage.
         let output = run(SERVER)?;
         let errors = String::from_utf8_lossy(&output.stderr);
         if let Some((_, missing)) = errors.split_once("NoClassDefFoundError: ") {
@@ -94,7 +92,7 @@ fn jar(path: &Path) -> Result<PathBuf, String> {
     })
 }
 
-/// A small virtual machine that starts soon.
+/// A JVM with a small heap and a quick start.
 pub(super) fn java(jar: &Path) -> Command {
     let mut command = Command::new("java");
     command.args([
@@ -106,7 +104,7 @@ pub(super) fn java(jar: &Path) -> Command {
         "-Dorg.slf4j.simpleLogger.dateTimeFormat=yyyy-MM-dd'T'HH:mm:ss.SSSXXX",
         "-Dorg.slf4j.simpleLogger.showThreadName=false",
         "-Dorg.slf4j.simpleLogger.showShortLogName=true",
-        // Otherwise each question for a node's status is a line.
+        // Otherwise each status request logs a line.
         "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.NIOServerCnxn=warn",
     ]);
     command.arg("-cp").arg(class_path(jar));

@@ -1,4 +1,4 @@
-//! Jute, ZooKeeper's encoding: numbers big-endian, bytes behind their length.
+//! Jute, ZooKeeper's encoding: big-endian numbers, and length-prefixed bytes.
 
 /// Writes a record.
 #[derive(Default)]

@@ -9,13 +9,12 @@ use tokio::net::TcpStream;
 use super::jute::{Reader, Writer};
 use crate::{Completion, tcp};
 
-/// How long a server keeps a session of which it hears nothing. Ours are used all the time, and a new one is made
-/// where one has ended; so it need only be long enough that it ends in no lull.
+/// How long a server keeps an idle session. Ours are busy, and an expired one is replaced, so it only has to outlast a lull.
 const SESSION_TIMEOUT_MS: i32 = 30_000;
 /// Servers refuse larger ones, too.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
-/// What can be asked.
+/// The type of a request.
 #[derive(Clone, Copy)]
 pub(super) enum OpCode {
     Create = 1,
@@ -30,7 +29,7 @@ pub(super) struct Reply {
     pub(super) record: Vec<u8>,
 }
 
-/// A session. After an error it is of no more use.
+/// A session. It is unusable after an error.
 pub(super) struct Session {
     stream: TcpStream,
     last: i32,

@@ -1,4 +1,4 @@
-//! What a transaction knows of a list by itself, from what it read and appended before.
+//! Internal consistency: a read of a list must agree with the same transaction's earlier reads and appends.
 
 use partita_history::{History, Value};
 use rustc_hash::FxHashMap;
@@ -6,10 +6,10 @@ use rustc_hash::FxHashMap;
 use crate::display;
 use crate::version_index::Txn;
 
-/// With so many keys a map finds one sooner than looking at all.
+/// From this many keys on, a map is faster than a scan.
 const FEW: usize = 16;
 
-/// The keys that one transaction touched so far. Used again for the next one.
+/// The keys that one transaction has touched so far. It is reused for the next transaction.
 #[derive(Default)]
 pub(super) struct TxnState<'a> {
     touched: Vec<Touched<'a>>,
@@ -21,17 +21,17 @@ pub(super) struct TxnState<'a> {
 #[derive(Clone, Copy)]
 struct Touched<'a> {
     key: u32,
-    /// The list that others left, if it was read.
+    /// What other transactions had appended, if the key was read.
     read: Option<Read<'a>>,
     /// How many elements the transaction has appended.
     appended: u32,
 }
 
-/// What a read found of others.
+/// The part of a read that other transactions appended.
 #[derive(Clone, Copy)]
 struct Read<'a> {
     elements: &'a [Value],
-    /// It is the beginning of the one list that all such reads are beginnings of.
+    /// It is a prefix of the key's longest read.
     fits: bool,
 }
 
@@ -46,7 +46,7 @@ impl Read<'_> {
 
 /// What a read says.
 pub(super) struct Seen {
-    /// It is a read of what others left: a list of this length.
+    /// The length of the list, if this is an external read.
     pub(super) external: Option<u32>,
     /// It contradicts what the transaction did and saw before.
     pub(super) contradiction: Option<Expected>,
@@ -59,7 +59,7 @@ pub(super) enum Expected {
     /// What it had read before, and what it appended.
     Longer,
     /// Its own elements, at the end.
-    TxnState,
+    OwnSuffix,
 }
 
 impl<'a> TxnState<'a> {
@@ -103,8 +103,7 @@ impl<'a> TxnState<'a> {
         self.appended.push((key, element));
     }
 
-    /// It reads a list. `fits` says that all reads so far are beginnings of one list, so that their lengths tell them
-    /// apart.
+    /// It reads a list. `fits` means that all reads so far are prefixes of one list, so comparing lengths is enough.
     pub(super) fn read(&mut self, key: u32, read: &'a [Value], fits: bool) -> Seen {
         let length = read.len() as u32;
         let appended = self.touch(key).appended;
@@ -117,7 +116,7 @@ impl<'a> TxnState<'a> {
                 external: fits.then_some(length),
                 contradiction: Some(match known {
                     Some(_) => Expected::Longer,
-                    None => Expected::TxnState,
+                    None => Expected::OwnSuffix,
                 }),
             };
         }
@@ -151,7 +150,7 @@ impl Expected {
                 "{who} read {key}, appended to it and read it again: it found {found}, and not what it had read before with \
                  its own elements at the end."
             ),
-            Expected::TxnState => format!(
+            Expected::OwnSuffix => format!(
                 "{who} appended to {key} and then read {key} = {found}, without its own elements at the end."
             ),
         }

@@ -1,4 +1,4 @@
-//! The versions of each list, by its longest read; and the anomalies that one key shows by itself.
+//! Orders the versions of each list by its longest read, and finds the anomalies that show on a single key.
 
 use partita_history::{History, OpId, Outcome, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -8,14 +8,14 @@ use crate::micro_ops::{MicroOp, elements, micro, micros};
 use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 use crate::{AnomalyKind, Initial, InputError, Objects, display};
 
-/// An act, and whose it is.
+/// An access, and its transaction.
 #[derive(Clone, Copy)]
 struct Entry {
     txn: Txn,
     access: u32,
 }
 
-/// By key, reads other than the longest in which an element is twice, and who read them.
+/// By key: the reads, other than the longest, that contain an element twice, each with its reader.
 pub(super) type Doubled<'a> = FxHashMap<u32, Vec<(Txn, &'a [Value])>>;
 
 /// Gives each append its place in the order of versions.
@@ -64,7 +64,7 @@ pub(super) fn order_versions<'a>(
     Ok(())
 }
 
-/// What the list of a key held before the first transaction, if somebody knows.
+/// The initial list of a key, if it was given.
 fn before<'i>(
     index: &VersionIndex<'_>,
     key: usize,
@@ -88,7 +88,7 @@ fn list_length(longest: Longest<'_>) -> u32 {
     longest.agreed.min(longest.elements.len() as u32)
 }
 
-/// The acts on each key, in the order of the transactions; and where those of each key begin.
+/// The accesses to each key in transaction order, and the offset of each key's accesses.
 fn group_by_key(index: &VersionIndex<'_>) -> (Vec<Entry>, Vec<u32>) {
     let mut first = vec![0; index.keys.len() + 1];
     for access in &index.accesses {
@@ -114,7 +114,7 @@ struct List<'s, 'a> {
     index: &'s mut VersionIndex<'a>,
     key: u32,
     longest: Longest<'a>,
-    /// What it held before the first transaction, if somebody knows.
+    /// Its initial list, if it was given.
     before: Option<&'s [Value]>,
     /// Elements of the longest read that failed transactions appended: place and transaction.
     failed: Vec<(u32, Txn)>,
@@ -161,7 +161,7 @@ impl<'a> List<'_, 'a> {
         Ok(value)
     }
 
-    /// All elements that somebody appended, or tried to. The acts must have their places in their transactions yet.
+    /// All elements that were appended, also by failed transactions. Call it before `place_appends` overwrites `Access::at`.
     fn all_appended(&self, entries: &[Entry]) -> Result<FxHashSet<&'a Value>, InputError> {
         let is_write = |entry: &&Entry| self.index.accesses[entry.access as usize].is_write();
         entries
@@ -171,7 +171,7 @@ impl<'a> List<'_, 'a> {
             .collect()
     }
 
-    /// Looks for an element that was appended, and is in a list twice. Of what was there before nobody said that it is unique.
+    /// Looks for an appended element that is in a list twice. Initial elements need not be unique.
     fn look_for_duplicates(
         &mut self,
         read: &[Value],
@@ -245,7 +245,7 @@ impl<'a> List<'_, 'a> {
     fn appended_twice(&self, element: &Value, before: Txn, again: Txn) -> InputError {
         let message = format!(
             "it appends {element} to {}, as transaction {before} does: each element may be appended to a key only once, or \
-             nobody can tell whose append was read",
+             reads would be ambiguous",
             self.name()
         );
         self.invalid(again, message)
@@ -253,13 +253,13 @@ impl<'a> List<'_, 'a> {
 
     fn appended_before(&self, element: &Value, txn: Txn) -> InputError {
         let message = format!(
-            "it appends {element} to {}, which held that before the first transaction: nobody can tell whose append was read",
+            "it appends {element} to {}, which held that before the first transaction: reads would be ambiguous",
             self.name()
         );
         self.invalid(txn, message)
     }
 
-    /// How many elements were there before the first transaction. Whoever read less has read what never was.
+    /// How many of the given initial elements the longest read has. A read with fewer than all of them is an anomaly.
     fn look_at_beginning(&mut self, before: &[Value], entries: &[Entry]) -> usize {
         let elements = self.longest.elements;
         let same = elements.iter().zip(before).take_while(|(a, b)| a == b).count();
@@ -277,8 +277,7 @@ format!("{who} read {name} = {read}, which was {before} before the first transac
         same
     }
 
-    /// How many elements that nobody appended may have been there before the first transaction: those at the beginning of
-    /// every read.
+    /// How many elements that nobody appended may be initial: those that are a prefix of every read.
     fn left_over(&mut self, unwritten: &[u32], entries: &[Entry]) -> usize {
         let is_failed = |place: u32| self.failed.iter().any(|&(failed, _)| failed == place);
         let left_over = unwritten
@@ -326,7 +325,7 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
         for &place in &unwritten[left_over..] {
             let element = &elements[place as usize];
             if place >= agreed && self.is_appended_before(place) {
-                // It is a duplicate, which was told.
+                // It is a duplicate, which was already reported.
                 continue;
             }
             let read = display::list(&elements[..=place as usize]);
@@ -378,7 +377,7 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
     fn look_at_transactions(&mut self, entries: &[Entry]) {
         let agreed = list_length(self.longest);
         let (first, length) = (self.first_version(), self.longest.elements.len());
-        // Elements that their writer appended more to.
+        // Elements that were not their transaction's last append to this key.
         let mut inner = Vec::new();
         for mine in entries.chunk_by(|a, b| a.txn == b.txn) {
             let accesses = mine
@@ -398,7 +397,7 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
                 self.look_for_holes(mine[0].txn, &places);
             }
         }
-        // Who read the last known state, and then appended something that nobody read.
+        // Transactions that read the last known version, and then appended something that nobody read.
         let mut updates = Vec::new();
         for mine in entries.chunk_by(|a, b| a.txn == b.txn) {
             let txn = mine[0].txn;
@@ -454,7 +453,7 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
         }
     }
 
-    /// A later append of a transaction was read, and an earlier one is not there; or they are in another order.
+    /// Looks for a transaction whose later append was read without its earlier one, or before it.
     fn look_for_holes(&mut self, writer: Txn, places: &[u32]) {
         let length = self.longest.elements.len() as u32;
         let hole = places

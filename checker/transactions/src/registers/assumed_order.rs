@@ -1,4 +1,4 @@
-//! What may be assumed of the order of a register's versions, beside what the transactions say.
+//! Orders a register's versions by the optional assumptions in [`Sources`].
 
 use rustc_hash::FxHashMap;
 
@@ -14,17 +14,14 @@ struct Visit {
     last: u32,
 }
 
-/// Adds the order of versions that the sources give. What contradicts itself is an anomaly, and gives no order.
+/// Adds the version order that the assumptions give. If it is cyclic, that is an anomaly, and no order is added.
 pub(super) fn add(index: &mut VersionIndex<'_>, sources: &Sources) {
     let assumptions = [
         (
             sources.writes_follow_reads,
             "a transaction's write of a key is newer than what it had read there",
         ),
-        (
-            sources.process,
-            "each key by itself keeps to the order of each client",
-        ),
+        (sources.process, "each key by itself respects each client's order"),
         (sources.real_time, "each key by itself is linearizable"),
     ];
     for (_, assumption) in assumptions.iter().filter(|(is_made, _)| *is_made) {
@@ -116,7 +113,7 @@ fn by_process(index: &VersionIndex<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
 }
 
 fn by_time(index: &VersionIndex<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
-    // Those that had ended, and nothing that ended had begun after them.
+    // The completed transactions that no other completed one follows in real time.
     let mut latest: Vec<(u32, Visit)> = Vec::new();
     let mut open: Vec<(u32, u32, Visit)> = Vec::new();
     let mut order = Vec::new();
@@ -138,8 +135,7 @@ fn by_time(index: &VersionIndex<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
     order
 }
 
-/// States each of which comes before the next one, and the last before the first; or one that comes before the state in
-/// which nothing is written.
+/// The states in or after a cycle; or one state that precedes the initial state.
 fn cycle(order: &[(u32, u32)]) -> Option<Vec<u32>> {
     if let Some(&(state, _)) = order.iter().find(|&&(_, later)| later == 0) {
         return Some(vec![state]);

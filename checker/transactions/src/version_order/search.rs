@@ -1,4 +1,4 @@
-//! Puts writes in order, pair by pair, and learns from each cycle which decisions don't go together.
+//! Orders writes pair by pair, with conflict-driven learning: each cycle yields a set of decisions that can't all hold.
 
 use rustc_hash::FxHashMap;
 
@@ -8,14 +8,14 @@ use crate::cycle::{self, Link};
 use crate::graph_view::{Shape, Vertex, View};
 use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
 
-/// One of two writes comes first. A decision is twice the number of a choice, plus one for the second way.
+/// Which of two writes comes first. A decision is twice the index of a choice, plus one for the second alternative.
 pub(super) struct Choice {
     writers: [Txn; 2],
-    /// What follows from each way.
+    /// The edges that each alternative adds.
     edges: [Vec<(Txn, Txn, Dependency)>; 2],
 }
 
-/// All choices that some keys leave; none if there are too many.
+/// All choices for these keys; `None` if there are too many.
 pub(super) fn choices(
     index: &VersionIndex<'_>,
     kinds: u8,
@@ -74,17 +74,17 @@ pub(super) fn choices(
     Some(choices)
 }
 
-/// What came of a search.
+/// The result of a search.
 pub(super) enum SearchResult {
-    /// The places of the transactions in an order that fits.
+    /// The position of each transaction in a valid order.
     Order(Vec<u32>),
-    /// There is no order; a cycle that the likeliest one has.
+    /// There is no order. This is a cycle of the likeliest one.
     None(Vec<Link>),
     /// It took too long.
     Unknown,
 }
 
-/// How clear a cycle is, the lesser the better: decisions that are unlikely, decisions, whether nothing was missed, length.
+/// Ranks cycles, the smallest being the clearest: by unlikely decisions, all decisions, lack of an anti-dependency, length.
 type Clarity = (usize, usize, bool, usize);
 
 struct Search<'c, 'g> {
@@ -94,9 +94,9 @@ struct Search<'c, 'g> {
     only_skew: bool,
     /// By choice.
     made: Vec<Option<Assignment>>,
-    /// The decisions in the order in which they were made, and how many of their edges are in the line.
+    /// The decisions in the order they were made, each with the number of its edges that were added.
     trail: Vec<(u32, usize)>,
-    /// Decisions that don't go together; and in which of these lists each decision is.
+    /// Learned sets of conflicting decisions; and for each decision, the sets that contain it.
     learned: Vec<Vec<u32>>,
     within: Vec<Vec<u32>>,
     /// How many free decisions were made.
@@ -111,7 +111,7 @@ struct Assignment {
     free: u32,
     /// Its place in the trail.
     place: usize,
-    /// Others that were made, with which the opposite doesn't go together. Empty for a free decision.
+    /// The earlier decisions that force this one. Empty for a free decision.
     reason: Vec<u32>,
 }
 
@@ -125,7 +125,7 @@ pub(super) fn solve(
     stop: &dyn Fn() -> bool,
 ) -> SearchResult {
     let view = match only_skew {
-        // That a read was overwritten gives no order by itself.
+        // Anti-dependencies alone impose no order.
         true => View {
             kinds: crate::g_single::DEPENDENCIES,
             shape: Shape::Whole,
@@ -196,7 +196,7 @@ impl Search<'_, '_> {
         }
     }
 
-    /// The edges that a decision puts into the line.
+    /// The edges that a decision adds.
     fn edges(&self, decision: u32) -> impl Iterator<Item = (Txn, Txn, Dependency)> + use<'_> {
         let edges = &self.choices[(decision / 2) as usize].edges[(decision % 2) as usize];
         let only_skew = self.only_skew;
@@ -214,7 +214,7 @@ impl Search<'_, '_> {
     /// Makes a decision and all that follow from it.
     ///
     /// # Errors
-    /// Decisions that were made and don't go together.
+    /// A set of decisions that conflict.
     fn make(&mut self, decision: u32, reason: Vec<u32>) -> Result<(), Vec<u32>> {
         let mut open = vec![(decision, reason)];
         while let Some((decision, mut reason)) = open.pop() {
@@ -268,7 +268,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// The decisions that a cycle rests on: a way, and an edge from its end to its beginning.
+    /// The decisions that cause a cycle, given as a path and the edge that closes it.
     fn blame(&mut self, path: Path, from: u32, closing: Added) -> Vec<u32> {
         let mut added: Vec<Option<Added>> = path
             .windows(2)
@@ -294,7 +294,7 @@ impl Search<'_, '_> {
         together
     }
 
-    /// Learns from decisions that don't go together, and takes back what they led to. None if they follow from nothing.
+    /// Learns from conflicting decisions, and backjumps. `None` if the conflict depends on no free decision.
     fn learn(&mut self, mut together: Vec<u32>) -> Option<Result<(), Vec<u32>>> {
         let made = |search: &Self, decision: u32| {
             let made = search.made[(decision / 2) as usize].as_ref();
@@ -311,7 +311,7 @@ impl Search<'_, '_> {
             if rest.first().is_none_or(|&other| made(self, other).0 < free) {
                 break last;
             }
-            // The last one was not free: what it followed from takes its place.
+            // The last one was forced: replace it by its reasons.
             together.swap_remove(0);
             let reason = self.made[(last / 2) as usize]
                 .as_ref()
@@ -342,7 +342,7 @@ impl Search<'_, '_> {
         Some(self.make(last ^ 1, others))
     }
 
-    /// If only cycles with one overwritten read are forbidden: the decisions that one rests on.
+    /// If only G-single is forbidden: the decisions that cause such a cycle.
     fn skew(&mut self) -> Option<Vec<u32>> {
         if !self.only_skew {
             return None;
@@ -367,7 +367,7 @@ impl Search<'_, '_> {
         None
     }
 
-    /// Does a reader depend on who overwrote what it read?
+    /// The decisions by which a reader depends on the transaction that overwrote what it read, if it does.
     fn depends(&mut self, reader: Txn, writer: Txn, choice: u32) -> Option<Vec<u32>> {
         let path = self.line.path(writer, reader)?;
         let missed = Added {

@@ -1,11 +1,11 @@
-//! An order of all vertices that is kept while edges come and go (Marchetti-Spaccamela, Nanni and Rohnert, 1996).
+//! A topological order that is maintained as edges are added and removed (Marchetti-Spaccamela, Nanni and Rohnert, 1996).
 
 use rustc_hash::FxHashMap;
 
 use crate::graph_view::{View, components};
 use crate::version_index::Dependency;
 
-/// An edge that was added: where it leads, and what for.
+/// An added edge: its target, and the decision that added it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Added {
     pub(super) to: u32,
@@ -13,7 +13,7 @@ pub(super) struct Added {
     pub(super) kind: Dependency,
 }
 
-/// All vertices in a line that all edges keep to.
+/// All vertices, in an order that every edge respects.
 pub(super) struct TopologicalOrder<'g> {
     pub(super) view: View<'g>,
     place: Vec<u32>,
@@ -25,7 +25,7 @@ pub(super) struct TopologicalOrder<'g> {
     pub(super) steps: u64,
 }
 
-/// The vertices of a way.
+/// The vertices of a path.
 pub(super) type Path = Vec<u32>;
 
 impl<'g> TopologicalOrder<'g> {
@@ -65,14 +65,14 @@ impl<'g> TopologicalOrder<'g> {
         added.iter().copied().find(|edge| edge.to == to)
     }
 
-    /// Adds an edge, unless it closes a cycle: then the way that leads back from its end to its beginning.
+    /// Adds an edge. If it would close a cycle, returns the path from its target back to its source.
     pub(super) fn add(&mut self, from: u32, edge: Added) -> Result<(), Path> {
         let (least, greatest) = (self.place(edge.to), self.place(from));
         if least <= greatest {
             if let Some(path) = self.path(edge.to, from) {
                 return Err(path);
             }
-            // What was reached from the end moves behind the beginning.
+            // The vertices reachable from the target move behind the source.
             let mut moved = Vec::new();
             let mut next = least;
             for at in least..=greatest {
@@ -106,7 +106,7 @@ impl<'g> TopologicalOrder<'g> {
         }
     }
 
-    /// A way from one vertex to a later one. If there is none, all that was reached before that one is marked.
+    /// A path from one vertex to a later one. If there is none, all reached vertices before that one are marked.
     pub(super) fn path(&mut self, from: u32, to: u32) -> Option<Path> {
         self.round += 1;
         let last = self.place(to);

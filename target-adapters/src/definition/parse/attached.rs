@@ -1,4 +1,4 @@
-//! A cluster that already runs: where its nodes are, and the commands that break and heal them.
+//! Parses `[attach]` and `[fault.*]`: the nodes of a running cluster, and the commands that inject and heal faults.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

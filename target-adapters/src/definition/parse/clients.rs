@@ -1,4 +1,4 @@
-//! How clients talk to the system: the calls of each type of object, or a program.
+//! Parses `[client]` and the tables of objects: HTTP calls, or a client program.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -61,7 +61,7 @@ impl Source<'_> {
         Ok((clients, functions))
     }
 
-    /// The functions that a program knows: reads and writes of registers, unless it says otherwise.
+    /// The functions that a client program supports; by default, reads and writes of registers.
     fn of_program(
         &self,
         listed: Option<&BTreeMap<Spanned<String>, Vec<Spanned<String>>>>,
@@ -155,7 +155,7 @@ impl Source<'_> {
     }
 }
 
-/// A body. One that looks like JSON must be JSON when it is filled in.
+/// Parses a body template. One that looks like JSON must be valid JSON once it is filled in.
 fn json_body(text: &str) -> Result<Template, String> {
     let body = Template::parse(text, http_client::PLACEHOLDERS)?;
     if text.trim_start().starts_with(['{', '[']) {
@@ -169,7 +169,7 @@ fn json_body(text: &str) -> Result<Template, String> {
         });
         if let Err(error) = serde_json::from_str::<serde_json::Value>(&filled) {
             return Err(format!(
-                "the body is no JSON: it becomes `{filled}` ({error}); texts bring their own quotes"
+                "the body is not valid JSON: it becomes `{filled}` ({error}); placeholders add their own quotes"
             ));
         }
     }

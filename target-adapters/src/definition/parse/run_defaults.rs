@@ -1,4 +1,4 @@
-//! `[run]`: a definition's own defaults for runs.
+//! Parses `[run]`: a definition's defaults for options of a run.
 
 use toml::Spanned;
 
