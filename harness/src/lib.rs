@@ -97,6 +97,16 @@ pub mod model {
     pub use partita_history::{Operation, Outcome, Value};
 }
 
+/// What a [`HistoryChecker`](checker::HistoryChecker) of your own is made of: a check of a whole history. The trait has a
+/// complete example.
+pub mod checker {
+    pub use partita_checker::{
+        Anomaly, CheckContext, CheckResult, HistoryChecker, InputError, Options, Verdict, WitnessError,
+        check_with,
+    };
+    pub use partita_history::{Call, History, OpId, Operation, Outcome, Value};
+}
+
 /// What a [`Fault`] of your own is made of.
 pub mod fault {
     pub use partita_generator::faults::PlannedFault;
@@ -105,7 +115,7 @@ pub mod fault {
     pub use partita_nemesis::fault::{BoxFuture, Context, Fault, Healed, Injected, Shape};
 }
 
-/// The command line, with systems, workloads, models and faults of your own.
+/// The command line, with systems, workloads, models, checks and faults of your own.
 #[derive(Default)]
 pub struct Partita {
     added: registry::Added,
@@ -135,6 +145,14 @@ impl Partita {
     #[must_use]
     pub fn model(mut self, model: Model) -> Partita {
         self.added.models.push(model);
+        self
+    }
+
+    /// Adds a check of whole histories. It is used by name wherever a model is: `check --model NAME`,
+    /// [`Workload::model`], [`Workload::extra_checks`]. For one that is made at run time, use [`Box::leak`].
+    #[must_use]
+    pub fn checker(mut self, checker: &'static dyn checker::HistoryChecker) -> Partita {
+        self.added.checkers.push(checker);
         self
     }
 

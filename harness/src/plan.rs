@@ -360,7 +360,9 @@ fn check_own_faults(target: &dyn Target) -> anyhow::Result<()> {
 
 /// Whether the verdict on a workload depends on an isolation level.
 fn has_levels(workload: &dyn Workload) -> bool {
-    Model::by_name(workload.model()).is_some_and(Model::has_levels)
+    registry::checks(workload)
+        .filter_map(Model::by_name)
+        .any(Model::has_levels)
 }
 
 /// A function that the workload needs and the target does not have. Without one, they fit together.

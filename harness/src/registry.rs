@@ -6,8 +6,8 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use anyhow::{Context, anyhow};
-use partita_checker::Model;
 use partita_checker::transactions::Level;
+use partita_checker::{HistoryChecker, Model};
 use partita_generator::settings::Settings;
 use partita_nemesis::fault::{self, Fault};
 use partita_protocols::{Defect, ProtocolKind};
@@ -63,6 +63,7 @@ pub(crate) struct Added {
     pub(crate) targets: Vec<&'static dyn Target>,
     pub(crate) workloads: Vec<&'static dyn Workload>,
     pub(crate) models: Vec<Model>,
+    pub(crate) checkers: Vec<&'static dyn HistoryChecker>,
     pub(crate) faults: Vec<&'static dyn Fault>,
 }
 
@@ -74,6 +75,7 @@ impl Added {
         self.targets.is_empty()
             && self.workloads.is_empty()
             && self.models.is_empty()
+            && self.checkers.is_empty()
             && self.faults.is_empty()
     }
 }
@@ -84,6 +86,7 @@ impl Added {
 /// When two have the same name, or this is not the first call.
 pub(crate) fn add(mut added: Added) {
     partita_checker::model::add(mem::take(&mut added.models));
+    partita_checker::model::add_checkers(&added.checkers);
     fault::add(mem::take(&mut added.faults));
     assert!(ADDED.set(added).is_ok(), "a process has one command line");
     let mut seen = BTreeSet::new();
@@ -106,6 +109,20 @@ pub(crate) fn targets() -> impl Iterator<Item = &'static dyn Target> {
 pub(crate) fn workloads() -> impl Iterator<Item = &'static dyn Workload> {
     let added = ADDED.get().into_iter().flat_map(|added| &added.workloads);
     partita_workloads::ALL.iter().chain(added).copied()
+}
+
+/// The model, or the check of whole histories, of this name.
+///
+/// # Errors
+/// When there is none.
+pub(crate) fn model(name: &str) -> anyhow::Result<&'static Model> {
+    let names = || partita_checker::model::all().map(|model| model.name);
+    Model::by_name(name).with_context(|| unknown("model", name, names()))
+}
+
+/// The names of all that checks the histories of a workload, its model first.
+pub(crate) fn checks(workload: &dyn Workload) -> impl Iterator<Item = &'static str> + use<> {
+    std::iter::once(workload.model()).chain(workload.extra_checks().iter().copied())
 }
 
 /// Whether this names a target.

@@ -20,7 +20,7 @@ use nix::errno::Errno;
 use nix::sys::signal::{SigHandler, Signal, signal};
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, dup2_stdout, fork};
-use partita_checker::{Model, Verdict};
+use partita_checker::{HistoryChecker, Model, Verdict};
 use partita_nemesis::fault::Fault;
 use partita_target::Target;
 use partita_workloads::Workload;
@@ -92,6 +92,12 @@ impl Test {
     /// A model of your own, for a [workload](Test::workload) that names it.
     pub fn model(mut self, model: Model) -> Test {
         self.added.models.push(model);
+        self
+    }
+
+    /// A check of whole histories of your own, for a [workload](Test::workload) that names it.
+    pub fn checker(mut self, checker: &'static dyn HistoryChecker) -> Test {
+        self.added.checkers.push(checker);
         self
     }
 

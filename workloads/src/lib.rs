@@ -46,6 +46,12 @@ pub trait Workload: Sync {
     /// The operations of the run.
     fn generator(&self) -> Box<dyn Generator>;
 
+    /// More checks of the same history, beside [`Workload::model`]: names of models or of registered `HistoryChecker`s. The
+    /// worst of all verdicts counts.
+    fn extra_checks(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// Whether later reads still show what went wrong for a moment, because nothing is overwritten. `partita hunt` tries such
     /// workloads beside a target's first one.
     fn remembers(&self) -> bool {

@@ -5,6 +5,7 @@ mod corpora;
 mod custom_generator;
 mod differential;
 mod explanations;
+mod history_checkers;
 mod initial_states;
 mod model_generator;
 mod models;

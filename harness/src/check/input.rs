@@ -75,11 +75,11 @@ struct Recorded {
 impl Reading {
     /// The model of this name; none if it is to be detected.
     fn model(&self) -> Result<Option<&'static Model>, Failure> {
-        let Some(name) = &self.model else { return Ok(None) };
-        Model::by_name(name).map(Some).ok_or_else(|| {
-            let names = partita_checker::model::all().map(|model| model.name);
-            Failure::Usage(anyhow!(unknown("model", name, names)))
-        })
+        self.model
+            .as_deref()
+            .map(registry::model)
+            .transpose()
+            .map_err(Failure::Usage)
     }
 
     /// Reads a history, and interprets it. `say` gets notes on how it was found.
@@ -109,9 +109,25 @@ impl Reading {
             }
             (named, own) => Meaning::new(history, named.or(own), self.independent, options)?,
         };
+        if model.is_none() {
+            for name in judged.checks.iter().filter(|name| *name != meaning.model.name) {
+                match Model::by_name(name) {
+                    Some(extra) => meaning.extra_checks.push(extra),
+                    None => meaning.notes.push(format!(
+                        "the run was also checked by `{name}`, which this program does not have"
+                    )),
+                }
+            }
+        }
         let told = judged.told(meaning.model, meaning.options.consistency);
         meaning.notes.extend(told);
-        if self.consistency.is_some() && !meaning.model.has_levels() {
+        if self.consistency.is_some()
+            && !meaning
+                .extra_checks
+                .iter()
+                .chain([&meaning.model])
+                .any(|model| model.has_levels())
+        {
             bail!(
                 "--consistency is for transactions, and the model `{}` has none; leave it out, or name another --model",
                 meaning.model.name

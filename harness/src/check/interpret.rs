@@ -20,6 +20,8 @@ const FUNCTIONS: &str = "--functions THEIRS=OURS says what a function does (such
 pub(crate) struct Meaning {
     pub(crate) history: History,
     pub(crate) model: &'static Model,
+    /// The other checks of the run that recorded it.
+    pub(crate) extra_checks: Vec<&'static Model>,
     pub(crate) options: Options,
     /// What was taken for what, a sentence each.
     pub(crate) notes: Vec<String>,
@@ -83,6 +85,7 @@ impl Meaning {
         Meaning {
             history,
             model,
+            extra_checks: Vec::new(),
             options,
             notes: Vec::new(),
         }

@@ -38,7 +38,10 @@ pub(crate) struct Limits {
 pub(crate) struct Judged<'a> {
     pub(crate) file: &'a Path,
     pub(crate) operations: usize,
+    /// The result that decides: the first with the worst verdict.
     pub(crate) analysis: Analysis,
+    /// The results of the other checks, if it is a run's history and the run had several.
+    pub(crate) other_checks: Vec<Analysis>,
     /// Weaknesses of the test, not of the system.
     pub(crate) findings: Vec<Finding>,
     /// How the history was interpreted, and what would make it valid.
@@ -61,18 +64,28 @@ pub(crate) fn check<'a>(
     // A time too long to be counted is no limit.
     let deadline = Instant::now().checked_add(limits.time);
     let stop = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
-    let (analysis, witnesses) = partita_checker::check_with_witness(history, model, options, &stop)
-        .map_err(|error| Failure::Usage(meaning.explain(error).context(format!("`{}`", file.display()))))?;
+    let refused = |error| Failure::Usage(meaning.explain(error).context(format!("`{}`", file.display())));
+    let (mut analysis, witnesses) =
+        partita_checker::check_with_witness(history, model, options, &stop).map_err(refused)?;
     let findings = partita_checker::lint(history, model, options);
     let mut notes = [&history.notes[..], &meaning.notes, &meaning.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
         let enough = Instant::now() + ALTERNATIVES_MAX;
         notes.extend(meaning.alternatives(&|| stop() || Instant::now() >= enough));
     }
+    let mut other_checks = Vec::new();
+    for model in &meaning.extra_checks {
+        let mut other = partita_checker::check(history, model, options, &stop).map_err(refused)?;
+        if other.verdict > analysis.verdict {
+            std::mem::swap(&mut other, &mut analysis);
+        }
+        other_checks.push(other);
+    }
     let judged = Judged {
         file,
         operations: history.len(),
         analysis,
+        other_checks,
         findings,
         notes,
     };

@@ -6,6 +6,7 @@ use std::path::Path;
 use partita_checker::Model;
 use partita_checker::transactions::Level;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use crate::registry;
 
@@ -13,6 +14,8 @@ use crate::registry;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Judged {
     pub(crate) model: Option<&'static Model>,
+    /// The names of all checks of its history, also of those that this program does not have.
+    pub(crate) checks: Vec<String>,
     /// The level that decided the verdict, if the model has any.
     pub(crate) consistency: Option<Level>,
     /// The isolation that clients asked the database for.
@@ -39,6 +42,7 @@ struct Summary {
 #[serde(default)]
 struct Check {
     model: String,
+    keys: Vec<IgnoredAny>,
     isolation: Option<Isolation>,
 }
 
@@ -53,17 +57,18 @@ impl Judged {
         let read = |name: &str| fs::read_to_string(history.with_file_name(name)).unwrap_or_default();
         let planned: Planned = toml::from_str(&read("plan.toml")).unwrap_or_default();
         let summary: Summary = serde_json::from_str(&read("verdict.json")).unwrap_or_default();
-        let check = summary
-            .checks
-            .into_iter()
-            .find_map(|check| Some((Model::by_name(&check.model)?, check.isolation)));
-        let workload = || registry::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
-        let (model, isolation) = match check {
-            Some((model, isolation)) => (Some(model), isolation),
-            None => (workload().and_then(|it| Model::by_name(it.model())), None),
-        };
+        // Checks of the nodes have no keys, and no model of ours.
+        let is_of_history = |check: &&Check| !check.keys.is_empty() || Model::by_name(&check.model).is_some();
+        let stored = summary.checks.iter().filter(is_of_history);
+        let mut checks: Vec<String> = stored.map(|check| check.model.clone()).collect();
+        if checks.is_empty() {
+            let workload = registry::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
+            checks.extend(workload.into_iter().flat_map(registry::checks).map(str::to_owned));
+        }
+        let isolation = summary.checks.iter().find_map(|check| check.isolation.as_ref());
         Judged {
-            model,
+            model: checks.iter().find_map(|name| Model::by_name(name)),
+            checks,
             consistency: isolation.map(|it| it.consistency).or(planned.consistency),
             isolation: planned.isolation,
         }
@@ -104,6 +109,7 @@ mod tests {
             model,
             consistency,
             isolation,
+            ..
         } = Judged::beside(&run.path().join("history.jsonl.zst"));
         (model.map(|model| model.name), consistency, isolation)
     }

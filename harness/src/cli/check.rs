@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use partita_checker::linter;
-use partita_checker::{DescribedStep, Finding, Severity, Verdict, Witness};
+use partita_checker::{DescribedStep, Finding, Model, Severity, Verdict, Witness};
 use partita_history::{History, printable};
 
 use super::terminal::{BOLD, fitted, painted};
@@ -87,12 +87,15 @@ impl Judged<'_> {
             file,
             operations,
             analysis,
+            other_checks,
             findings,
             notes,
         } = self;
         let mut counts = units::counted(*operations as u64, "operation");
-        // Transactions have their keys inside, and are judged together.
-        if analysis.isolation.is_none() {
+        // Transactions have their keys inside, and are judged together; so is all that a user's own check sees.
+        if analysis.isolation.is_none()
+            && Model::by_name(&analysis.model).is_some_and(Model::has_specification)
+        {
             let keys = units::counted(analysis.keys.len() as u64, "key");
             counts.push_str(&format!(", {keys}"));
         }
@@ -102,7 +105,17 @@ impl Judged<'_> {
             painted(analysis.verdict),
             printable(&analysis.reason)
         );
-        for anomaly in &analysis.anomalies {
+        for other in other_checks {
+            put(
+                &mut text,
+                &format!("  {}: {}: {}", other.model, other.verdict, other.reason),
+            );
+        }
+        for anomaly in [analysis]
+            .into_iter()
+            .chain(other_checks)
+            .flat_map(|it| &it.anomalies)
+        {
             text.push_str(&format!("  {BOLD}{}{BOLD:#}", anomaly.name));
             put(&mut text, &format!(": {}", anomaly.story));
             if let Some(gloss) = anomaly.unsaid() {
@@ -150,6 +163,7 @@ impl Judged<'_> {
             command(&words),
             self.notes.iter().cloned().chain(notes).collect(),
         );
+        run.summary.checks.extend(self.other_checks.iter().cloned());
         if self.analysis.verdict == Verdict::Valid {
             let drawn = |it: &Witness| partita_reports::order(&run.history, it.key.as_ref(), &it.order);
             run.orders = witnesses.iter().filter_map(drawn).take(DRAWN_MAX).collect();
@@ -233,14 +247,18 @@ fn json(verdict: Verdict, judged: &[Judged<'_>]) -> serde_json::Value {
     let files: Vec<_> = judged
         .iter()
         .map(|result| {
-            serde_json::json!({
+            let mut file = serde_json::json!({
                 "file": result.file.display().to_string(),
                 "operations": result.operations,
                 "verdict": result.analysis.verdict,
                 "analysis": result.analysis,
                 "findings": result.findings,
                 "notes": result.notes,
-            })
+            });
+            if !result.other_checks.is_empty() {
+                file["other_checks"] = serde_json::json!(result.other_checks);
+            }
+            file
         })
         .collect();
     let first = judged.iter().find(|result| result.analysis.verdict == verdict);
@@ -252,7 +270,7 @@ fn json(verdict: Verdict, judged: &[Judged<'_>]) -> serde_json::Value {
 pub(super) mod tests {
     use std::path::Path;
 
-    use partita_checker::{Analysis, Model, Options};
+    use partita_checker::{Analysis, Options};
 
     use super::*;
     use crate::cli::tests::pretty;
@@ -289,6 +307,7 @@ pub(super) mod tests {
             file: Path::new("history.jsonl"),
             operations: history.len(),
             analysis: partita_checker::check(&history, model, &options, &|| false).unwrap(),
+            other_checks: Vec::new(),
             findings: partita_checker::lint(&history, model, &options),
             notes: vec!["judged as `register`".to_owned()],
         };

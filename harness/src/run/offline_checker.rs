@@ -9,13 +9,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use partita_checker::{Analysis, InitialState, Model, Verdict};
+use partita_checker::{Analysis, InitialState, InputError, Model, Verdict};
 use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
 use super::context::RunContext;
 use super::timings::PhaseTimer;
 use crate::plan::Plan;
+use crate::registry;
 
 /// How long a violation may be explained: as much as a person waits for who knows the verdict. What is not found in this
 /// time is told in short; `partita check` takes as long as it needs.
@@ -26,7 +27,7 @@ pub(super) const CHECK: &str = "check";
 
 /// The thread that judges, from outside.
 pub(crate) struct OfflineChecker {
-    judged: oneshot::Receiver<anyhow::Result<(Arc<History>, Analysis)>>,
+    judged: oneshot::Receiver<anyhow::Result<(Arc<History>, Vec<Analysis>)>>,
     explained: oneshot::Receiver<Analysis>,
     waiting: PhaseTimer,
 }
@@ -34,8 +35,8 @@ pub(crate) struct OfflineChecker {
 /// A history, and whether it is linearizable.
 pub(crate) struct OfflineResult {
     pub(crate) history: Arc<History>,
-    /// Without anomalies.
-    pub(crate) analysis: Analysis,
+    /// One for each check of the workload. The first is that of its model, and has no anomalies yet.
+    pub(crate) analyses: Vec<Analysis>,
     /// What is still to come from the checker.
     pub(crate) explained: oneshot::Receiver<Analysis>,
     /// Goes on from the last operation to the verdict of the run.
@@ -51,7 +52,7 @@ impl OfflineChecker {
         let waiting = run.times.lap("verdict");
         let (tell_judged, judged) = oneshot::channel();
         let (tell_explained, explained) = oneshot::channel();
-        let model = model(run)?;
+        let models = models(run)?;
         let options = checker_options(run.plan);
         let patience = Duration::from_millis(run.plan.checker_time_ms);
         let path = run.directory.join("history.jsonl");
@@ -65,23 +66,25 @@ impl OfflineChecker {
             drop(lap);
             let lap = times.lap(CHECK);
             let in_time = until(patience);
-            let judged = match partita_checker::judge(&history, model, &options, &|| !in_time()) {
-                Ok(judged) => judged,
-                Err(error) if error.is_not_understood() => {
-                    let analysis = Analysis {
-                        checker: crate::verdict::CheckKind::Answers.name().to_owned(),
-                        model: model.name.to_owned(),
-                        verdict: Verdict::NotExercised,
-                        reason: format!("nothing could be judged: {error}"),
-                        ..Analysis::default()
-                    };
-                    let _ = tell_judged.send(Ok((Arc::clone(&history), analysis.clone())));
-                    return drop(tell_explained.send(analysis));
-                }
-                Err(error) => return drop(tell_judged.send(Err(error.into()))),
+            let stop = || !in_time();
+            let judged = partita_checker::judge(&history, models[0], &options, &stop);
+            let first = judged
+                .as_ref()
+                .map(|judged| judged.analysis().clone())
+                .map_err(Clone::clone);
+            let extra = models[1..].iter().map(|model| {
+                // Each has the whole budget, so that a slow check does not leave the next undecided.
+                let in_time = until(patience);
+                partita_checker::check(&history, model, &options, &|| !in_time())
+            });
+            let all = std::iter::once(first).chain(extra).zip(&models);
+            let analyses = match all.map(or_not_exercised).collect::<anyhow::Result<Vec<_>>>() {
+                Ok(analyses) => analyses,
+                Err(error) => return drop(tell_judged.send(Err(error))),
             };
             drop(lap);
-            let verdict = (Arc::clone(&history), judged.analysis().clone());
+            let unexplained = analyses[0].clone();
+            let verdict = (Arc::clone(&history), analyses);
             // If nobody listens any more, nobody wants to know why either.
             if tell_judged.send(Ok(verdict)).is_err() {
                 return;
@@ -91,7 +94,7 @@ impl OfflineChecker {
             // Whoever was asked to end before has still to tell what was found until then.
             let was_interrupted = progress.is_interrupted();
             let stop = || !in_time() || (progress.is_interrupted() && !was_interrupted);
-            let (analysis, _) = judged.explain(&stop);
+            let analysis = judged.map_or(unexplained, |judged| judged.explain(&stop).0);
             drop(lap);
             drop(history);
             let _ = tell_explained.send(analysis);
@@ -112,10 +115,10 @@ impl OfflineChecker {
     /// # Errors
     /// When the history can't be read back, makes no sense to the model, or the checker panicked.
     pub(crate) async fn judged(self) -> anyhow::Result<OfflineResult> {
-        let (history, analysis) = self.judged.await.context("the checker panicked")??;
+        let (history, analyses) = self.judged.await.context("the checker panicked")??;
         Ok(OfflineResult {
             history,
-            analysis,
+            analyses,
             explained: self.explained,
             waiting: self.waiting,
         })
@@ -137,10 +140,24 @@ fn read_history(path: &Path) -> anyhow::Result<History> {
     read().with_context(|| format!("`{}` can't be read back", path.display()))
 }
 
-/// The model of the workload.
-pub(super) fn model(run: &RunContext<'_>) -> anyhow::Result<&'static Model> {
-    let name = run.workload.model();
-    Model::by_name(name).with_context(|| format!("the workload's model `{name}` is not there"))
+/// The model of the workload, and then its extra checks.
+pub(super) fn models(run: &RunContext<'_>) -> anyhow::Result<Vec<&'static Model>> {
+    let models: anyhow::Result<_> = registry::checks(run.workload).map(registry::model).collect();
+    models.with_context(|| format!("the workload `{}`", run.workload.name()))
+}
+
+/// Results that a model never understood make a run not exercised. Any other bad input is a failure of the harness.
+fn or_not_exercised((checked, model): (Result<Analysis, InputError>, &&Model)) -> anyhow::Result<Analysis> {
+    match checked {
+        Err(error) if error.is_not_understood() => Ok(Analysis {
+            checker: crate::verdict::CheckKind::Answers.name().to_owned(),
+            model: model.name.to_owned(),
+            verdict: Verdict::NotExercised,
+            reason: format!("nothing could be judged: {error}"),
+            ..Analysis::default()
+        }),
+        checked => Ok(checked?),
+    }
 }
 
 /// What both checkers assume, and how much the offline one may spend.

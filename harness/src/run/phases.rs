@@ -14,7 +14,7 @@ use super::checks::{self, replicas};
 use super::context::RunContext;
 use super::explanation::PendingExplanation;
 use super::observations::Observations;
-use super::offline_checker::{CHECK, OfflineChecker, checker_options, model};
+use super::offline_checker::{CHECK, OfflineChecker, checker_options, models};
 use super::online_checker::{self, OnlineChecker, Tap};
 use super::startup::{self, LiveCluster};
 use super::{broken_clients, load, recovery, remarks, teardown};
@@ -36,7 +36,7 @@ pub(crate) async fn execute(
     // 2. Hosts and network come up.
     let preparing = run.times.first("preparation");
     let cluster = startup::prepare_hosts(run, &mut observed).await?;
-    let (tap, online) = online_checker::follow(model(run)?, &checker_options(run.plan))
+    let (tap, online) = online_checker::follow(models(run)?[0], &checker_options(run.plan))
         .context("can't start the online checker's thread")?;
     let invariants = InvariantChecker::start(run.plan, &run.directory)?;
     drop(preparing);
@@ -125,14 +125,8 @@ async fn judge(
             .insert("checker time".into(), format!("{} ms", check.ms));
     }
     summary.facts.insert("online checker".into(), online.told());
-    let agreed = online.agree(&offline.analysis);
-    checks::judge(
-        summary,
-        run.plan,
-        &offline.history,
-        observed,
-        vec![offline.analysis],
-    );
+    let agreed = online.agree(&offline.analyses[0]);
+    checks::judge(summary, run.plan, &offline.history, observed, offline.analyses);
     broken_clients::diagnose(summary, run.plan, &offline.history, observed, &run.directory);
     agreed?;
     drop(offline.waiting);

@@ -5,12 +5,15 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use partita::checker::{
+    Anomaly, CheckContext, CheckResult, History, HistoryChecker, InputError, Outcome, Verdict,
+};
 use partita::fault::{Fault, FaultOutcome, Healed, Injected, PlannedFault, Shape};
 use partita::model::Model;
 use partita::target::*;
 use partita::workload::{Generator, Workload};
 
-use crate::support::{told, turn};
+use crate::support::{json, told, turn};
 
 /// Our own Raft, as if somebody had added it.
 struct Added;
@@ -69,7 +72,9 @@ impl Target for Added {
 }
 
 /// Reads and writes, as if somebody had added them.
-struct AddedWorkload;
+struct AddedWorkload {
+    extra_checks: &'static [&'static str],
+}
 
 fn plain_register() -> &'static dyn Workload {
     partita_workloads::find("plain-register").unwrap()
@@ -94,6 +99,10 @@ impl Workload for AddedWorkload {
 
     fn model(&self) -> &'static str {
         REGISTER.name
+    }
+
+    fn extra_checks(&self) -> &'static [&'static str] {
+        self.extra_checks
     }
 
     fn generator(&self) -> Box<dyn Generator> {
@@ -162,7 +171,7 @@ fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
     let _turn = turn();
     let run = partita::test(&Added)
         .nodes(3)
-        .workload(&AddedWorkload)
+        .workload(&AddedWorkload { extra_checks: &[] })
         .model(REGISTER)
         .fault(&AddedFault)
         .nemesis("added-pause")
@@ -193,6 +202,95 @@ fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
     for added in [r#""model": "added-register""#, r#""added-pause": {"#] {
         assert!(verdict.contains(added), "{verdict}");
     }
+}
+
+/// Allows so many writes.
+struct WriteQuota(&'static str, usize);
+
+impl HistoryChecker for WriteQuota {
+    fn name(&self) -> &str {
+        self.0
+    }
+
+    fn summary(&self) -> &str {
+        "only so many writes succeed"
+    }
+
+    fn check(&self, history: &History, _: &CheckContext<'_>) -> Result<CheckResult, InputError> {
+        let operations = history.operations().enumerate();
+        let mut writes = operations.filter(|(_, op)| op.f == "write" && op.outcome == Outcome::Ok);
+        Ok(match writes.nth(self.1) {
+            None => CheckResult::new(Verdict::Valid, "The quota was kept."),
+            Some((id, _)) => {
+                let anomaly = Anomaly::new(
+                    history,
+                    "write over quota",
+                    vec![id],
+                    "One write too many succeeded.",
+                );
+                CheckResult::invalid("The quota was exceeded.", vec![anomaly])
+            }
+        })
+    }
+}
+
+#[test]
+fn a_check_of_ones_own_decides_a_run_and_is_known_to_every_command() {
+    let _turn = turn();
+    let run = partita::test(&Added)
+        .nodes(3)
+        .workload(&AddedWorkload {
+            extra_checks: &["large-quota", "small-quota"],
+        })
+        .model(REGISTER)
+        .checker(&WriteQuota("large-quota", usize::MAX))
+        .checker(&WriteQuota("small-quota", 1))
+        .nemesis("none")
+        .time_limit(Duration::from_secs(2))
+        .run();
+    let (text, directory) = (run.to_string(), run.directory());
+    let has_anomaly =
+        |text: &str| text.contains("write over quota") && text.contains("One write too many succeeded.");
+    assert!(run.is_invalid() && has_anomaly(&text), "{text}");
+    let read = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();
+    assert!(has_anomaly(&read("report.html")));
+    let summary: serde_json::Value = serde_json::from_str(&read("verdict.json")).unwrap();
+    let verdicts = [0, 1, 2].map(|at| summary["checks"][at]["verdict"].as_str().unwrap());
+    assert_eq!(verdicts, ["valid", "valid", "invalid"]);
+
+    let (_, command) = text.split_once("reproduce").expect("a command");
+    let (starter, _) = command.trim().split_once(" run ").unwrap();
+    let own = |words: &[&str]| {
+        Command::new(starter)
+            .args(words)
+            .current_dir(directory)
+            .output()
+            .unwrap()
+    };
+    let listed = told(&own(&["list", "models"]));
+    assert!(
+        listed.contains("\n  small-quota ") && listed.contains("only so many writes"),
+        "{listed}"
+    );
+    assert_eq!(
+        own(&["check", ".", "--model", "large-quota"]).status.code(),
+        Some(0)
+    );
+    for words in [&["check", ".", "--model", "small-quota"][..], &["check", "."]] {
+        let checked = own(&[words, &["--html", "again.html"]].concat());
+        assert_eq!(checked.status.code(), Some(1), "{}", told(&checked));
+        assert!(has_anomaly(&told(&checked)) && has_anomaly(&read("again.html")));
+        let file = &json(&own(&[words, &["--json"]].concat()))["files"][0];
+        assert_eq!(file["analysis"]["anomalies"][0]["name"], "write over quota");
+        let others = file["other_checks"].as_array().map(Vec::len);
+        assert_eq!(others, (words.len() == 2).then_some(2));
+    }
+    let stock = told(
+        &crate::support::partita(&["check", directory.to_str().unwrap()])
+            .output()
+            .unwrap(),
+    );
+    assert!(stock.contains("`small-quota`"), "{stock}");
 }
 
 #[test]
