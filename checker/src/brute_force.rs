@@ -1,4 +1,4 @@
-//! Exhaustive search: every order of a few operations (Wing and Gong, 1993, with a memo).
+//! Brute-force linearizability check: tries every order of a few operations (Wing and Gong, 1993, with memoisation).
 //!
 //! It shares no code with the engine. It judges what the engine says in tests, and confirms counterexamples in
 //! reports.

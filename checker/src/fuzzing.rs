@@ -1,7 +1,7 @@
 //! Bytes to a small history of any model under any options, and what must be so of every check of it.
 //!
 //! `checker/fuzz` lets a fuzzer choose the bytes; a test here replays random ones. That the answer is right is judged
-//! by the exhaustive checker, wherever there are few enough operations.
+//! by the brute-force search, wherever there are few enough operations.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -39,7 +39,7 @@ const FUNCTIONS: &[&str] = &[
 ];
 /// The most operations of a history.
 const OPERATIONS_MAX: usize = 24;
-/// The most operations of a key that the exhaustive checker is asked about.
+/// The most operations of a key that the brute-force search is asked about.
 const JUDGED_MAX: usize = 10;
 /// Counterexamples of so many operations are always confirmed.
 const CONFIRMED_MIN: usize = 6;
@@ -127,7 +127,7 @@ fn known_values(written: &[Value], state: &Value) -> Vec<Value> {
 /// Checks the history that the bytes stand for, in several ways.
 ///
 /// # Panics
-/// When the answers contradict each other, or the exhaustive checker.
+/// When the answers contradict each other, or the brute-force search.
 pub fn check(bytes: &[u8]) {
     let mut bytes = Bytes(bytes.iter());
     let model = bytes.choose(ALL);

@@ -1,4 +1,4 @@
-//! Objects that need not have started alike, or of which nobody knows how they started ([`InitialState`]).
+//! One specification per key, for objects that start in different or unknown states ([`InitialState`]).
 
 use partita_history::{History, OpId, Value};
 use rustc_hash::FxHashMap;
@@ -10,7 +10,7 @@ use crate::subhistory;
 /// For each key, the specifications from which its object may have started.
 pub(crate) struct KeySpecifications {
     shared: Box<dyn Specification>,
-    /// Of the keys that have their own, by their place among all keys; the first is tried first.
+    /// For keys with their own initial states, by index. The first is tried first.
     own: FxHashMap<usize, Vec<Box<dyn Specification>>>,
 }
 
@@ -55,7 +55,7 @@ impl KeySpecifications {
         self.of(place).nth(origin).unwrap_or(&*self.shared)
     }
 
-    /// Those of the key at that place, of which there is one at least.
+    /// The specifications of the key with this index; there is at least one.
     pub(crate) fn of(&self, place: usize) -> impl Iterator<Item = &dyn Specification> {
         let own = self.own.get(&place).filter(|own| !own.is_empty());
         let shared = own.is_none().then_some(&self.shared);

@@ -1,4 +1,4 @@
-//! Operations that make no sense to a model.
+//! The error for a history that does not fit its model.
 
 use std::fmt;
 
@@ -37,8 +37,8 @@ impl InputError {
         }
     }
 
-    /// Whether all calls make sense, and the results of a function never did: then the client, or the choice of the model,
-    /// is at fault, and a test has shown nothing.
+    /// Whether the calls made sense, but the results of some function never did. The client or the choice of model is then
+    /// at fault, and the test has shown nothing.
     pub fn is_not_understood(&self) -> bool {
         self.is_not_understood
     }

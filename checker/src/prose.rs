@@ -1,4 +1,4 @@
-//! Times, clients and gaps in words.
+//! Formats times, clients and lists for explanations.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! One key's operations, as the search sees them: intervals and classes.
+//! The operations on one key as the algorithms see them: real-time intervals and interned operation classes.
 
 use std::hash::{BuildHasher, Hash};
 

@@ -1,4 +1,4 @@
-//! Every answer is understood, absent, or unreadable, and an unreadable one never helps a pass.
+//! Results that can't be decoded or understood. Such a result never contributes to a pass.
 //!
 //! The result of an operation that ended ok is unreadable if its client says so ([`Value::unreadable`]), or if the model
 //! understands the call and not the result. That is a violation, if other results of the function show that client and

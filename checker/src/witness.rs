@@ -1,4 +1,4 @@
-//! The proof of a pass, and a verifier that shares no code with the search.
+//! Witnesses: a linearization as the proof of a pass, and a verifier that shares no code with the search.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,13 +28,13 @@ pub struct DescribedStep {
     pub what: String,
     /// The model's state after it.
     pub state: String,
-    /// Why it comes here although that is not plain to see; empty if it is.
+    /// Why it is at this place, if that is not obvious; otherwise empty.
     pub why: String,
 }
 
 impl Witness {
-    /// The order in words, for people who ask why a strange history is valid. It ends at the first operation that the
-    /// model does not accept, so a witness that [`verify`](crate::verify) accepts is told in full.
+    /// Describes each step, to show why a surprising history is valid. It stops at the first operation that the model
+    /// rejects, so a witness that [`verify`](crate::verify) accepts is described in full.
     pub fn describe(&self, history: &History, model: &Model, options: &Options) -> Vec<DescribedStep> {
         let known = self.order.iter().copied().filter(|&id| history.get(id).is_some());
         let operations = known.collect();
@@ -46,7 +46,7 @@ impl Witness {
         steps.max_by_key(Vec::len).unwrap_or_default()
     }
 
-    /// The same, if the object was as this specification has it at first.
+    /// The same, from the initial state of this specification.
     fn describe_from(&self, specification: &dyn Specification, history: &History) -> Vec<DescribedStep> {
         let clock = Clock::new(history);
         let mut state = specification.initial();
@@ -105,7 +105,7 @@ pub enum WitnessError {
         /// How many there are.
         count: usize,
     },
-    /// An operation that is not of this key, or says nothing, or is there twice.
+    /// An operation belongs to another key, says nothing about the object, or occurs twice.
     #[error("operation {0} has no place in this order, or is in it twice")]
     Misplaced(OpId),
     /// A completed operation is not in the order.

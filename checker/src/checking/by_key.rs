@@ -1,4 +1,4 @@
-//! The keys of a history, each judged by itself, in two steps: the verdict, and then what explains it.
+//! Checks each key separately: first the verdict, then minimal counterexamples and their explanations.
 
 use partita_history::{History, OpId, Value};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
@@ -20,10 +20,10 @@ use crate::verdict::{Analysis, Anomaly, KeyResult, Verdict};
 use crate::witness::Witness;
 use crate::{minimise, severity};
 
-/// What the explanation of a violation may spend if the time was up before it began: a fraction of a second. So the
-/// violations of easy keys are told even if a hard one took all the time.
+/// The budget of an explanation that starts after the time limit: a fraction of a second. So violations on easy keys are
+/// explained even if a hard key took all the time.
 const LATE: u64 = 100_000;
-/// And besides, as many times all operations on the key.
+/// Added to that, for each operation on the key.
 const LATE_ROUNDS: u64 = 4;
 
 /// A history whose keys were judged by themselves, and not yet explained.

@@ -1,4 +1,4 @@
-//! A check in two steps: the verdict, which is known first, and then what explains it.
+//! The entry points. A check has two steps: the verdict, which is known early, and then the explanations.
 
 mod by_key;
 pub(crate) mod reason;
@@ -37,7 +37,7 @@ pub struct Judged<'h>(Kind<'h>);
 
 enum Kind<'h> {
     ByKey(Box<ByKey<'h>>),
-    /// Judged as a whole, or with unreadable answers, which is explained at once.
+    /// Checked as a whole, or with unreadable results: the explanation is already there.
     Explained(Box<Explained>),
 }
 
@@ -48,8 +48,8 @@ struct Explained {
     witnesses: Vec<Witness>,
 }
 
-/// Judges a history: whether it is linearizable, and which keys are not. `stop` is asked now and then whether to give up
-/// (for a time limit, or a cancelled run); what is then not yet known is [`Verdict::Unknown`](crate::Verdict::Unknown).
+/// Decides whether a history is linearizable, and which keys are not. `stop` is polled for a time limit or a cancelled run;
+/// once it returns true, all that is undecided is [`Verdict::Unknown`].
 ///
 /// # Errors
 /// When an operation makes no sense to the model, or the results of a function [never did](InputError::is_not_understood).
@@ -180,7 +180,7 @@ fn explained(analysis: Analysis, witnesses: Vec<Witness>) -> Judged<'static> {
 }
 
 impl Judged<'_> {
-    /// What is known: all but the anomalies. The reason names them once they are explained.
+    /// The result without anomalies. Its reason names them only after [`Judged::explain`].
     pub fn analysis(&self) -> &Analysis {
         match &self.0 {
             Kind::ByKey(judged) => judged.analysis(),
@@ -188,10 +188,9 @@ impl Judged<'_> {
         }
     }
 
-    /// Explains the violations, and gives for each linearizable key the linearization found, as
-    /// [`check_with_witness`](crate::check_with_witness) does. That has a budget of its own, counted in steps: a
-    /// second or so for each violation, and a fraction of that if `stop` says already that the time is up. If it says
-    /// so later, what is not yet told is told in short.
+    /// Explains the violations, and returns the linearization of each valid key, like [`check_with_witness`]. This has its
+    /// own budget in steps: about a second per violation, or a fraction of that if `stop` is already true. If `stop` turns
+    /// true later, the remaining explanations are shorter.
     pub fn explain(self, stop: &(dyn Fn() -> bool + Sync)) -> (Analysis, Vec<Witness>) {
         match self.0 {
             Kind::ByKey(judged) => judged.explain(stop),
@@ -200,10 +199,10 @@ impl Judged<'_> {
     }
 }
 
-/// Judges a history. `stop` is asked now and then whether to give up (for a time limit, or a cancelled run);
-/// what is then not yet known is [`Verdict::Unknown`](crate::Verdict::Unknown).
+/// Checks a history against a model, and explains its violations. `stop` is polled for a time limit or a cancelled run;
+/// once it returns true, all that is undecided is [`Verdict::Unknown`].
 ///
-/// Whoever wants the verdict before the violations are explained calls [`judge`] instead.
+/// To get the verdict before the explanations, call [`judge`] instead.
 ///
 /// # Errors
 /// When an operation makes no sense to the model.
@@ -216,9 +215,8 @@ pub fn check(
     check_with_witness(history, model, options, stop).map(|(analysis, _)| analysis)
 }
 
-/// As [`check`], and gives for each linearizable key the linearization found, unless only the breadth-first
-/// search could find one, which keeps none. If the verdict is valid and there is one for every key,
-/// [`crate::verify`] accepts them.
+/// Like [`check`], and also returns the linearization of each valid key. The breadth-first search, a fallback for large
+/// keys, keeps none. If the verdict is valid and every key has one, [`verify`] accepts them.
 ///
 /// # Errors
 /// As [`check`].
@@ -256,8 +254,8 @@ pub fn verify(
     }
 }
 
-/// Looks for traces of a wrong or a weak test in a history that `model` is to judge under `options`. Mistakes come
-/// first. Operations that the model does not understand are passed over: [`crate::check`] tells of them.
+/// Looks for signs of a wrong or weak test in a history. Mistakes come first. Operations that the model does not understand
+/// are skipped: [`check`] reports them.
 ///
 /// Takes time and memory near-linear in the length of the history.
 pub fn lint(history: &History, model: &Model, options: &Options) -> Vec<Finding> {

@@ -1,4 +1,4 @@
-//! What to say of a whole check.
+//! The one-sentence reason for the verdict on a history.
 
 use partita_history::{History, Operation, Outcome, counted, printable};
 

@@ -1,4 +1,4 @@
-//! Logs that are read by offset: at an offset there is one item for ever, and the log has no gaps.
+//! Rules for logs: an offset holds one item for ever, and there are no gaps.
 
 use partita_history::Value;
 use rustc_hash::FxHashMap;

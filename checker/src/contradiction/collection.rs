@@ -1,5 +1,5 @@
-//! Queues, stacks, priority queues and bags: of each item, no more can come out than went in, and what is certainly
-//! there is found.
+//! Rules for queues, stacks, priority queues and bags: an item can't come out more often than it went in, and a collection
+//! that certainly holds an item is not empty.
 
 use partita_history::Value;
 use rustc_hash::FxHashMap;
@@ -30,13 +30,13 @@ struct Items<'a> {
     removals: Vec<usize>,
 }
 
-/// Of queues, stacks and priority queues.
+/// The rules for queues, stacks and priority queues.
 pub(crate) fn find_in_order(ops: Subhistory<'_>) -> Option<Contradiction> {
     let initial = collection::items(&ops.specification.initial());
     find(ops, &initial)
 }
 
-/// Of bags.
+/// The rules for bags.
 pub(crate) fn find_in_bag(ops: Subhistory<'_>) -> Option<Contradiction> {
     let initial = bag::items(&ops.specification.initial());
     find(ops, &initial)

@@ -1,4 +1,4 @@
-//! Counters: no order of the changes that may have been made gives the count.
+//! Rules for counters: a count must be within the bounds that the concurrent changes allow.
 
 use partita_history::Value;
 

@@ -1,4 +1,4 @@
-//! Locks with fencing tokens: tokens grow, and nobody acquires a lock that is held.
+//! Rules for locks with fencing tokens: tokens grow, and a held lock can't be acquired.
 
 use partita_history::Value;
 

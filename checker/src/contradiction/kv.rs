@@ -1,6 +1,5 @@
-//! Strings that are written and appended to: what was read is a written string (or the initial one) and appended ones
-//! after it, each as often as it was appended at most; and what was appended before the read, with no write after it,
-//! is there.
+//! Rules for strings with write and append. A read returns a written (or the initial) string followed by appended ones,
+//! none more often than it was appended. It includes each earlier append that no write followed.
 
 use rustc_hash::FxHashMap;
 
@@ -42,7 +41,7 @@ struct Texts<'a> {
 enum Origin<'a> {
     /// In no way.
     Nowhere,
-    /// Of the start of this length and these appended strings, and in no other way.
+    /// In exactly one way: from a start of this length and these appended strings.
     Of(usize, FxHashMap<&'a str, usize>),
     Several,
 }

@@ -1,10 +1,10 @@
-//! What contradicts itself without any order: looked for before any search, in near-linear time, with repeated values
-//! and operations of unknown outcome.
+//! Rules that find violations without any search. They take near-linear time, and work with repeated values and unknown
+//! outcomes.
 //!
 //! Each rule counts or compares what must be so in *every* order: something was found that nothing had left by then,
 //! something was taken more often than it was put in, something that was certainly there was not found. So what a rule
 //! finds is a violation; that it finds nothing says nothing. There is a file for each kind of object, and
-//! [`orphan`](super::orphan) for registers.
+//! [`orphan_read`] for registers.
 
 pub(crate) mod append_log;
 pub(crate) mod collection;

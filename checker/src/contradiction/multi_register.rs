@@ -1,4 +1,4 @@
-//! Several registers: each by itself is one, and an order of all operations is one of those on each.
+//! Rules for several registers: looks for an orphan read on each register separately.
 
 use partita_history::Value;
 use rustc_hash::FxHashMap;

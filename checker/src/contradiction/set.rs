@@ -1,4 +1,4 @@
-//! Sets that are read as a whole: each element that a read has, or lacks, is an answer about that element.
+//! Rules for sets that are read as a whole: a read says of every element whether it is present.
 //!
 //! What is said without such reads, a monitor judges.
 

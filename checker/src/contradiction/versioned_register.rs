@@ -1,4 +1,4 @@
-//! Registers that count how often they were written: a version has one value for ever, and versions only grow.
+//! Rules for versioned registers: a version has one value for ever, and versions only grow.
 
 use partita_history::Value;
 use rustc_hash::FxHashMap;

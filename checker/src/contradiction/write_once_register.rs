@@ -1,4 +1,4 @@
-//! Registers that are written once: all are told the same, somebody proposed it, and it stays decided.
+//! Rules for write-once registers: all clients see the same decision, a client proposed it, and it stays.
 
 use partita_history::Value;
 

@@ -1,4 +1,4 @@
-//! All keys, in parallel, and with the same result whatever the timing.
+//! Checks all keys in parallel. The result does not depend on the timing of threads.
 //!
 //! No key starves the others. All are judged in rounds: in each, a key may visit so many configurations, and what was
 //! not enough for it is tried again in the next one, with many times as many. So the easy keys are done before a hard one

@@ -1,4 +1,4 @@
-//! One key: which engine, with what budget, and what came of it.
+//! Checks one key within a budget, and finds the shortest prefix that is not linearizable.
 
 use partita_history::OpId;
 
@@ -52,7 +52,7 @@ pub(crate) struct Judgement {
 /// Why a search gave up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shortage {
-    /// It did not, or was told to.
+    /// It did not give up, or the caller stopped it.
     Nothing,
     /// It had visited as many configurations as it might.
     Configurations,
@@ -181,7 +181,7 @@ impl Judge<'_> {
             }
             SearchResult::Violation { .. } => {
                 let last = entries.iter().filter_map(|entry| entry.deadline).max();
-                // What the search got to was seldom far from the end of all hope.
+                // The violation is seldom far beyond the level that the search reached.
                 self.first_violation(position, last.unwrap_or(position), Pace::FromStart(1))
             }
             SearchResult::Spent { .. } => (KeyOutcome::Unknown, position),

@@ -1,5 +1,5 @@
-//! From a small violation to the [`Anomaly`] of a report: what had to come before what, how far any order gets,
-//! and the exhaustive checker's confirmation.
+//! Builds the [`Anomaly`] for a minimal counterexample: its real-time edges, its longest partial linearizations, and the
+//! confirmation by brute force.
 
 use partita_history::{OpId, Value};
 
@@ -14,9 +14,9 @@ use crate::search::{Budget, SearchResult, Strategy};
 use crate::subhistory::Entry;
 use crate::verdict::{Anomaly, Edge, EdgeKind, Partial, Step, Stuck};
 
-/// The most completed operations that the exhaustive checker is asked about.
+/// The most completed operations that the brute-force search is asked about.
 const CONFIRMED_MAX: usize = 16;
-/// How many steps the exhaustive checker makes for one explanation: half a second, and some 60 MB, at most. And if the
+/// How many steps the brute-force search makes for one explanation: half a second, and some 60 MB, at most. And if the
 /// budget was spent before.
 pub(crate) const STEPS_MAX: usize = 1_500_000;
 const STEPS_MAX_HURRIED: usize = 300_000;
@@ -134,8 +134,8 @@ fn ordered_pairs(core: &[Entry]) -> Vec<(usize, usize)> {
     pairs.into_iter().map(|(_, a, b)| (a, b)).collect()
 }
 
-/// The pairs without any one of which there would be a linearization. Forgetting that one operation came before
-/// another is a weakening, so what is left still proves the violation.
+/// The real-time edges that the violation needs. Dropping an edge only weakens the history, so the rest still proves the
+/// violation.
 fn essential_edges(oracle: &BruteForce<'_>, core: &[Entry], budget: Budget<'_>) -> Vec<(usize, usize)> {
     let mut oracle = oracle.clone();
     let pairs = ordered_pairs(core);
@@ -159,7 +159,7 @@ fn essential_edges(oracle: &BruteForce<'_>, core: &[Entry], budget: Budget<'_>) 
 
 /// The pairs with nothing between them.
 fn nearest_edges(core: &[Entry]) -> Vec<(usize, usize)> {
-    // Of all that began after `a` ended, those that began before any of the others ended.
+    // The operations that began after `a` ended, and before any of them ended.
     let mut edges: Vec<(usize, usize)> = Vec::new();
     for (a, entry) in core.iter().enumerate() {
         let Some(deadline) = entry.deadline else { continue };

@@ -1,4 +1,4 @@
-//! Append-only logs: offsets that contradict each other.
+//! Explains violations of logs: offsets that contradict each other.
 
 use partita_history::Value;
 

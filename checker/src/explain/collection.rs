@@ -1,4 +1,4 @@
-//! Queues, bags, stacks and priority queues: what came out can't have been next, or can't have been there.
+//! Explains violations of queues, bags, stacks and priority queues: an item that was not next, or not there.
 //!
 //! The operations on a few values are a history by themselves: an order of all operations stays one when all that has
 //! to do with other values is left out (docs/algorithms.md, Queues). Removals of unknown outcome may have taken
@@ -86,7 +86,7 @@ fn explain(explainer: &Explainer<'_>, noun: &'static str, next: Option<Next>) ->
     for (item, of) in &mut this.items {
         of.initially = initial.iter().filter(|value| value == item).count();
     }
-    // An item that was there at first and that nobody touched has no name in the prefix; it can't be told of.
+    // An initial item that no operation touched is not in the prefix, and can't be named.
     let suspects = explainer.suspects();
     let first =
         |template: &dyn Fn(&Entry) -> Option<Explanation>| suspects.iter().find_map(|entry| template(entry));

@@ -1,4 +1,4 @@
-//! Counters: a count that the changes can't have made.
+//! Explains violations of counters: a count that the changes can't have produced.
 
 use partita_history::Value;
 
@@ -6,7 +6,7 @@ use super::{Explainer, Explanation, may_come_between, precedes};
 use crate::prose::sentence;
 use crate::subhistory::Entry;
 
-/// A change, and the count that it told of, if it did.
+/// A change, with its amount.
 struct Change<'e> {
     entry: &'e Entry,
     amount: i128,
@@ -56,7 +56,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
 }
 
 impl<'t> Counter<'t, '_> {
-    /// The count that a completed operation told of.
+    /// The count that a completed operation returned.
     fn count(&self, entry: &Entry) -> Option<i128> {
         entry.deadline?;
         match self.explainer.class(entry).result {
@@ -65,7 +65,7 @@ impl<'t> Counter<'t, '_> {
         }
     }
 
-    /// The smallest and the largest count that it may have told of; and what of it had certainly been added.
+    /// The smallest and largest count that it can have returned, and how much had certainly been added.
     fn bounds(&self, read: &Entry) -> (i128, i128, i128) {
         let (mut low, mut high, mut certain) = (self.initial, self.initial, 0);
         for Change { entry, amount } in &self.changes {

@@ -1,4 +1,4 @@
-//! Strings that are written and appended to: what was read is not what they can have become.
+//! Explains violations of strings with write and append.
 
 use super::{Explainer, Explanation, precedes};
 use crate::contradiction::kv::{self, WrongRead};

@@ -1,4 +1,4 @@
-//! Lists that are appended to and read as a whole: reads that no one order of the items explains.
+//! Explains violations of lists: reads that no single order of the appends explains.
 
 use partita_history::Value;
 use rustc_hash::{FxHashMap, FxHashSet};

@@ -1,4 +1,4 @@
-//! Locks and semaphores: held by too many, or released by nobody's holder.
+//! Explains violations of locks and semaphores: too many holders, or a release without a holder.
 
 use partita_history::Value;
 
@@ -273,7 +273,7 @@ fn released_by_another(explainer: &Explainer<'_>, release: &Entry) -> Option<Exp
 fn held_at_first(explainer: &Explainer<'_>, class: &OpClass) -> bool {
     match explainer.object.specification.initial() {
         Value::Null => false,
-        // Of a lock that may be acquired again: and how often.
+        // A reentrant lock's state also has a count.
         Value::List(held) => held.first() == Some(&class.argument),
         holder => holder == class.argument,
     }

@@ -1,4 +1,4 @@
-//! A register showed an overwritten value: was the newer one lost, or was only the answer old?
+//! Tells a lost write from a stale read, when a register returned an overwritten value.
 //!
 //! The operations that contradict each other are the same either way; what happened afterwards tells. That nobody saw the
 //! newer value is not enough, because a busy register is overwritten before anybody looks. In doubt the read is stale,
@@ -20,7 +20,7 @@ pub(super) enum Loss<'a> {
     Gone,
 }
 
-/// Who answered: a node, or where none is known, whoever served a client.
+/// The node that answered, or the client if no node is known.
 type Responder<'a> = (Option<&'a str>, u64);
 
 impl<'a> Explainer<'a> {
@@ -41,7 +41,7 @@ impl<'a> Explainer<'a> {
         }
     }
 
-    /// Of a reader that found `older` after `overwriter` had replaced it.
+    /// Evidence of a lost write, given a reader that found `older` after `overwriter` had replaced it.
     pub(super) fn loss(&self, overwriter: &Entry, reader: &Entry, older: &Value) -> Option<Loss<'a>> {
         let entries: &'a [Entry] = &self.object.entries;
         let completed = || entries.iter().filter(|entry| entry.deadline.is_some());

@@ -1,4 +1,4 @@
-//! Reads of a whole object: something does not show.
+//! The fallback explanation for any model: a read misses an operation that had completed before it began.
 
 use super::{Explainer, Explanation, precedes};
 use crate::prose::{client_via, sentence};

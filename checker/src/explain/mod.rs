@@ -1,8 +1,8 @@
-//! Names a violation, and tells it to a tired on-call engineer.
+//! Names a violation, and explains it so that a tired on-call engineer can follow.
 //!
 //! Each family of objects has its templates in a file of its own; they are tried from the plainest to the most
 //! general. Each states only what the history proves: a name is given for a few operations that are a contradiction
-//! by themselves, and where these are few enough, the exhaustive checker is asked whether that is so.
+//! by themselves, and where these are few enough, the brute-force search is asked whether that is so.
 
 pub(crate) mod anomaly;
 pub(crate) mod append_log;
@@ -34,7 +34,7 @@ use crate::verdict::Partial;
 const LISTED_MAX: usize = 12;
 /// The most operations that a contradiction is sought among.
 const SUSPECTS_MAX: usize = 24;
-/// The most operations that the exhaustive checker is asked about.
+/// The most operations that the brute-force search is asked about.
 const PROOF_MAX: usize = 14;
 /// How many steps it may make.
 const PROOF_STEPS_MAX: usize = 300_000;
@@ -95,7 +95,7 @@ impl Explanation {
     }
 }
 
-/// What a story is made of.
+/// The counterexample and its context, with the phrases that templates share.
 pub(crate) struct Explainer<'a> {
     object: &'a Object<'a>,
     clock: Clock,
@@ -158,7 +158,7 @@ impl<'a> Explainer<'a> {
         self.prefix.iter().filter(is_kept).copied().collect()
     }
 
-    /// Whether the proof is one, as far as that can be told.
+    /// False if brute force finds a linearization of the supposed proof.
     fn is_proved(&self, told: &Explanation) -> bool {
         if told.proof.is_empty() || told.proof.len() > PROOF_MAX {
             return true;

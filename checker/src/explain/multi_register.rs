@@ -1,4 +1,4 @@
-//! Several registers: one of them was read as it can't have been.
+//! Explains violations of several registers: one of them was read with an impossible value.
 
 use partita_history::{Outcome, Value};
 

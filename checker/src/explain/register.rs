@@ -1,4 +1,4 @@
-//! Registers: what was read can't have been there.
+//! Explains violations of registers: stale reads, lost writes, values from nowhere, conflicting compare-and-sets.
 
 use partita_history::{Operation, Outcome, Value};
 

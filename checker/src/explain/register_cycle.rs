@@ -1,4 +1,4 @@
-//! Why a counterexample to a register is one, as a cycle: each operation had to come before the next.
+//! Shows a counterexample on a register as a cycle, in which each operation must come before the next.
 //!
 //! The vertices are the counterexample's operations. One comes before another if it ended before the other began,
 //! if the other found what it left, or if the value of the one was there before that of the other. The last
@@ -18,7 +18,7 @@ use crate::severity::shortest_cycle::{shortest_cycle, shortest_cycle_through};
 use crate::subhistory::Entry;
 use crate::verdict::{Edge, EdgeKind};
 
-/// The largest counterexample of which all pairs are looked at.
+/// Larger counterexamples get no cycle, since all pairs are compared.
 const OPERATIONS_MAX: usize = 256;
 
 /// Why one operation comes before another.

@@ -1,4 +1,4 @@
-//! Sets: an element is there that can't be, or is not there and must be.
+//! Explains violations of sets: an element that can't be there, or one that is missing.
 //!
 //! Each element is an object by itself (docs/algorithms.md, Switches), so it is looked at alone.
 
@@ -37,7 +37,7 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
     })
 }
 
-/// The elements of which an operation may say something: those in its answer, and those that were changed.
+/// The elements that an operation may say something about: those in its result, and those that were changed.
 fn elements<'t>(explainer: &Explainer<'t>, entry: &Entry, changes: &Changes<'t>) -> Vec<&'t Value> {
     let class = explainer.class(entry);
     if class.action != "read" {

@@ -1,4 +1,4 @@
-//! Registers with versions: versions that contradict each other.
+//! Explains violations of versioned registers: versions that contradict each other.
 
 use partita_history::Value;
 

@@ -1,4 +1,4 @@
-//! Registers that are written once: decisions that contradict each other.
+//! Explains violations of write-once registers: decisions that contradict each other.
 
 use partita_history::Value;
 
@@ -52,7 +52,7 @@ fn two_decisions(explainer: &Explainer<'_>, a: &Claim<'_>, b: &Claim<'_>) -> Opt
     })
 }
 
-/// Nobody had proposed it; or who had was told, then or later, that something else is decided.
+/// No client had proposed the value, or its proposer got another decision.
 fn unproposed(explainer: &Explainer<'_>, claim: &Claim<'_>) -> Option<Explanation> {
     let in_time = |other: &Entry| Some(other.invoked) < claim.entry.deadline;
     let may_be = |other: &Entry| {

@@ -1,4 +1,4 @@
-//! Under which other assumption a history would be valid that is not.
+//! Finds other assumptions under which an invalid history would be valid.
 
 use partita_history::{History, Value};
 
@@ -12,11 +12,11 @@ use crate::verdict::Verdict;
 pub enum Alternative {
     /// Objects held something before the first operation ([`InitialState::Any`]).
     Before,
-    /// The system promises less, which is this model.
+    /// The system implements this weaker model.
     Model(&'static str),
 }
 
-/// The other assumptions that each would make a history valid, by itself. `stop` ends the search for them.
+/// The assumptions that would each, alone, make a history valid. `stop` ends the search for them.
 pub fn alternatives(
     history: &History,
     model: &Model,

@@ -1,4 +1,4 @@
-//! A call and its completion have to be of the same operation. Where they disagree, nobody knows what was done.
+//! Rejects a history in which a call and its completion disagree about the key or the argument.
 
 use partita_history::{History, OpId, Operation, Outcome, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -29,7 +29,7 @@ fn completed(history: &History) -> impl Iterator<Item = (OpId, Operation<'_>)> {
         .filter(|(_, it)| it.outcome == Outcome::Ok)
 }
 
-/// Of values that have their keys inside. If somebody `said` that they do, results may come without them.
+/// Compares the keys inside values. If the user `said` that keys are inside, results may omit them.
 pub(super) fn keys(history: &History, said: bool) -> Result<(), ModelMismatch> {
     let is_same = |it: &Operation<'_>| match (it.key, it.input, it.output) {
         (None, Value::List(asked), Value::List(told)) if asked.len() == told.len() => {
@@ -50,7 +50,7 @@ pub(super) fn keys(history: &History, said: bool) -> Result<(), ModelMismatch> {
     }
 }
 
-/// Of what transactions did, and of arguments that the completions of changes repeat.
+/// Compares the steps of transactions, and the arguments that completions repeat.
 pub(super) fn values(history: &History, specification: &dyn Specification) -> Result<(), ModelMismatch> {
     // How many completions of each function repeat the argument, and those that say something else in its place.
     let mut functions: FxHashMap<&str, (usize, Vec<OpId>)> = FxHashMap::default();

@@ -1,4 +1,4 @@
-//! "No such key" is an answer, and so is the value that a language has for what was never set.
+//! Reads "no such key" errors, deletes and a language's zero values as a missing key.
 
 use partita_history::format::is_no_such_key;
 use partita_history::{EventType, History, Operation, Outcome, PairingError, Value, counted};
@@ -55,7 +55,7 @@ pub(super) fn settle(
         let read = history.operation(id);
         read.outcome != Outcome::Ok || !written.contains(read.output)
     });
-    // Who says that keys begin as 0 says what a missing one stands for.
+    // An initial value of 0 also says what a missing key reads as.
     let is_zero = is_blank(&options.initial) && !written.contains(&options.initial);
     let nothing = if is_zero { &options.initial } else { &Value::Null };
     for (id, _) in &found {
@@ -126,8 +126,8 @@ pub(super) fn note_keyless(history: &mut History) {
     }
 }
 
-/// What registers held at first, if nobody said it, and the clients show that they read a missing key as `""` or, in Go,
-/// as 0. For a history that was [interpreted](super::interpret).
+/// The initial value of registers, if none was given and clients read a missing key as `""` or, in Go, as 0. For a history
+/// that was [interpreted](super::interpret).
 pub fn zero_value(history: &History, model: &Model, options: &Options) -> Option<Value> {
     let is_given = options.before != InitialState::Same || !options.initial.is_null();
     if is_given || !matches!(model.name, "register" | "cas-register") {

@@ -1,10 +1,9 @@
-//! What a history means that some other tool recorded.
+//! Interprets a history that another tool recorded.
 //!
-//! [`check`](crate::check) takes a history at its word: it knows the functions of a model by one name, and a value is
-//! what it is. Other tools have other names (`get`, `lock`), put keys into values, return the text of a number that was
-//! written, and empty a queue with one operation. [`interpret`] puts such a history into our words, finds the model that
-//! fits if none was named, and says what it took for what ([`Note`], [`History::notes`]). If the verdict is then invalid, [`alternatives`]
-//! tells which other assumption would make it valid.
+//! [`check`](crate::check) takes a history literally: each function has one name, and values are compared exactly. Other
+//! tools use other names (`get`, `lock`), put keys into values, return numbers as text, and drain a queue in one operation.
+//! [`interpret`] normalises such a history, chooses a model if none was named, and reports what it assumed ([`Note`],
+//! [`History::notes`]). If the verdict is then invalid, [`alternatives`] lists the assumptions that would make it valid.
 
 mod alternatives;
 mod call_mismatch;
@@ -26,31 +25,31 @@ pub use self::missing_keys::zero_value;
 pub use self::model_choice::{ModelMismatch, fitting};
 pub use crate::deprecated::Misfit;
 
-/// What was taken for what.
+/// An assumption that [`interpret`] made.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
-    /// Values had keys inside, as in `[key value]`; so many keys.
+    /// Values had their keys inside, as in `[key value]`.
     KeysInValues {
         /// How many keys there are.
         keys: usize,
     },
-    /// Nobody named a model, and this one fits.
+    /// No model was named, and this one fits.
     Model(&'static str),
-    /// A function, by the name that the history has for it, was taken for one of the model's.
+    /// A function of the history was mapped to one of the model.
     Function {
         /// The history's name.
         given: String,
         /// The model's.
         meant: &'static str,
     },
-    /// An operation that empties the object was taken for one that takes an item, as often as it took one.
+    /// An operation that drains the object was split into single removals.
     UntilEmpty {
         /// The history's name.
         given: String,
-        /// What it does again and again.
+        /// The function that it repeats.
         meant: &'static str,
     },
-    /// Results of another type than what was written were taken for it, as "5" for 5.
+    /// Results were converted to the type of the written value, such as "5" to 5.
     Types {
         /// How many operations returned such a result.
         operations: usize,
@@ -59,7 +58,7 @@ pub enum Note {
         /// What was written.
         written: Value,
     },
-    /// A process that has a name is a client with this number.
+    /// A named process was given this number.
     Process {
         /// Its name.
         name: String,
@@ -68,14 +67,14 @@ pub enum Note {
     },
 }
 
-/// A history in our words.
+/// A normalised history, with its model.
 #[derive(Clone, Debug)]
 pub struct Interpreted {
     /// The history. Its operations are numbered as before, unless a [`Note::UntilEmpty`] says that there are more.
     pub history: History,
     /// The model that was named, or the one that fits.
     pub model: &'static Model,
-    /// What was taken for what.
+    /// The assumptions that were made.
     pub notes: Vec<Note>,
 }
 
@@ -88,8 +87,8 @@ pub fn keys(history: &History) -> BTreeSet<&Value> {
     history.by_key().into_keys().flatten().chain(inner).collect()
 }
 
-/// Puts a history into our words. `model` is the one that was named, if any was. `keys_in_values` says whether values
-/// have their keys inside; if it says nothing, the history has to show it ([`History::has_keys_in_values`]).
+/// Normalises a history. `model` is the one that the user named, if any. `keys_in_values` says whether values have their
+/// keys inside; with `None`, that is detected ([`History::has_keys_in_values`]).
 ///
 /// # Errors
 /// When no model fits, or not the one that was named; when a call and its completion disagree.
@@ -156,8 +155,7 @@ fn rename(history: &mut History, functions: &[Function], notes: &mut Vec<Note>) 
     history.rename_functions(meant)
 }
 
-/// Tells operations that went on until there was nothing left as the ones that they were made of. The last of those
-/// found nothing.
+/// Splits each operation that drains the object into single removals, the last of which finds nothing.
 fn until_empty(
     history: History,
     functions: &[Function],

@@ -1,4 +1,4 @@
-//! Which model a history fits.
+//! Chooses the model that fits a history.
 
 use partita_history::{History, Operation, Outcome, PairingError, Value};
 use rustc_hash::FxHashSet;
@@ -29,7 +29,7 @@ pub enum ModelMismatch {
         /// Why the model that knows all of them does not fit, if there is one: its name, and what is wrong.
         nearest: Option<(&'static str, String)>,
     },
-    /// It has transactions of which no model knows all parts.
+    /// No model knows all the micro-operations of its transactions.
     #[error(
         "operation {operation} is a transaction with `{part}`: transactions read (`r`), and either write registers \
          (`w`) or append to lists (`append`), but not both in one history"
@@ -40,7 +40,7 @@ pub enum ModelMismatch {
         /// What it does that does not fit.
         part: String,
     },
-    /// There is too much of something.
+    /// The history exceeds a limit of its representation.
     #[error(transparent)]
     Pairing(#[from] PairingError),
 }

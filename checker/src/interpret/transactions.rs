@@ -1,4 +1,4 @@
-//! Which model a history of transactions fits.
+//! Chooses the model for a history of transactions.
 
 use partita_history::{History, Outcome, Value};
 use partita_transactions::Objects;

@@ -1,4 +1,4 @@
-//! Results that come back as another type than what was written: `"5"` for 5, `1` for `"1"`, `"true"` for true.
+//! Matches results that come back as another type than was written: `"5"` for 5, `1` for `"1"`, `"true"` for true.
 //!
 //! Many stores keep text, whatever a client gives them. A result that nobody wrote, but whose text or number somebody
 //! did, is taken for that. Where both 5 and "5" were written, they stay apart.

@@ -1,4 +1,4 @@
-//! Histories of `read` and `write` that are not of plain registers. Their functions don't tell; their values do.
+//! Recognises histories of `read` and `write` whose values show that they are not of plain registers.
 
 use partita_history::{EventType, History, Operation, Outcome, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -12,7 +12,7 @@ use crate::specification::{InitialState, Model, Options};
 use crate::unreadable::shown;
 use crate::verdict::Verdict;
 
-/// So many different results of the right kind, none of which anybody wrote, show that values are encoded in some other way.
+/// If this many distinct results have the right type and none was ever written, values are encoded in some other way.
 const STRANGERS_MIN: usize = 10;
 
 const VERSIONED: &str = "versioned-register";
@@ -57,7 +57,7 @@ pub(super) fn transactions(
     Ok(history.rename_functions(|f| (!is_transaction(f)).then_some(TXN))?)
 }
 
-/// The model of a history whose values have versions, which is then told in that model's words; else the one that was named.
+/// If values have versions, rewrites the history for the model that fits and returns it; otherwise returns the named model.
 ///
 /// Jepsen's etcd test calls with `[nil value]` and completes with `[version value]`, and its compare-and-set has
 /// `[from to]` for a value.

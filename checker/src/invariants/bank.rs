@@ -72,7 +72,7 @@ impl HistoryChecker for BankChecker {
         };
         let reason = |reads: usize, wrong: usize, first: Option<&str>| match first {
             None => format!("All {reads} reads show the same total and no negative balance."),
-            Some(name) => format!("Of {reads} reads, {wrong} show what can't be ({name})."),
+            Some(name) => format!("{wrong} of {reads} reads are impossible ({name})."),
         };
         super::judge(history, &*specification, context.stop, look, reason)
     }

@@ -1,4 +1,4 @@
-//! What the models share of which one look at each answer is enough, in the order in which the answers came.
+//! Checks invariants that need one pass over the results, in the order of their completions.
 
 pub(crate) mod bank;
 pub(crate) mod unique_ids;

@@ -1,4 +1,4 @@
-//! The checker of transactions is asked, and its answer told as all others are.
+//! Checks the isolation of transactions: calls `partita-transactions`, and converts its report.
 
 mod reason;
 #[cfg(test)]
@@ -99,7 +99,7 @@ fn found(history: &History, options: &Options, report: Report) -> CheckResult {
         .partition(|anomaly| anomaly.kind.breaks(options.consistency));
     let told = |found: Vec<transactions::Anomaly>| -> Vec<Anomaly> {
         let mut kinds = BTreeSet::new();
-        // Of each kind one at least: levels are told by the kinds that break them.
+        // Keep at least one of each kind, since a broken level names the kind that breaks it.
         let is_shown = |(place, anomaly): &(usize, transactions::Anomaly)| {
             kinds.insert(anomaly.kind) || *place < options.explained_max
         };

@@ -1,4 +1,4 @@
-//! What is known of the isolation, in a sentence.
+//! The one-sentence reason for a verdict on transactions.
 
 use partita_history::counted;
 use partita_transactions::Level;
@@ -23,7 +23,7 @@ pub(super) fn reason(verdict: Verdict, isolation: &Isolation, anomalies: &[Anoma
             format!("The transactions do not keep to {level}{what}{beside}.")
         }
         Verdict::Unknown => {
-            format!("Whether the transactions keep to {level} was not found out{beside}.")
+            format!("It could not be decided whether the transactions keep to {level}{beside}.")
         }
         _ => match isolation.transactions {
             1 => format!("The only transaction keeps to {level}{beside}."),
@@ -58,8 +58,8 @@ pub(super) fn beside(isolation: &Isolation) -> Option<String> {
 }
 
 impl Isolation {
-    /// In words, what is known beside the level that was asked for: `snapshot-isolation holds, serializable is broken`.
-    /// None if the verdict says it all.
+    /// Describes the levels other than the requested one: the strongest that hold, and the weakest that are broken. None if
+    /// the verdict already says it.
     pub fn beside(&self) -> Option<String> {
         beside(self)
     }

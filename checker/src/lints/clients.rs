@@ -1,4 +1,4 @@
-//! Clients that say more, or less, than they know; and clocks.
+//! Lints for clients that record a wrong outcome, and for clocks that run backwards.
 
 use partita_history::{Moment, OpId, Operation, Outcome};
 use rustc_hash::FxHashMap;

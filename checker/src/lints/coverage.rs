@@ -1,4 +1,4 @@
-//! Tests that can't find much.
+//! Lints for tests that are too weak to find much.
 
 use partita_history::{OpId, Operation, Outcome};
 
@@ -7,7 +7,7 @@ use crate::prose::list_first;
 
 /// How many ok operations a key should have seen.
 const PER_KEY_MIN: usize = 10;
-/// Below this number of operations a history was made by hand, and need not be told that it is small.
+/// A shorter history was probably written by hand, and gets no findings about its size.
 const BY_HAND_MAX: usize = 100;
 /// One operation of so many may have an unknown outcome.
 const UNKNOWN_SHARE: usize = 4;

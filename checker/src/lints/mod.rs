@@ -1,11 +1,6 @@
-//! Findings about the *test*: what makes a history mean less than it seems to, apart from any verdict.
+//! The lints: findings about the test rather than the system. `crate::linter` is their public face.
 //!
-//! A checker believes what a history says: `fail` means that it did not happen, one process does one thing at a time,
-//! a later event came later. Clients, and those who write histories by hand, get this wrong. [`lint`] looks for the
-//! traces of it, and for tests too weak to find anything. It never changes a verdict.
-//!
-//! What can't be read as a history at all (a completion without an invocation, a second invocation while the first is
-//! open) is no finding but an error of the reader, with its line: a verdict on a history with holes is worth nothing.
+//! What can't be read as a history at all, such as a completion without an invocation, is not a finding. The reader rejects it.
 
 mod clients;
 mod coverage;
@@ -30,15 +25,15 @@ pub enum FindingKind {
     FailedButSeen,
     /// An operation that changes something `fail`ed for a reason that leaves open whether it happened.
     IndeterminateFail,
-    /// A process did something after an operation of unknown outcome, whose client can't be told from a dead one.
+    /// A process continued after an operation with unknown outcome, which may still be running.
     GoesOnAfterInfo,
-    /// Of two events, the later has the earlier time.
+    /// A later event has an earlier time.
     TimeBackwards,
     /// A write completed with another value than it was invoked with.
     OtherValueCompleted,
     /// Every read of a key found null, although something was written there.
     OnlyNullReads,
-    /// Nothing that ended ok saw anything.
+    /// No successful operation returned a result.
     NothingSeen,
     /// No two operations overlapped.
     NoConcurrency,
@@ -53,8 +48,8 @@ pub enum FindingKind {
 }
 
 impl FindingKind {
-    /// Whether the history says something that is not so, which no verdict can make up for. Otherwise the test is
-    /// right, but it finds less, or takes longer to judge, than it could.
+    /// Whether the history is wrong, so that no verdict can be trusted. Otherwise the test is correct, but weaker or slower
+    /// to check than it could be.
     pub fn is_mistake(self) -> bool {
         self <= FindingKind::OtherValueCompleted
     }
@@ -91,7 +86,7 @@ pub struct Finding {
     pub count: usize,
     /// The first few operations that show it, if single operations do.
     pub operations: Vec<OpId>,
-    /// Who, when, what follows from it, and what to do.
+    /// What happened, why it matters, and how to fix it.
     pub text: String,
 }
 
@@ -136,13 +131,13 @@ pub(crate) fn findings(
     findings
 }
 
-/// The kinds of the findings on a line, for where there is little room; none if there are none.
+/// The kinds of the findings on one line; none if there are no findings.
 pub fn in_short(findings: &[Finding]) -> Option<String> {
     let kinds: Vec<String> = findings.iter().map(|finding| finding.kind.to_string()).collect();
     (!kinds.is_empty()).then(|| kinds.join("; "))
 }
 
-/// What is looked at.
+/// The input of every lint.
 struct LintContext<'a> {
     history: &'a History,
     specification: &'a dyn Specification,
@@ -186,7 +181,7 @@ impl<'a> LintContext<'a> {
     }
 }
 
-/// A finding about these operations, all of which `text` is said to apply to; none if there are none.
+/// A finding about these operations; none if the list is empty. `text` gets the first one, and a sentence about the rest.
 fn about(
     kind: FindingKind,
     operations: Vec<OpId>,

@@ -1,4 +1,4 @@
-//! What was written, and what was seen of it.
+//! Lints that compare the written values with the values that were read.
 
 use partita_history::{OpId, Operation, Outcome, Value};
 use rustc_hash::FxHashMap;

@@ -1,4 +1,4 @@
-//! Leaves out what is not needed.
+//! Delta debugging: removes the parts that a failure does not need.
 
 /// Leaves out units as long as `fails` says that what is kept is still a violation (a form of delta debugging:
 /// Zeller and Hildebrandt, TSE 2002): halves first, single ones last.

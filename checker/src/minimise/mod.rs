@@ -1,5 +1,5 @@
-//! Makes a violation small (docs/algorithms.md, Smaller counterexamples): only by steps that keep a linearizable
-//! history linearizable, so that what is left proves the whole to be a violation.
+//! Minimises a counterexample (docs/algorithms.md, Smaller counterexamples). Every step keeps a linearizable history
+//! linearizable, so the remainder proves that the whole is a violation.
 //!
 //! The steps:
 //! - cut to a prefix;
@@ -55,7 +55,7 @@ pub(crate) struct Core {
     pub(crate) is_minimal: bool,
 }
 
-/// Makes a violation small. What is to become blind needs [`super::entry::Classes::add_blind`] before.
+/// Makes a violation small. What is to become blind needs `Classes::add_blind` before.
 pub(crate) fn minimise(object: &Object<'_>, violation: &Violation, budget: Budget<'_>) -> Core {
     let mut core = one_key::prefix(object, violation.position);
     let probe = Probe::new(object, core.len(), budget);

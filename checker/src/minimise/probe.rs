@@ -1,4 +1,4 @@
-//! Asks whether a part of a violation is still one, and keeps count of what that costs.
+//! Tests whether a part of a counterexample is still a violation, within a budget.
 
 use std::cell::Cell;
 

@@ -1,4 +1,4 @@
-//! Deletes mutators of a single value that were overwritten before anything could need them.
+//! Removes writes to a register that were overwritten before any operation could need them.
 
 use std::collections::BTreeMap;
 

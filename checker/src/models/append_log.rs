@@ -5,7 +5,7 @@
 //! | `append` | the item, not null | its offset, from 0; or `[offset, item]`; or null: not known |
 //! | `read` | an offset | the item there; null: the log does not reach so far |
 //!
-//! Offsets have no gaps. Each key is a log by itself. Initially empty, or the list that `initial` gives. An
+//! Offsets have no gaps. Each key is a log of its own. Initially empty, or the list that `initial` gives. An
 //! `append` of unknown outcome may have happened, at whatever offset was then the next. A `fail` did nothing.
 
 use partita_history::{Operation, Outcome, Value};

@@ -5,7 +5,7 @@
 //! | `enqueue` | the item, not null | anything |
 //! | `dequeue` | anything | some item; null: it was empty |
 //!
-//! Equal items may be there several times. Each key is a bag by itself. Initially empty, or the list that
+//! Equal items may be there several times. Each key is a bag of its own. Initially empty, or the list that
 //! `initial` gives. An `enqueue` of unknown outcome may have put the item in. A `dequeue` of unknown outcome may
 //! have removed any one of the items that were there: which one is left open until somebody finds the bag empty,
 //! and is then decided for all at once (see [`Layers`]). A `fail` did nothing; if `fail` means "observed", a

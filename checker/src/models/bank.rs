@@ -30,7 +30,7 @@ const TRANSFER: &str = "transfer";
 const READ: &str = "read";
 const FUNCTIONS: &[Function] = &[Function::new(TRANSFER, &["move", "pay"]), functions::READ];
 
-/// A read of which one balance is below zero; its argument is that account and its balance.
+/// A read with a negative balance; its argument is that account and its balance.
 const OVERDRAWN: &str = "read an overdrawn account";
 
 /// Its state is what must stay the same: the accounts, and their total; null before anybody has read it.

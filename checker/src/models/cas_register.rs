@@ -6,7 +6,7 @@
 //! | `write` | the value | anything |
 //! | `cas` | `[from, to]`: writes `to` if the value is `from` | anything; false: it was refused, as by a `fail` |
 //!
-//! Each key is a register by itself. Initially it holds null, or the value that `initial` gives. A `write` or `cas` of
+//! Each key is a register of its own. Initially it holds null, or the value that `initial` gives. A `write` or `cas` of
 //! unknown outcome may have happened. A `fail` did nothing; a failed `cas` that recorded in `observed` the value that it
 //! saw counts as a read, and if `fail` means "observed", any failed `cas` found another value than `from`.
 

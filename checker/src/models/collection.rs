@@ -1,5 +1,4 @@
-//! What a queue, a stack and a priority queue have in common: items go in, and one of them is the next to come
-//! out.
+//! The shared specification of queues, stacks and priority queues: items go in, and one of them is next to come out.
 
 use partita_history::{Operation, Outcome, Value};
 

@@ -5,7 +5,7 @@
 //! | `acquire` | anything | the token, an integer; null: not known |
 //! | `release` | the token; null: not known, and the process that acquired it releases it | anything |
 //!
-//! Tokens may leave gaps. Whoever knows the token may release the lock. Each key is a lock by itself. Initially free,
+//! Tokens may leave gaps. Any client that knows the token may release the lock. Each key is a lock of its own. Initially free,
 //! the next token being larger than `initial` (0). An `acquire` of unknown outcome may have succeeded, with any token
 //! that was then possible: only that it was the next larger one at least is kept of it, until its token shows in a
 //! `release`. A holder that crashed holds the lock for ever, unless somebody releases it: leases that expire are not

@@ -6,7 +6,7 @@
 //! | `dequeue` | anything | the item; null: it was empty |
 //! | `peek` | anything | the item at the front, which stays; null: it was empty |
 //!
-//! Each key is a queue by itself. Initially empty, or the list that `initial` gives, front first. An `enqueue`
+//! Each key is a queue of its own. Initially empty, or the list that `initial` gives, front first. An `enqueue`
 //! of unknown outcome may have put the item in; a `dequeue` of unknown outcome may have removed what was at the
 //! front, whatever that was. A `fail` did nothing; if `fail` means "observed", a failed `dequeue` found the
 //! queue empty.

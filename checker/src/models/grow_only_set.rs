@@ -5,7 +5,7 @@
 //! | `add` | the element | anything |
 //! | `read` | anything | the list of all elements, in any order; null is the empty list |
 //!
-//! Each key is a set by itself. Initially empty, or the list that `initial` gives. An `add` of unknown outcome may
+//! Each key is a set of its own. Initially empty, or the list that `initial` gives. An `add` of unknown outcome may
 //! have happened. A `fail` did nothing.
 
 use partita_history::{Operation, Outcome, Value};

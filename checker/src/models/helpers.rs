@@ -1,4 +1,4 @@
-//! What all models say in the same words, and the checks that they share.
+//! Helpers for writing models: the initial state, checks of arguments, and common answers to `last_use`.
 
 use std::hash::Hash;
 
@@ -29,7 +29,7 @@ pub(super) fn function(
     })
 }
 
-/// The operation as it is meant: one that ended ok and returned `false`, such as a `trylock`, was refused.
+/// Treats an operation that ended ok with `false`, such as a `trylock`, as failed.
 pub(super) fn false_as_fail<'a>(operation: &Operation<'a>) -> Operation<'a> {
     let was_refused = operation.outcome == Outcome::Ok && *operation.output == Value::Bool(false);
     Operation {
@@ -51,7 +51,7 @@ pub(super) fn integer(value: &Value) -> Option<Value> {
     }
 }
 
-/// That `what` should have been something else.
+/// The error for a value of the wrong type.
 pub(super) fn wrong<T>(what: &str, expected: &str, found: &Value) -> Result<T, String> {
     Err(format!("{what} must be {expected}, not {}", found.kind()))
 }
@@ -100,7 +100,7 @@ impl Setup {
         }
     }
 
-    /// For a model of which every value is a state.
+    /// For a model that accepts every value as its initial state.
     pub(super) fn any(options: &Options) -> Setup {
         Setup::new("", options, Value::Null, "", |initial| Some(initial.clone()))
     }
@@ -129,7 +129,7 @@ impl Setup {
         self.initial.clone()
     }
 
-    /// To be asked before anything is judged.
+    /// Fails if the initial state in the options is invalid.
     pub(super) fn check(&self) -> Result<(), String> {
         self.error.clone().map_or(Ok(()), Err)
     }

@@ -5,7 +5,7 @@
 //! | `append` | the item | anything |
 //! | `read` | anything | the list of all items, in order; null is the empty list |
 //!
-//! Each key is a list by itself. Initially empty, or the list that `initial` gives. An `append` of unknown outcome
+//! Each key is a list of its own. Initially empty, or the list that `initial` gives. An `append` of unknown outcome
 //! may have happened. A `fail` did nothing.
 
 use partita_history::{Operation, Outcome, Value};

@@ -1,4 +1,4 @@
-//! What the locks have in common.
+//! Functions and phrases that all lock models share.
 
 use partita_history::{Operation, Outcome, Value};
 

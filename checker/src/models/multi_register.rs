@@ -272,7 +272,7 @@ impl Specification for MultiRegister {
         let (reads, writes): (Vec<_>, Vec<_>) = items_of(&class.argument).iter().cloned().partition(is_read);
         match (in_words(&reads), in_words(&writes)) {
             (reads, _) if !reads.is_empty() => format!("it saw {reads}"),
-            (_, writes) => format!("it is to {writes}"),
+            (_, writes) => format!("it tries to {writes}"),
         }
     }
 

@@ -5,7 +5,7 @@
 //! | `acquire` | anything | anything |
 //! | `release` | anything | anything |
 //!
-//! Anybody may release it. Each key is a lock by itself. Initially free; `initial` may be `free` or `held`. An
+//! Anybody may release it. Each key is a lock of its own. Initially free; `initial` may be `free` or `held`. An
 //! operation of unknown outcome may have succeeded at any time. A `fail` did nothing; if `fail` means "observed", a
 //! failed `acquire` found the lock held, and a failed `release` found it free.
 
@@ -18,7 +18,7 @@ use crate::specification::{ClassifiedOp, Model, OpClass, Specification};
 
 pub(crate) const MODEL: Model = Model {
     name: "mutex",
-    summary: "acquire, release; whoever does it",
+    summary: "acquire, release; any client may release",
     specification: |options| {
         let setup = Setup::new("mutex", options, IS_FREE.into(), "free or held", |initial| {
             let known = [IS_FREE, IS_HELD].map(Value::from);

@@ -6,7 +6,7 @@
 //! | `release` | who releases; null: the process itself | anything |
 //!
 //! It is not reentrant: its holder can't acquire it again (`reentrant-mutex` is a lock that allows it). Each key is a
-//! lock by itself. Initially free, or held by whom `initial` names. An operation of unknown outcome may have succeeded
+//! lock of its own. Initially free, or held by whom `initial` names. An operation of unknown outcome may have succeeded
 //! at any time; a holder that crashed holds the lock for ever, unless somebody releases it in its name: leases that
 //! expire are not modelled. A `fail` did nothing; if `fail` means "observed", a failed `acquire` found the lock held,
 //! and a failed `release` found that the lock was not held by whom it names.

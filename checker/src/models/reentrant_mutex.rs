@@ -5,7 +5,7 @@
 //! | `acquire` | who acquires; null: the process itself | anything |
 //! | `release` | who releases; null: the process itself | anything |
 //!
-//! Each key is a lock by itself. Initially free, or held once by whom `initial` names. An operation of unknown outcome
+//! Each key is a lock of its own. Initially free, or held once by whom `initial` names. An operation of unknown outcome
 //! may have succeeded at any time; a holder that crashed holds the lock for ever, unless somebody releases it in its
 //! name: leases that expire are not modelled. A `fail` did nothing; if `fail` means "observed", a failed `acquire` found
 //! the lock held by somebody else, and a failed `release` found that it was not held by whom it names.
@@ -84,7 +84,7 @@ impl Specification for ReentrantMutex {
         let owner = Quoted(&class.argument);
         match class.action {
             ACQUIRE => format!("it found the lock free, or held by {owner}"),
-            HELD => format!("it found the lock held by somebody else than {owner}"),
+            HELD => format!("it found the lock held by somebody other than {owner}"),
             RELEASE => format!("it found the lock held by {owner}"),
             _ => format!("it found the lock not held by {owner}"),
         }

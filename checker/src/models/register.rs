@@ -5,7 +5,7 @@
 //! | `read` | anything | the value |
 //! | `write` | the value | anything |
 //!
-//! Each key is a register by itself. Initially it holds null, or the value that `initial` gives. A `write` of unknown
+//! Each key is a register of its own. Initially it holds null, or the value that `initial` gives. A `write` of unknown
 //! outcome may have happened. A `fail` did nothing.
 
 use super::register_common::Cell;

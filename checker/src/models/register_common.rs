@@ -1,4 +1,4 @@
-//! What the register models have in common: a cell that holds one value at a time.
+//! The shared specification of `register` and `cas-register`: a cell that holds one value at a time.
 
 use partita_history::{Operation, Outcome, Value};
 
@@ -12,7 +12,7 @@ use crate::specification::{
 const READ: &str = "read";
 const WRITE: &str = "write";
 const CAS: &str = "cas";
-/// A refused compare-and-set of which only the refusal is known.
+/// A refused compare-and-set that did not record what it saw.
 const DIFFERS: &str = "differs";
 /// A refused compare-and-set that says it saw the very value it expected.
 const NEVER: &str = "never";

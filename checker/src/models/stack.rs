@@ -6,7 +6,7 @@
 //! | `pop` | anything | the item; null: it was empty |
 //! | `peek` | anything | the item on top, which stays; null: it was empty |
 //!
-//! Each key is a stack by itself. Initially empty, or the list that `initial` gives, the top last. A `push` of
+//! Each key is a stack of its own. Initially empty, or the list that `initial` gives, the top last. A `push` of
 //! unknown outcome may have put the item on top; a `pop` of unknown outcome may have removed what was on top,
 //! whatever that was. A `fail` did nothing; if `fail` means "observed", a failed `pop` found the stack empty.
 

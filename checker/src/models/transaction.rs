@@ -1,4 +1,4 @@
-//! What the models of transactions share: what a transaction is, and what it does if it runs alone.
+//! The shared specification of the transaction models: what a transaction does if it runs alone.
 //!
 //! | f | value invoked | value completed |
 //! |---|---|---|

@@ -1,4 +1,4 @@
-//! What keys held before the first transaction, as the options have it.
+//! What keys hold before the first transaction, according to the options.
 
 use std::collections::BTreeMap;
 

@@ -1,11 +1,11 @@
-//! What an object may have held before the first operation, where nobody knows.
+//! Finds candidates for an unknown initial state.
 //!
 //! An unknown initial state is one state that all operations agree on. A model names a few initial states
-//! ([`super::Specification::origins`]) such that if there is a linearization from any state, there is one from one of
+//! (`Specification::origins`) such that if there is a linearization from any state, there is one from one of
 //! these. So each of them can be tried by whatever judges histories with a known beginning.
 //!
-//! Who sees the initial state of a register takes effect before the first change, and so begins before the first
-//! completed change ends. And what somebody saw that nobody had left by then must have been there.
+//! An operation that sees the initial state of a register takes effect before the first change, so it begins before the
+//! first completed change ends. A value that was seen before any operation wrote it must be the initial one.
 
 use std::collections::BTreeSet;
 
@@ -85,7 +85,7 @@ pub(super) fn of_cell(ran: &[ClassifiedOp<'_>], access: for<'c> fn(&'c OpClass) 
         .collect()
 }
 
-/// What a counter may have held, when `told` found `count` there and these changed it.
+/// The possible initial counts, given an operation that saw `count` and the changes around it.
 pub(super) fn of_counter(
     answer: &ClassifiedOp<'_>,
     count: i64,

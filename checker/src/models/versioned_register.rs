@@ -7,7 +7,7 @@
 //! | `cas` | `[version, value]`: writes the value if the version is still this one | as `write`; or as invoked: not known |
 //!
 //! Every write and successful `cas` makes the version larger by exactly one (etcd's `version` of a key does so; its
-//! `mod_revision`, which counts the writes to all keys, does not). Each key is a register by itself. Initially
+//! `mod_revision`, which counts the writes to all keys, does not). Each key is a register of its own. Initially
 //! `[0, null]`; `initial` may give another `[version, value]`, or a value of version 0. A `write` or `cas` of
 //! unknown outcome may have happened. A `fail` did nothing; a failed `cas` that recorded in `observed` the
 //! `[version, value]` that it saw counts as a read, and if `fail` means "observed", any failed `cas` found another
@@ -54,7 +54,7 @@ impl VersionedRegister {
             Some((Value::Null, Value::Null)) if self.0.nil_reads == NilReads::Any => Ok(None),
             Some((Value::Null, value)) => Ok(Some(class(READ_VALUE, Value::Null, value.clone()))),
             None if seen.is_null() && self.0.nil_reads == NilReads::Any => Ok(None),
-            // A register that nobody has written to may be told so.
+            // Null stands for a register that was never written.
             None if seen.is_null() => Ok(Some(class(
                 READ,
                 Value::Null,

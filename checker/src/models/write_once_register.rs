@@ -5,11 +5,11 @@
 //! | `propose` | the value, not null | the value that is decided, this one or another; null: not known |
 //! | `read` | anything | the value that is decided; null: none is |
 //!
-//! Each key is a register by itself. Initially nothing is decided, or the value that `initial` gives. A `propose` of
+//! Each key is a register of its own. Initially nothing is decided, or the value that `initial` gives. A `propose` of
 //! unknown outcome may have happened. A `fail` did nothing.
 //!
-//! Linearizability of this object is what papers call agreement (all are told the same), validity (what is decided was
-//! proposed) and integrity (it never changes), and that nobody misses a decision that somebody has learned before.
+//! Linearizability of this object is what papers call agreement (all learn the same value), validity (it was proposed) and
+//! integrity (it never changes). In addition, no operation may miss a decision that another learned before it began.
 
 use partita_history::{Operation, Outcome, Value};
 use rustc_hash::FxHashMap;
@@ -35,7 +35,7 @@ struct WriteOnceRegister(Setup);
 impl Specification for WriteOnceRegister {
     common_methods!();
 
-    /// Nothing, or what the first to be told anything was told: it never changes.
+    /// Nothing, or the first value that any client learned: it never changes.
     fn origins(&self, ran: &[ClassifiedOp<'_>]) -> Option<Vec<Value>> {
         let answer = unknown_initial_state::first_result(ran, |class| {
             Some(&class.result).filter(|result| !result.is_null())
@@ -91,7 +91,7 @@ impl Specification for WriteOnceRegister {
             (READ, _) => format!("read {name}{}", describe::found(operation)),
             (_, Outcome::Ok) if !operation.output.is_null() => {
                 let (proposed, decided) = (Quoted(operation.input), Quoted(operation.output));
-                format!("propose {proposed} for {name}, decided is {decided}")
+                format!("propose {proposed} for {name}, which returned {decided}")
             }
             _ => format!("propose {} for {name}{known}", Quoted(operation.input)),
         }
@@ -119,7 +119,7 @@ impl Specification for WriteOnceRegister {
         minds.then(|| class(PROPOSE, given.argument.clone(), Value::Null))
     }
 
-    /// Only who is told a value can tell that it was proposed.
+    /// A proposal is observable only through a result with its value.
     fn last_use(&self, completed: &[&OpClass], crashed: &[&OpClass]) -> Vec<Option<usize>> {
         let answer = completed.iter().enumerate();
         let last: FxHashMap<&Value, usize> = answer.map(|(i, class)| (&class.result, i)).collect();

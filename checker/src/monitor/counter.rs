@@ -1,5 +1,5 @@
 //! A counter that is incremented by one, and read (docs/algorithms.md, Counters). If increments tell the count, it is
-//! judged by the counts (`numbered`).
+//! judged by the counts (`versioned`).
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

@@ -1,10 +1,10 @@
-//! Monitors: near-linear judges of special cases (docs/algorithms.md).
+//! Monitors: near-linear algorithms for special cases of linearizability (docs/algorithms.md).
 //!
 //! A monitor states its precondition and never guesses: where that does not hold it says so, and the search
 //! decides. A pass comes with a linearization, a failure with a few operations that have none. The answer is
 //! that of the search in every case (and is compared with it in tests).
 //!
-//! To add one: a file here that implements [`Monitor`], which the model names in its facts (`crate::model::Facts`).
+//! To add one, write a file here that implements [`Monitor`], and name it in `crate::registry`.
 
 pub(crate) mod collection;
 pub(crate) mod counter;
@@ -38,14 +38,14 @@ pub(crate) enum MonitorResult {
 pub(crate) trait Monitor: Send + Sync {
     /// Judges some of the object's operations, in the order of their invocations. If it applies to them, it
     /// applies to every part of them, whichever of them are pending; except that collections
-    /// (`collection::removals`) may have to leave to the search what is pending at the end of a part.
+    /// (`collection::crashed_removals`) may have to leave to the search what is pending at the end of a part.
     fn judge(&self, entries: &[Entry]) -> MonitorResult;
 }
 
 /// Makes the monitor of an object whose operations are of these classes, if it can judge any of them.
 pub(crate) type MakeMonitor = fn(&Classes, &dyn Specification) -> Option<Box<dyn Monitor>>;
 
-/// Why there is no linearization to be had from the monitor.
+/// Why a monitor returns no linearization.
 pub(crate) enum Failure {
     /// There is none, for these operations and what they depend on.
     Violation(Vec<u32>),

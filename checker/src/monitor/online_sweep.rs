@@ -1,4 +1,4 @@
-//! Sweeps for runs: the operations come one by one, by their classes.
+//! Adapts a sweep to operation classes, so that it serves both online checking and recorded histories.
 
 use super::sweep::{self, NEVER, Operation, Order, Sweep, Violation};
 use super::{Monitor, MonitorResult};
@@ -76,7 +76,7 @@ impl<S: Sweep + Send> OnlineSweep for Translated<S> {
     fn end(&mut self, operation: &Operation<&OpClass>, order: &mut Order) -> Result<(), Violation> {
         match self.step(operation) {
             Ok(operation) => self.sweep.end(&operation, order),
-            // It was told so when it began.
+            // The error was reported when the operation began.
             Err(_) => Ok(()),
         }
     }

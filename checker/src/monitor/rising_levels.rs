@@ -1,5 +1,4 @@
-//! The level check: every operation has its level, or a range of levels, and levels only rise (docs/algorithms.md,
-//! Levels).
+//! Orders operations that each have a level, or a range of levels, so that levels only rise (docs/algorithms.md, Levels).
 
 use super::sweep::NEVER;
 

@@ -1,4 +1,4 @@
-//! Sweeps: judges that see a history once, from left to right (docs/algorithms.md, Switches, Counters, Locks).
+//! Sweeps: monitors that pass over a history once, from left to right (docs/algorithms.md, Switches, Counters, Locks).
 //!
 //! A sweep is *lazy*: it does nothing until an operation that has to take effect is about to end, and then as
 //! little as possible. So what it has put in order every linearization has put in order too, or something that
@@ -191,8 +191,8 @@ fn core<S: Sweep>(
     }
 }
 
-/// Of the operations that had not taken effect when `before` had, the changes, and the observers that made the sweep
-/// act. The sweep does the same on these alone.
+/// The operations after the first `before` in the order that are changes, or observers that made the sweep act. The sweep
+/// does the same on these alone.
 fn core_since<S: Sweep>(
     operations: &[Operation<S::Step>],
     swept: &Swept,

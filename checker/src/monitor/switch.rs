@@ -1,4 +1,4 @@
-//! A switch: one element of a set, a lock (docs/algorithms.md, Switches).
+//! The sweep for an object with two states: a lock, or one element of a set (docs/algorithms.md, Switches).
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -72,7 +72,7 @@ impl Switch {
     fn flip(&mut self, now: u32, order: &mut Order) -> Result<(), Violation> {
         let on = !self.is_on;
         let to = usize::from(on);
-        // One of which it is not known whether it turned the switch may have found it so a moment later.
+        // A pending change comes last: an `Ensure` may have turned the switch instead.
         let is_due = |Reverse((deadline, _)): &Reverse<(u32, u32)>| *deadline != super::sweep::NEVER;
         let turn = match self.turns[to].peek().is_some_and(is_due) {
             true => self.turns[to].pop(),

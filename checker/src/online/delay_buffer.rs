@@ -1,11 +1,11 @@
-//! Events held back until it is known how every operation that began before them ended.
+//! Holds events back until the outcome of every operation that began before them is known.
 
 use std::collections::VecDeque;
 
 use super::{End, Time};
 use crate::specification::OpClass;
 
-/// An event of which all is known that is needed.
+/// An event whose operation has a known outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Ready {
     /// An operation began.
@@ -50,7 +50,7 @@ impl DelayBuffer {
         self.held.len()
     }
 
-    /// An operation began; gives a ticket for its end.
+    /// An operation began; returns a ticket for its end.
     pub(super) fn begin(&mut self, operation: u32, began: Time) -> u32 {
         let ticket = self.gone.wrapping_add(self.held.len() as u32);
         self.held.push_back(Held::Open(operation, began));

@@ -1,4 +1,4 @@
-//! One key, followed by whatever suits it.
+//! Online check of one key: starts with the fastest algorithm, and falls back to the search.
 
 use std::sync::Arc;
 

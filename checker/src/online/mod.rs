@@ -1,9 +1,8 @@
-//! Linearizability as it happens: events in, one by one, and the moment at which there is a violation out
+//! Online checking: takes events one by one, and reports the first that makes the history non-linearizable
 //! (docs/algorithms.md, Online checking).
 //!
-//! Every prefix of a linearizable history is linearizable, so there is a first event with which a history ceases to
-//! be. [`Online`] finds it for each key, as [`crate::check`] does, but needs no more memory than what can still be
-//! told apart by operations to come, and says so while the history goes on.
+//! Every prefix of a linearizable history is linearizable, so a violation has a first event. [`Online`] finds it for each
+//! key while the history grows, and keeps only the state that future operations can depend on.
 //!
 //! - Registers with unique values are judged at once, by what is left of their chains of versions.
 //! - All else is judged with a lag: what an operation did is known only when it ends, so an event is held back until
@@ -12,8 +11,8 @@
 //! - Transactions are judged as a whole, again whenever there are a quarter more. So a violation is found later, and all
 //!   events are remembered.
 //!
-//! What can't be followed is *unknown* from some event on: never a false alarm, never a false pass. Explanations,
-//! witnesses, and the verdict itself are the business of [`crate::check`].
+//! What it can't decide is *unknown* from some event on: never a false alarm, never a false pass. Explanations, witnesses
+//! and the final verdict come from [`crate::check`].
 //!
 //! ```
 //! use partita_checker::history::EventType::{Invoke, Ok};
@@ -64,8 +63,7 @@ type Time = u32;
 /// After all events.
 const NEVER: Time = Time::MAX;
 
-/// When to look what can be forgotten: whenever there is twice as much as the last time, so that looking costs
-/// next to nothing.
+/// When to collect garbage: whenever the state has doubled, so that collecting costs almost nothing.
 #[derive(Clone, Copy, Debug)]
 struct GcPolicy {
     /// Less than this is not worth a look.
@@ -144,13 +142,13 @@ pub enum Standing {
 /// Why an event can't be followed.
 #[derive(Debug, thiserror::Error)]
 pub enum OnlineError {
-    /// No client can have done this.
+    /// Invocations and completions don't pair up.
     #[error(transparent)]
     Pairing(#[from] PairingError),
     /// The operation makes no sense to the model.
     #[error(transparent)]
     Input(#[from] InputError),
-    /// Positions must rise, and be less than the largest number there is.
+    /// Positions must increase, and stay below `u32::MAX`.
     #[error("the event at position {position} does not come after those before it")]
     Order {
         /// The position of the event.
@@ -190,8 +188,8 @@ pub struct Online {
 }
 
 impl Online {
-    /// Nothing happened yet. Of the options, the budgets do not matter: what is spent on an event is bounded. Objects
-    /// that may have held anything ([`InitialState::Any`]) are not followed: [`crate::check`] judges them.
+    /// A checker for an empty history. It ignores the budgets in the options, since the work per event is bounded. It does
+    /// not check objects with an unknown initial state ([`InitialState::Any`]); use [`crate::check`] for those.
     pub fn new(model: &Model, options: &Options) -> Online {
         let specification: Arc<dyn Specification> = Arc::from((model.specification)(options));
         let registration = registry::of(model, options);
@@ -222,8 +220,8 @@ impl Online {
         }
     }
 
-    /// The next event, and its position among all events of the history. Gives a violation if it shows one on a key
-    /// that had none; its position may lie before this event's, and may turn out to lie even earlier.
+    /// Takes the next event, with its position in the history. Returns a violation if it shows the first one on a key. The
+    /// violation's position may be before this event, and may later turn out to be earlier still.
     ///
     /// # Errors
     /// When the event makes no sense. It is then as if it had not been there.
@@ -252,8 +250,7 @@ impl Online {
         }))
     }
 
-    /// There are no more events: what is open stays so. What is known of each key, in the order in which they were
-    /// first met.
+    /// Ends the history; open operations stay pending. Returns the state of each key, in the order of first appearance.
     pub fn finish(mut self) -> Vec<(Option<Value>, Standing)> {
         if let OnlineEngine::Never = self.engine {
             let why = "the check needs the complete history";
@@ -278,9 +275,8 @@ impl Online {
             .collect()
     }
 
-    /// Roughly, how much is remembered: versions, configurations, states, and events held back. It does not grow
-    /// with the history, but for the number of keys and of operations of unknown outcome; and where a history is judged
-    /// as a whole.
+    /// Roughly how much it stores: versions, configurations, states and delayed events. This grows only with the number of
+    /// keys and of unknown outcomes, unless the history is checked as a whole.
     pub fn size(&self) -> usize {
         let prefixes = self.prefixes.as_ref().map_or(0, PrefixChecker::size);
         self.keys.iter().map(Key::size).sum::<usize>() + self.keys.len() + self.open.len() + prefixes
@@ -313,7 +309,7 @@ impl Online {
         }
     }
 
-    /// Gives the key, if it was violated by this.
+    /// Returns the key, if it was violated by this.
     fn begin(&mut self, position: u32, event: &OpEvent) -> Result<Option<usize>, OnlineError> {
         if let Some(open) = self.open.get(&event.process) {
             return Err(OnlineError::Pairing(PairingError::StillOpen {
@@ -360,7 +356,7 @@ impl Online {
         Ok(None)
     }
 
-    /// Gives the key, if it was violated by this.
+    /// Returns the key, if it was violated by this.
     fn end(
         &mut self,
         position: u32,

@@ -1,5 +1,5 @@
-//! A register with reads, writes and compare-and-sets of unique values, judged event by event (docs/algorithms.md,
-//! Online checking).
+//! Online check of a register with reads, writes and compare-and-sets of unique values (docs/algorithms.md, Online
+//! checking).
 //!
 //! The theory is that of `crate::monitor::register`: values made from each other by compare-and-sets form chains,
 //! and two chains must not each have to precede the other. Here chains grow as operations end, and a violation is
@@ -8,7 +8,7 @@
 //! chain, once something that came after it in the chain ended before all that is now open began. Therefore a
 //! value that is not known is a violation: nobody can have found it there.
 //!
-//! A value that is written again after it was forgotten is a new version: whoever finds it from then on can't have
+//! A value that is written again after it was forgotten is a new version: an operation that finds it from then on can't have
 //! found the old one. Pending writes that nobody saw are kept, as they may still take effect.
 
 use std::collections::VecDeque;
@@ -142,7 +142,7 @@ impl OnlineRegister {
         self.versions.len()
     }
 
-    /// An operation began that, if it takes effect, does this. Gives the version that it may write.
+    /// An operation began that, if it takes effect, does this. Returns the version that it may write.
     ///
     /// # Errors
     /// When the value may be met already.
@@ -320,7 +320,7 @@ impl OnlineRegister {
         let mut path = Vec::new();
         let mut at = version;
         while self.versions[at as usize].chain == NONE {
-            // Versions made from each other in a circle never were.
+            // Versions made from each other in a cycle never were.
             if path.len() > self.versions.len() {
                 return Err(Halt::Violation(end));
             }

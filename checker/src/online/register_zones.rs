@@ -1,5 +1,5 @@
-//! When each chain was certainly there, and which chains can still be met (docs/algorithms.md, Registers, Online
-//! checking).
+//! The zones of a register: when each chain of versions was certainly current, and which chains can be forgotten
+//! (docs/algorithms.md, Registers, Online checking).
 
 use super::Time;
 
@@ -31,7 +31,7 @@ impl Zones {
         }
     }
 
-    /// Adds a chain of which nothing had ended yet; gives its place.
+    /// Adds a chain when its first operation ends; returns its index.
     pub(super) fn push(&mut self, chain: u32, first_end: Time, last_begin: Time) -> usize {
         debug_assert!(self.first_ends.last().is_none_or(|&last| last <= first_end));
         let place = self.first_ends.len();
@@ -58,9 +58,9 @@ impl Zones {
         others <= self.first_ends[place]
     }
 
-    /// Forgets the chains of which no operation that ends from now on can be a part: they have to precede one
-    /// whose first operation ended before `horizon`, when the first operation still open began, or a forgotten one.
-    /// Gives their names, and tells where those left are now.
+    /// Forgets the chains that no future completion can belong to. Those are the chains that must precede a forgotten one,
+    /// or one whose first operation ended before `horizon`, the start of the oldest open operation. Returns their ids, and
+    /// reports the new index of each remaining chain.
     pub(super) fn forget(&mut self, horizon: Time, mut moved: impl FnMut(u32, usize)) -> Vec<u32> {
         let places = self.first_ends.len();
         let begun = |place: usize| self.last_begins[self.leaves + place];

@@ -1,5 +1,4 @@
-//! What a sweep can judge, fed by a lagging stream; where it turns out that it can't, breadth first from the
-//! beginning.
+//! Online check by a sweep. If the sweep turns out not to apply, the breadth-first search replays the events.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! States and classes by number, and what each class does to each state.
+//! Interns states and operation classes, and caches the transitions between them.
 
 use std::hash::Hash;
 use std::sync::Arc;

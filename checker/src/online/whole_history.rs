@@ -1,5 +1,4 @@
-//! Histories that are judged as a whole, while they happen: again and again, whenever there is a good deal more than the
-//! last time.
+//! Online check by a whole-history checker: runs it again whenever the history has grown by a quarter.
 
 use partita_history::{Event, History, OpEvent, Value};
 
@@ -46,9 +45,9 @@ impl PrefixChecker {
         }
     }
 
-    /// The next event. Gives the first violation when it is found.
+    /// The next event. Returns the first violation when it is found.
     pub(super) fn push(&mut self, position: u32, event: &OpEvent) -> Result<Option<Violation>, OnlineError> {
-        // What comes after a violation is for whoever judges the whole.
+        // Events after a violation are left to the offline check.
         if self.violation.is_some() {
             return Ok(None);
         }

@@ -1,4 +1,4 @@
-//! Sets of slots: which of the open operations have taken effect.
+//! Bit sets of slots, which record the open operations that have taken effect.
 
 use std::hash::Hash;
 

@@ -1,4 +1,4 @@
-//! Breadth first, level by level: remembers the configurations of one level only.
+//! Breadth-first search: keeps only the configurations of one level, so it needs little memory.
 
 use super::bitset::Mask;
 use super::configuration_graph::{Choice, Configuration, Graph};

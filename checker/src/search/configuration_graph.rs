@@ -1,4 +1,4 @@
-//! The reduced configuration graph (docs/algorithms.md, Search): what the two searches walk.
+//! The reduced graph of configurations that both searches walk (docs/algorithms.md, Search).
 //!
 //! A configuration at a level says what has taken effect before the return of that level: the state, which of
 //! the open operations (the mask), and how many crashed ones of each class. Its size does not depend on the
@@ -97,7 +97,7 @@ impl<'a> Graph<'a> {
         true
     }
 
-    /// Leaves and enters levels as long as nothing has to be chosen; gives the level reached, which is the
+    /// Leaves and enters levels as long as nothing has to be chosen; returns the level reached, which is the
     /// number of levels when the history is at its end.
     pub(crate) fn settle<M: Mask>(
         &mut self,

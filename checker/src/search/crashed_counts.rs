@@ -1,4 +1,5 @@
-//! How many crashed operations of each class have been used: interned, so that a configuration holds a number.
+//! Counts how many crashed operations of each class have taken effect. Counts are interned, so a configuration holds one
+//! number.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;

@@ -1,4 +1,4 @@
-//! Depth first: follows the order of returns as far as it leads.
+//! Depth-first search: tries operations in the order of their returns, and backtracks.
 
 use super::bitset::Mask;
 use super::configuration_graph::{Choice, Configuration, Graph};

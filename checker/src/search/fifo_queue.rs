@@ -1,4 +1,4 @@
-//! A search for first-in, first-out queues, whatever is in them how often.
+//! A special search for FIFO queues, which also handles repeated items.
 //!
 //! The items come out in the order in which they went in. So an order of all operations is an order of the items, in
 //! which each is put in after the one before, and seen and taken after the one before. This search finds the items one by
@@ -125,7 +125,7 @@ impl End {
         self.open(used).filter(move |operation| !used.has(operation))
     }
 
-    /// Of these, one of those that do the same, unless several may be the right one.
+    /// The candidates among these: one for each effect, unless several may be the right one.
     fn choices(&self, used: Used, is_meant: impl Fn(&Operation) -> bool) -> Vec<Operation> {
         let mut choices: Vec<Operation> = Vec::new();
         for operation in self.next(used).filter(|operation| is_meant(operation)) {
@@ -233,7 +233,7 @@ struct Queue {
     removals: Vec<(u32, u32)>,
 }
 
-/// Searches, if not too many operations are open at a time; gives the number of configurations
+/// Searches, if not too many operations are open at a time; returns the number of configurations
 /// visited as well. The level of a violation is one up to which there is none.
 pub(crate) fn search(
     layout: &Layout,

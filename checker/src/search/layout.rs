@@ -212,7 +212,7 @@ impl Layout {
         &self.arrivals[self.levels[level].arrivals.clone()]
     }
 
-    /// The crashed classes of which one may take effect before the return of `level`, and still matter then.
+    /// The crashed classes that may take effect before the return of `level`, and still matter then.
     pub(crate) fn live(&self, level: usize) -> &[u32] {
         &self.live[self.levels[level].live]
     }

@@ -1,5 +1,5 @@
-//! Foresight for objects that hold one value at a time: a value must not be overwritten while a completed
-//! operation still needs it and nothing is left that could write it again.
+//! Prunes the search on registers: a value must not be overwritten while a completed operation still needs it and no
+//! remaining operation could write it again.
 //!
 //! A configuration that does so is dead, though its death may come only many returns later: without foresight
 //! the search visits all that lies between. With unique values little is left to choose. What is pruned might
@@ -77,7 +77,7 @@ impl Lookahead {
         &mut self.uses[at]
     }
 
-    /// Whether leaving the state `left` for `next`, before the return of `level`, is the end of all hope.
+    /// Whether leaving the state `left` for `next`, before the return of `level`, rules out every linearization.
     pub(crate) fn is_dead<M: Mask>(
         &mut self,
         layout: &Layout,

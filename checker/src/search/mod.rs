@@ -1,4 +1,4 @@
-//! The two searches of the configuration graph, and what they find.
+//! The search for a linearization: walks the graph of configurations depth first or breadth first.
 
 mod bitset;
 mod breadth_first;
@@ -20,7 +20,7 @@ use crate::subhistory::Subhistory;
 /// How many steps are made between two looks at the caller's stop and at the memory.
 const STOP_INTERVAL: u64 = 1024;
 
-/// Of the configurations that were visited before, one of so many counts as visited again.
+/// One in this many revisits of a configuration counts against the budget.
 pub(crate) const SEEN_AGAIN: u64 = 4;
 
 /// What a search may spend.

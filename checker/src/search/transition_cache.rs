@@ -1,4 +1,4 @@
-//! Interned states, and a table of transitions that is filled as the search goes.
+//! Interns states, and caches transitions as the search asks for them.
 
 use std::hash::BuildHasher;
 

@@ -1,7 +1,7 @@
 //! Causal memory (Ahamad et al., 1995), for a register with unique values.
 //!
 //! A write depends on all that its client had written or read before it, and on what those depended on. Views as
-//! in `guarantees`, but every view keeps writes behind what they depend on. What a view puts before a client's
+//! in `session_guarantees`, but every view keeps writes behind what they depend on. What a view puts before a client's
 //! operations is then what they depend on, and that is known from vector clocks (Mattern, 1988).
 
 use super::register_history::RegisterHistory;
@@ -68,7 +68,7 @@ pub(super) fn causal(
         match topological_order::walk(register.ops.len(), &waits, stop, |i| this.handle(i))? {
             Walk::Done => None,
             Walk::Broken(breach) => Some(breach),
-            Walk::Stuck { open, first } => Some(circle(register, &waits, &open, first)),
+            Walk::Stuck { open, first } => Some(cycle_ops(register, &waits, &open, first)),
         },
     )
 }
@@ -192,7 +192,12 @@ pub(super) fn join(clock: &mut VectorClock, other: &VectorClock) {
 
 /// Operations that wait for each other. `start` waits, and whatever waits is waiting for one that waits: going back,
 /// one comes round.
-fn circle(register: &RegisterHistory<'_>, waits: &[(u32, u32)], open: &[u8], start: u32) -> SessionViolation {
+fn cycle_ops(
+    register: &RegisterHistory<'_>,
+    waits: &[(u32, u32)],
+    open: &[u8],
+    start: u32,
+) -> SessionViolation {
     let mut before = vec![NONE; register.ops.len()];
     for &(earlier, i) in waits {
         if open[earlier as usize] > 0 {

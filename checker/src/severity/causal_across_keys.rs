@@ -1,5 +1,4 @@
-//! Causal consistency across keys: is every read explained by what its client, and those whom it had learned
-//! from, had done before?
+//! Checks causal consistency across all keys.
 //!
 //! This is weak causal consistency (Bouajjani, Enea, Guerraoui and Hamza, POPL 2017): a read depends on what its
 //! client had done before, on the write that it saw, and on what those depend on. It is explained unless something

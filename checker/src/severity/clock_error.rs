@@ -1,5 +1,5 @@
-//! Γ of any object that has a monitor: by how much everything would have to be widened (docs/algorithms.md, Distance
-//! from linearizability).
+//! The clock error Γ of any object with a monitor: how much all intervals must be widened to make it linearizable
+//! (docs/algorithms.md, Distance from linearizability).
 //!
 //! Widening never breaks a linearization (docs/algorithms.md, Smaller counterexamples), so the least amount is found
 //! by bisection.

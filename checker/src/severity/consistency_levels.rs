@@ -1,4 +1,4 @@
-//! Which weaker guarantees the operations on a register keep to (docs/algorithms.md, Weaker guarantees).
+//! Checks all weaker consistency levels of a register (docs/algorithms.md, Weaker guarantees).
 
 use super::read_origin::Origin;
 use super::register_history::{RegisterHistory, refuted};

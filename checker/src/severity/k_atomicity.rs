@@ -1,5 +1,5 @@
-//! k-atomicity by search (docs/algorithms.md, Distance from linearizability): a register of which reads may return any
-//! of the last k values.
+//! Measures k-atomicity by search: reads may return any of the last k values (docs/algorithms.md, Distance from
+//! linearizability).
 
 use partita_history::{Operation, Value};
 use rustc_hash::FxHashMap;
@@ -28,7 +28,7 @@ pub(super) fn versions(register: &RegisterHistory<'_>, least: u64, budget: Budge
     };
     if !register.object.classes.iter().all(is_plain) {
         return match least {
-            0 => Extent::NotKnown("compare-and-sets are no reads of old values".to_owned()),
+            0 => Extent::NotKnown("k-atomicity is not defined for compare-and-set".to_owned()),
             least => Extent::AtLeast(least),
         };
     }

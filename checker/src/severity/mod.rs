@@ -1,5 +1,5 @@
-//! How wrong is a key that is not linearizable? By how much, in time and versions, and which weaker guarantees it
-//! still keeps (docs/algorithms.md, Distance from linearizability, Weaker guarantees).
+//! Measures how far a key is from linearizable, in time and in versions, and which weaker guarantees still hold
+//! (docs/algorithms.md, Distance from linearizability, Weaker guarantees).
 //!
 //! Nothing is guessed: a size is exact, or a bound; a guarantee holds for certain, or certainly not, or it is
 //! said why nobody can tell. For registers that write every value once all of it takes near-linear time. With
@@ -122,7 +122,7 @@ fn versions(
     k_atomicity::versions(register, stale_reads.versions.max, budget)
 }
 
-/// What all keys together keep to; none if there is only one, or if some object is no register.
+/// The guarantee across all keys; none if there is only one key, or if some object is not a register.
 pub(crate) fn measure_together(objects: &[Object<'_>], budget: Budget<'_>) -> Option<Level> {
     if objects.len() < 2 {
         return None;

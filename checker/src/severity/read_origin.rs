@@ -1,5 +1,5 @@
-//! What each read can have seen at best (docs/algorithms.md, Orphan reads, Distance from linearizability). Repeated
-//! values are no obstacle.
+//! Finds the latest write that each read can have seen, also with repeated values (docs/algorithms.md, Orphan reads,
+//! Distance from linearizability).
 //!
 //! An operation r that found v may have found it only from a mutator w that left v and was invoked before r
 //! returned. It was certainly overwritten if a completed mutator lies wholly between w and r. Of several w, the

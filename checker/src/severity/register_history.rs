@@ -1,4 +1,4 @@
-//! One key's reads and writes, as the measures see them: numbered values, two scales of time, sessions.
+//! The operations on one register, prepared for measuring: numbered values, sessions, and both positions and times.
 
 use partita_history::{OpId, Operation as Recorded, Value};
 use rustc_hash::FxHashMap;

@@ -1,5 +1,4 @@
-//! Guarantees that speak of each read by itself, or of the last ones: regular, safe, eventual. They are decided
-//! whether or not values are repeated.
+//! Checks the regular, safe and eventual register. All three can be decided with repeated values.
 
 use std::collections::BTreeMap;
 

@@ -25,12 +25,12 @@ pub(super) fn sequential(register: &RegisterHistory<'_>) -> Holds {
         Err((why, Some(found))) => return refuted(register, found, why.to_owned()),
     };
     let (places, chains) = places(&versions);
-    let circle = versions.values().find(|&value| places[value as usize].0 == NONE);
-    if let Some(value) = circle {
+    let cycle_ops = versions.values().find(|&value| places[value as usize].0 == NONE);
+    if let Some(value) = cycle_ops {
         return refuted(
             register,
-            circle_of(&versions, value),
-            "compare-and-sets made each other's values in a circle".to_owned(),
+            cycle_of(&versions, value),
+            "compare-and-sets made each other's values in a cycle".to_owned(),
         );
     }
     let mut graph: DiGraph<(), (u32, u32)> = DiGraph::new();
@@ -81,14 +81,14 @@ pub(super) fn sequential(register: &RegisterHistory<'_>) -> Holds {
         register,
         steps.flat_map(|&(a, b)| [a, b]),
         format!(
-            "what these clients saw, each in its own order, goes round in a circle: {}",
+            "the orders in which these clients saw the values form a cycle: {}",
             clients.join(", ")
         ),
     )
 }
 
 /// What wrote the values that a value was made from, back to itself.
-fn circle_of(versions: &Versions, value: u32) -> Vec<u32> {
+fn cycle_of(versions: &Versions, value: u32) -> Vec<u32> {
     let mut writers = Vec::new();
     let mut next = value;
     loop {

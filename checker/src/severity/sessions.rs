@@ -1,4 +1,4 @@
-//! What each client saw, in its own order: the ground on which session guarantees are judged.
+//! What each client read and wrote, in its own order: the input of the session guarantees.
 
 use super::register_history::RegisterHistory;
 use crate::monitor::register::{INITIAL, NONE};

@@ -1,4 +1,4 @@
-//! The reads that were certainly stale, and where they came from (docs/algorithms.md, Distance from linearizability).
+//! Counts the reads that were certainly stale, by node (docs/algorithms.md, Distance from linearizability).
 
 use std::collections::BTreeMap;
 

@@ -41,7 +41,7 @@ pub(super) struct Zones {
 }
 
 impl Zones {
-    /// Why not, if there are no chains to be had.
+    /// Fails with a reason if the versions form no chains.
     pub(super) fn new(register: &RegisterHistory<'_>) -> Result<Zones, String> {
         let versions = register.versions().map_err(|(why, _)| why)?;
         let reads = reads(register);
@@ -58,14 +58,14 @@ impl Zones {
             }
         }
         if reached < happened {
-            return Err("compare-and-sets made each other's values in a circle".to_owned());
+            return Err("compare-and-sets made each other's values in a cycle".to_owned());
         }
         this.zones.sort_unstable_by_key(|zone| zone.first_end);
         this.keep_contradicting();
         Ok(this)
     }
 
-    /// Adds the chain that begins with `root`; gives its length.
+    /// Adds the chain that begins with `root`; returns its length.
     fn walk(
         &mut self,
         register: &RegisterHistory<'_>,

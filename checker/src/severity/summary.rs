@@ -1,4 +1,4 @@
-//! How wrong a key is, in a few lines.
+//! Describes a [`Severity`] in a few sentences.
 
 use partita_history::counted;
 

@@ -1,4 +1,4 @@
-//! Operations in an order in which each comes after all that it waits for.
+//! Visits operations in a topological order of their dependencies.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

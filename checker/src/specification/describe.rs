@@ -36,7 +36,7 @@ pub(crate) fn items(items: &[Value]) -> String {
     items.join(", ")
 }
 
-/// What is to be added to the words for an operation that did not end ok.
+/// The suffix for an operation that did not end ok.
 pub(crate) fn known(operation: &Operation) -> &'static str {
     match operation.outcome {
         Outcome::Info => ", outcome unknown",
@@ -53,7 +53,7 @@ pub(crate) fn found(operation: &Operation) -> String {
     }
 }
 
-/// The same of an operation that finds a whole collection: an empty one may be told as null.
+/// Like [`found`], for a read of a whole collection, where null means empty.
 pub(crate) fn found_all(operation: &Operation) -> String {
     match (operation.outcome, operation.output) {
         (Outcome::Ok, Value::Null) => format!(" = {}", Value::List(Vec::new())),

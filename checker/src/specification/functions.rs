@@ -1,18 +1,18 @@
-//! The functions of models, and what other tools call them.
+//! The functions of models, with the names that other tools use for them.
 
 /// A function that a model knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Function {
     /// Its name in all of Partita.
     pub name: &'static str,
-    /// What others call it: in lower case, and without hyphens and underscores.
+    /// Its names in other tools, in lower case and without hyphens or underscores.
     pub aliases: &'static [&'static str],
-    /// What others call doing it until there is nothing left; such an operation returns the list of what it got.
+    /// Names of operations that repeat it until the object is empty, such as `drain`. They return the list of items.
     pub until_empty: &'static [&'static str],
 }
 
 impl Function {
-    /// A function that others call by these names.
+    /// A function with these aliases.
     pub const fn new(name: &'static str, aliases: &'static [&'static str]) -> Function {
         Function {
             name,
@@ -21,7 +21,7 @@ impl Function {
         }
     }
 
-    /// Whether `f` means this function: by its name, or by another one, however that is spelt.
+    /// Whether `f` is its name or an alias, in any spelling.
     pub fn is_called(&self, f: &str) -> bool {
         self.name == f || {
             let f = plain(f);
@@ -29,7 +29,7 @@ impl Function {
         }
     }
 
-    /// Whether `f` means doing it until there is nothing left.
+    /// Whether `f` repeats it until the object is empty.
     pub fn is_called_until_empty(&self, f: &str) -> bool {
         !self.until_empty.is_empty() && self.until_empty.contains(&plain(f).as_str())
     }

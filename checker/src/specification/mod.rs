@@ -1,7 +1,6 @@
-//! Sequential specifications: what each operation means to an object that does one thing at a time.
+//! The trait for sequential specifications: what each operation means to an object that does one thing at a time.
 //!
-//! A [`Model`] is an entry of the registry [`ALL`]; it makes a [`Specification`] for given [`Options`]. The crate's
-//! README says how to add one.
+//! A [`Model`] makes a [`Specification`] for given [`Options`]. The built-in ones are in `models/`.
 
 pub(crate) mod describe;
 pub(crate) mod functions;
@@ -16,7 +15,7 @@ use self::describe::{Name, Quoted};
 pub use self::functions::Function;
 pub use self::options::{Engine, FailMeaning, InitialState, NilReads, Options};
 
-/// An entry of the registry of models.
+/// A named kind of object, such as a register or a queue.
 #[derive(Clone, Copy, Debug)]
 pub struct Model {
     /// Its name on the command line, in kebab case.
@@ -33,20 +32,19 @@ impl From<&Model> for Model {
     }
 }
 
-/// What an operation did, its arguments and its outcome: operations of one class are interchangeable in their
-/// effect.
+/// What an operation did, with its argument and result. Operations of the same class have the same effect on every state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpClass {
-    /// What it did, in the specification's own words.
+    /// The action, in the specification's own terms.
     pub action: &'static str,
-    /// What it was given; null if nothing.
+    /// The argument; null if there is none.
     pub argument: Value,
-    /// What it returned; null if nothing, or if that does not matter.
+    /// The result; null if there is none, or if it does not matter.
     pub result: Value,
 }
 
 impl OpClass {
-    /// What it did, was given, and returned.
+    /// A class from its action, argument and result.
     pub fn new(action: &'static str, argument: &Value, result: &Value) -> OpClass {
         OpClass {
             action,
@@ -56,14 +54,14 @@ impl OpClass {
     }
 }
 
-/// An operation that says something about an object, and when it took effect.
+/// An operation with its class and its real-time interval.
 #[derive(Clone, Copy, Debug)]
 pub struct ClassifiedOp<'a> {
-    /// What it did.
+    /// Its class.
     pub class: &'a OpClass,
     /// The position at which it was invoked.
     pub invoked: u32,
-    /// The position by which it had taken effect; none if it may never do.
+    /// The position by which it had taken effect; none if it may never take effect.
     pub deadline: Option<u32>,
 }
 
@@ -79,7 +77,7 @@ impl ClassifiedOp<'_> {
     }
 }
 
-/// What an operation asks of, and does to, an object that holds one value at a time.
+/// How an operation reads and writes an object that holds a single value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access<'a> {
     /// It found this value, and left it there.
@@ -117,9 +115,9 @@ impl<'a> Access<'a> {
     }
 }
 
-/// Lets whoever has a specification get back the type that they made it of.
+/// Lets the owner of a specification downcast it to its concrete type.
 pub trait Typed {
-    /// The value, whose type can then be asked for.
+    /// The value as [`Any`].
     fn as_any(&self) -> &(dyn Any + 'static);
 }
 
@@ -138,31 +136,28 @@ pub trait Specification: Typed + Send + Sync {
     /// The state before the first operation.
     fn initial(&self) -> Value;
 
-    /// The functions that it knows, and what others call them: for histories that other tools wrote. None if it does
-    /// not say.
+    /// The functions that it knows, with their aliases, for histories from other tools. Empty if it does not say.
     fn functions(&self) -> &'static [Function] {
         &[]
     }
 
-    /// The names of models that allow more, and that somebody may have meant who chose this one.
+    /// The names of weaker models that a user of this one may have meant.
     fn looser(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// For an object of which nobody knows how it began, some values of [`Options::initial`] that are enough to try: if
-    /// these operations are linearizable from any, they are from one of them. The first is tried first. None if the
-    /// model can't tell.
+    /// Candidates for [`Options::initial`] when the initial state is unknown. If these operations are linearizable from any
+    /// state, they must be from one of the candidates, which are tried in order. None if the model can't tell.
     fn origins(&self, ran: &[ClassifiedOp<'_>]) -> Option<Vec<Value>> {
         let _ = ran;
         None
     }
 
-    /// What the operation did; none if its outcome says nothing about the object (a read that crashed, a write
-    /// that certainly failed). An operation of unknown outcome that may change the object is of the class of
-    /// its success.
+    /// The class of an operation; none if its outcome says nothing about the object (a read that crashed, a write that
+    /// certainly failed). Classify a change with unknown outcome as if it had succeeded.
     ///
     /// # Errors
-    /// In words, when the model has no such function or the value is of the wrong kind.
+    /// A message, if the model has no such function or a value has the wrong type.
     fn classify(&self, operation: &Operation) -> Result<Option<OpClass>, String>;
 
     /// Whether operations of this class never change a state in which they are possible. False is always correct;
@@ -203,7 +198,7 @@ pub trait Specification: Typed + Send + Sync {
         format!("{} = {}", Name("the object", key), Quoted(state))
     }
 
-    /// What an operation of this class would have needed, in words: `it read 7`.
+    /// Describes what an operation of this class requires: `it read 7`.
     fn describe_need(&self, class: &OpClass) -> String {
         let OpClass {
             action,
@@ -211,8 +206,8 @@ pub trait Specification: Typed + Send + Sync {
             result,
         } = class;
         match (argument, result) {
-            (Value::Null, Value::Null) => format!("it is to {action}"),
-            (argument, Value::Null) => format!("it is to {action} {}", Quoted(argument)),
+            (Value::Null, Value::Null) => format!("it tries to {action}"),
+            (argument, Value::Null) => format!("it tries to {action} {}", Quoted(argument)),
             (Value::Null, result) => format!("its {action} gave {}", Quoted(result)),
             (argument, result) => format!("its {action} {} gave {}", Quoted(argument), Quoted(result)),
         }
@@ -224,18 +219,16 @@ pub trait Specification: Typed + Send + Sync {
         None
     }
 
-    /// The class of an operation that leaves the same, but does not mind what it finds: wherever one of `class` is
-    /// possible, one of this class is, and with the same effect. None if `class` minds nothing, or if there is none.
-    /// Counterexamples are made smaller with it.
+    /// A weaker class with the same effect but no precondition, as a write is to a compare-and-set. It must be possible
+    /// wherever `class` is. None if there is no such class. It is used to make counterexamples smaller.
     fn blind(&self, class: &OpClass) -> Option<OpClass> {
         let _ = class;
         None
     }
 
-    /// For each class of `crashed` operations, the last of the `completed` ones that could make use of it: an
-    /// operation of unknown outcome may be taken not to have happened when no completed operation can tell
-    /// (docs/algorithms.md, Search, R5). `completed` is in the order of returns. None if no operation can tell; the last
-    /// index if the model does not know, which is always correct.
+    /// For each class of `crashed` operations, the index of the last `completed` operation that could observe its effect,
+    /// or none if none could. After that point the search assumes that it never happened (docs/algorithms.md, Search, R5).
+    /// `completed` is in the order of returns. The last index is always a correct answer.
     fn last_use(&self, completed: &[&OpClass], crashed: &[&OpClass]) -> Vec<Option<usize>> {
         vec![completed.len().checked_sub(1); crashed.len()]
     }
@@ -253,10 +246,10 @@ pub struct Facts {
     pub(crate) model: &'static str,
 }
 
-/// What an object does with its items: a report can then tell what became of each.
+/// How an object treats its items, so that a report can show what became of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Items {
-    /// They are there or not, and reading does not remove them.
+    /// Items are present or absent, and reading does not remove them.
     Set,
     /// Each comes out once, in the order in which they went in.
     Queue,

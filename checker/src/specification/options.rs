@@ -1,4 +1,4 @@
-//! What a check assumes, and how much it may spend.
+//! The assumptions and budgets of a check.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use partita_history::Value;
 use partita_transactions::Level;
 
-/// What a `fail`ed operation with a precondition, such as a compare-and-set, says.
+/// The meaning of `fail` for an operation with a precondition, such as a compare-and-set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FailMeaning {
     /// It did not happen, and nothing else is known (as in Knossos).
@@ -17,26 +17,26 @@ pub enum FailMeaning {
     Observed,
 }
 
-/// What a completed read of null says.
+/// The meaning of a read that returned null.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum NilReads {
     /// The value was null.
     #[default]
     Exact,
-    /// Nothing (as in Knossos, where null stands for "not known").
+    /// It proves nothing (as in Knossos, where null means "unknown").
     Any,
 }
 
-/// What was there before the first operation.
+/// The states of the objects before the first operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum InitialState {
-    /// Every object started as [`Options::initial`] says. If that is null, transactions may still find what nobody wrote,
-    /// as long as all agree on it; [`InitialState::nothing`] rules that out.
+    /// Every object started as [`Options::initial`]. If that is null, transactions may still read a value that was never
+    /// written, provided that all agree on it; [`InitialState::nothing`] rules that out.
     #[default]
     Same,
     /// The objects of these keys started as these values, and all others as [`Options::initial`] says.
     Each(BTreeMap<Value, Value>),
-    /// Nobody knows, as when a system was used before: each object held something, and all operations agree on what.
+    /// Unknown, as when the system was used before. Each object had some state, and all operations must agree on it.
     Any,
 }
 
@@ -47,7 +47,7 @@ impl InitialState {
     }
 }
 
-/// What decides whether there is a linearization.
+/// The algorithm that decides linearizability.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Engine {
     /// A monitor where one applies, otherwise the search.
@@ -59,25 +59,25 @@ pub enum Engine {
     Search,
 }
 
-/// What a check assumes, and how much it may spend.
+/// The assumptions and budgets of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     /// The state before the first operation; null stands for the model's own.
     pub initial: Value,
-    /// Whether all objects started so.
+    /// Whether objects have their own or unknown initial states.
     pub before: InitialState,
     /// The meaning of `fail`.
     pub fail: FailMeaning,
     /// The meaning of a read of null.
     pub nil_reads: NilReads,
-    /// What decides.
+    /// The algorithm.
     pub engine: Engine,
     /// How many configurations may be visited for one key.
     pub configurations_max: u64,
     /// How much memory, in bytes, all searches that run at a time may fill together, apart from the history itself.
     pub memory_bytes_max: u64,
-    /// Whether one violation is enough: as soon as there is one, the keys with fewer operations than its own are
-    /// given up, and their verdict is unknown.
+    /// Whether to stop at the first violation. Keys with fewer operations than the violated one then get the verdict
+    /// unknown.
     pub first_violation_only: bool,
     /// How many violations are explained in full; further ones are only counted.
     pub explained_max: usize,

@@ -1,4 +1,4 @@
-//! Random histories in words of one's own: what clients ask, and what they may be told.
+//! Generates random histories from a test's own list of requests and possible results.
 
 use partita_history::{EventType, History, Outcome as Ended, Value};
 use rand::RngExt;

@@ -57,7 +57,7 @@ fn first_violation(object: &Object<'_>) -> Option<u32> {
         .find(|&position| !is_linearizable(object, &one_key::prefix(object, position)))
 }
 
-/// Compares all engines on one history; gives whether it was linearizable.
+/// Compares all engines on one history; returns whether it was linearizable.
 pub(super) fn compare(history: &History, model: &Model, options: &Options) -> Result<bool, String> {
     let specification = (model.specification)(options);
     let operations: Vec<usize> = (0..history.len()).collect();

@@ -1,6 +1,6 @@
 //! The names of violations of objects other than registers, and what is told of them.
 //!
-//! That no name is wrong is checked wherever a story is told in tests: its proof is put to the oracle (`story::tell`).
+//! That no name is wrong is checked wherever a story is told in tests: its proof is put to the oracle (`explain::explain`).
 
 mod lists;
 

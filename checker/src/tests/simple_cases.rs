@@ -1,4 +1,4 @@
-//! Small, plain cases: what people try first, and lose their trust over if there is no answer.
+//! Small, simple histories that users try first. Each must get a verdict.
 
 use partita_history::{Event, EventType, History, Value};
 use rand::{RngExt, SeedableRng};

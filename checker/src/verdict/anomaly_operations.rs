@@ -1,4 +1,4 @@
-//! The operations that a violation names, whole: who reads it elsewhere has no history at hand.
+//! Full copies of the operations that an anomaly names, for readers that don't have the history.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use super::Anomaly;
 use super::severity::Holds;
 
-/// The most operations that a violation carries. One that the budget did not suffice to make small may name many.
+/// The most operations that an anomaly carries. One that could not be minimised may name many more.
 const INVOLVED_MAX: usize = 1_000;
 
-/// An operation, with all that the history says of it.
+/// A full copy of an operation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Involved {
     /// Its number.
@@ -35,19 +35,18 @@ pub struct Involved {
     pub outcome: Outcome,
     /// Why it ended in `fail` or `info`.
     pub error: Option<String>,
-    /// The place of its invocation among all events of the history, from 0.
+    /// The position of its invocation among all events of the history, from 0.
     pub invoked_event: u32,
     /// When it was invoked, in nanoseconds since the start of the run; 0 where the history has no times.
     pub invoked_ns: u64,
-    /// The place of the event that ended it; none if it never ended.
+    /// The position of its completion; none if it never completed.
     pub completed_event: Option<u32>,
     /// When it ended.
     pub completed_ns: Option<u64>,
 }
 
 impl Involved {
-    /// All operations that a violation of this history names by their numbers, in the order of these. Of very many, the
-    /// culprit and the first.
+    /// All operations that an anomaly names, by index. If there are very many: the culprit and the first ones.
     pub fn of(history: &History, anomaly: &Anomaly) -> Vec<Involved> {
         let edges = anomaly.edges.iter().chain(&anomaly.cycle);
         let levels = anomaly.severity.iter().flat_map(|severity| &severity.levels);

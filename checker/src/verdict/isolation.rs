@@ -1,5 +1,4 @@
-//! Which isolation levels a history of transactions keeps to: the results of `partita-transactions` in the form that all
-//! checkers give.
+//! The result of checking transactions: which isolation levels hold.
 
 use partita_transactions::Level;
 use serde::{Deserialize, Serialize};
@@ -19,8 +18,8 @@ pub struct Isolation {
     pub levels: Vec<LevelResult>,
     /// How many transactions were judged.
     pub transactions: usize,
-    /// What happened that stronger levels forbid, and [`Isolation::consistency`] allows. The violations of that are
-    /// among those of the [`Analysis`](crate::Analysis).
+    /// Anomalies that [`Isolation::consistency`] allows and stronger levels forbid. Those that it forbids are in the
+    /// [`Analysis`](crate::Analysis).
     #[serde(default)]
     pub allowed: Vec<Anomaly>,
 }
@@ -30,7 +29,7 @@ pub struct Isolation {
 pub struct LevelResult {
     /// The level.
     pub level: Level,
-    /// `valid` if it holds, `invalid` if it is broken, `unknown` if nobody found out.
+    /// `valid` if it holds, `invalid` if it is broken, `unknown` if that was not decided.
     pub verdict: Verdict,
     /// The name of an anomaly that breaks it.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,4 @@
-//! The one result type that all checkers give.
+//! The results that all checks return: verdicts and anomalies.
 
 pub(crate) mod anomaly_operations;
 pub(crate) mod isolation;
@@ -18,7 +18,7 @@ pub(crate) const UNREADABLE: &str = "unreadable answer";
 /// How many operations of a violation are listed.
 const LISTED_MAX: usize = 12;
 
-/// What a check, a key or a run came to. Ordered from best to worst.
+/// The verdict on a check, a key or a run. Ordered from best to worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
@@ -66,7 +66,7 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// What one checker says of one history.
+/// The result of one checker on one history.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Analysis {
     /// Which checker: `linearizability`, ...
@@ -81,7 +81,7 @@ pub struct Analysis {
     /// The violations found, the clearest first.
     #[serde(default)]
     pub anomalies: Vec<Anomaly>,
-    /// How the work went: one entry a key (or one in all, for a history without keys).
+    /// The result for each key; a single entry for a history without keys.
     #[serde(default)]
     pub keys: Vec<KeyResult>,
     /// What was assumed: meaning of `fail`, initial value, ...
@@ -92,8 +92,7 @@ pub struct Analysis {
     pub isolation: Option<Isolation>,
 }
 
-/// A few lines: the verdict, and of a violation the story and the operations that contradict each other. Of several
-/// violations, the clearest.
+/// The verdict and its reason, then the story and the operations of the clearest violation.
 impl fmt::Display for Analysis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.verdict, printable(&self.reason))?;
@@ -113,7 +112,7 @@ pub struct KeyResult {
     pub verdict: Verdict,
     /// How many operations were judged.
     pub operations: usize,
-    /// The events of the history (a count) up to which this key is known to be linearizable.
+    /// The length of the prefix, in events, that is known to be linearizable for this key.
     pub verified_events: u32,
     /// How many configurations the search visited.
     pub configurations: u64,
@@ -129,8 +128,7 @@ pub struct Anomaly {
     pub gloss: String,
     /// The key on which it happened.
     pub key: Option<Value>,
-    /// The state in which the object started, as the model has it. Null if it is null, and in results that were stored
-    /// before it was recorded.
+    /// The model's initial state for the object. Null in results that older versions stored.
     #[serde(default)]
     pub initial: Value,
     /// The story, in a paragraph a person understands: who, when, which node, and the contradiction.
@@ -141,27 +139,27 @@ pub struct Anomaly {
     pub culprit: OpId,
     /// The number of events in the shortest prefix of the history that has no linearization.
     pub prefix_events: u32,
-    /// The "before"s that contradict the values, each with its reason.
+    /// The ordering constraints that contradict the values, each with its reason.
     pub edges: Vec<Edge>,
-    /// Why there is no order: operations each of which had to come before the next one, and the last before the
-    /// first. Empty where the contradiction is of another kind, or not known to be of this one.
+    /// A cycle of ordering constraints, which shows that no order exists. Empty if the contradiction is not known to be a
+    /// cycle.
     #[serde(default)]
     pub cycle: Vec<Edge>,
-    /// The longest attempts at a linearization of [`Anomaly::operations`], and where each is stuck.
+    /// The longest partial linearizations of [`Anomaly::operations`], and where each is stuck.
     pub partials: Vec<Partial>,
-    /// Whether the exhaustive checker confirmed that the counterexample has no linearization.
+    /// Whether the brute-force search confirmed that the counterexample has no linearization.
     pub confirmed: bool,
-    /// Those of [`Anomaly::operations`] of which only the effect counts: there is no linearization even if they
-    /// need not have found what they say they found (a compare-and-set is then taken for a write).
+    /// The operations whose preconditions do not matter: the violation remains if each such compare-and-set is a plain
+    /// write.
     #[serde(default)]
     pub blind: Vec<OpId>,
-    /// Whether no single step of weakening leaves a violation; if not, the budget was spent before.
+    /// Whether the counterexample is minimal. If not, the budget ran out first.
     #[serde(default)]
     pub minimal: bool,
-    /// How wrong all the operations on the key are, taken together; none if that was not measured.
+    /// How far the key is from linearizable; none if that was not measured.
     #[serde(default)]
     pub severity: Option<Severity>,
-    /// The operations that are named by their numbers here, whole.
+    /// Full copies of the operations that the other fields name by index.
     #[serde(default)]
     pub involved: Vec<Involved>,
 }
@@ -196,7 +194,7 @@ impl Anomaly {
         self.name == UNREADABLE
     }
 
-    /// What the name means, where the story does not say so itself.
+    /// The gloss, unless the story already contains it.
     pub fn unsaid(&self) -> Option<&str> {
         let plain = self
             .gloss

@@ -1,10 +1,10 @@
-//! What is said of how wrong a key is.
+//! The result of measuring how far a key is from linearizable.
 
 use partita_history::OpId;
 use serde::ser::SerializeStruct as _;
 use serde::{Deserialize, Serialize, Serializer};
 
-/// How wrong the operations on one key are, taken together: by how much, and what they still keep to.
+/// How far the operations on one key are from linearizable, and which weaker guarantees still hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Severity {
     /// What lengths of time are counted in.
@@ -21,7 +21,7 @@ pub struct Severity {
     /// The reads that were certainly stale, whatever else happened; none for an object that is not a register.
     #[serde(default)]
     pub stale_reads: Option<StaleReads>,
-    /// Weaker guarantees, the strongest first, and whether the operations keep to them.
+    /// Weaker guarantees, the strongest first, and whether each holds.
     #[serde(default)]
     pub levels: Vec<Level>,
 }
@@ -41,13 +41,13 @@ pub enum Unit {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Extent {
-    /// This.
+    /// The exact size.
     Exactly(u64),
-    /// This or more.
+    /// A lower bound.
     AtLeast(u64),
-    /// No size is enough; why, as a clause.
+    /// No amount would make the history linearizable; the reason is a clause.
     Boundless(String),
-    /// It was not found out; why, as a clause.
+    /// Not determined; the reason is a clause.
     NotKnown(String),
 }
 
@@ -58,22 +58,22 @@ pub struct StaleReads {
     pub stale: usize,
     /// How many found a value that nothing could have left there yet.
     pub from_nowhere: usize,
-    /// Of how many.
+    /// The number of all reads.
     pub of: usize,
     /// For how long the value had been overwritten when they began, at least, in the unit of [`Severity::unit`].
     pub time: Spread,
     /// How many newer versions there were by then, at least.
     pub versions: Spread,
-    /// Where they came from, the worst first.
+    /// The nodes or clients with stale reads, the worst first.
     pub offenders: Vec<Offender>,
 }
 
 /// How sizes are distributed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spread {
-    /// Half of them are at most this.
+    /// The median.
     pub p50: u64,
-    /// 99 of 100 are at most this.
+    /// The 99th percentile.
     pub p99: u64,
     /// The largest.
     pub max: u64,
@@ -86,16 +86,16 @@ pub struct Offender {
     pub name: String,
     /// How many stale reads it answered.
     pub stale: usize,
-    /// Of how many.
+    /// The number of all reads that it answered.
     pub of: usize,
 }
 
-/// Whether the operations keep to a guarantee.
+/// Whether a guarantee holds.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Level {
     /// Which one.
     pub consistency: Consistency,
-    /// Whether they do.
+    /// Whether it holds.
     pub holds: Holds,
 }
 
@@ -117,7 +117,7 @@ impl Serialize for Level {
     }
 }
 
-/// An answer that is certain, or none.
+/// Whether a guarantee holds. Yes and no are certain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Holds {
@@ -130,7 +130,7 @@ pub enum Holds {
         /// How, in words.
         why: String,
     },
-    /// Nobody can tell; why, as a clause.
+    /// Not determined.
     NotKnown {
         /// Why not.
         why: String,

@@ -68,7 +68,7 @@ fn indices(table: &ItemTable, is_meant: impl Fn(&Item) -> bool) -> Vec<u32> {
     found.map(|(i, _)| i).collect()
 }
 
-/// Gives the earliest removals to some of these items, as the rule says. A conflict is given in full: items, and all
+/// Returns the earliest removals to some of these items, as the rule says. A conflict is given in full: items, and all
 /// operations that they stand for.
 fn guess(kind: &Kind, table: &ItemTable, items: &[u32]) -> Result<Vec<u32>, Conflict> {
     // Of two that must be gone at the same time, the later one goes first.
@@ -99,7 +99,7 @@ fn guess(kind: &Kind, table: &ItemTable, items: &[u32]) -> Result<Vec<u32>, Conf
     })
 }
 
-/// Gives each of these items a removal of its own, the first one the earliest, as far as there are any.
+/// Returns each of these items a removal of its own, the first one the earliest, as far as there are any.
 fn give(table: &ItemTable, items: &[u32]) -> ItemTable {
     let mut given = table.clone();
     for (&i, removal) in items.iter().zip(&table.removals) {

@@ -1,4 +1,5 @@
-//! Items that are put in more than once (docs/algorithms.md, Orphan reads).
+//! Handles items that are inserted more than once, by guessing which copy each operation saw (docs/algorithms.md, Orphan
+//! reads).
 //!
 //! If it were known which copy each operation saw or took, the copies would be items of their own, and the monitor
 //! would judge them. So it is guessed: for each such item, in the likeliest way that real time allows. If that leads

@@ -1,4 +1,4 @@
-//! What happened to each item, and when.
+//! A table of when each item was inserted, seen and removed.
 
 use super::{Conflict, NONE, Operation, Step};
 
@@ -150,8 +150,8 @@ impl Draft {
 }
 
 impl ItemTable {
-    /// Of operations in the order of their invocations, with items below `items`; `initial` were there from the
-    /// beginning, in this order.
+    /// Builds the table from operations in the order of their invocations. Items are numbered below `items`; `initial`
+    /// lists the initial ones in order.
     pub(super) fn new(operations: &[Operation], items: usize, initial: &[u32]) -> Result<ItemTable, Failure> {
         let (spans, events) = number_events(operations, 2 * initial.len() as Moment);
         let mut drafts = vec![UNKNOWN; items];
@@ -241,7 +241,7 @@ impl ItemTable {
         Ok(())
     }
 
-    /// Makes items of drafts; gives for each draft its place among the items.
+    /// Makes items of drafts; returns for each draft its place among the items.
     fn settle(&mut self, drafts: &[Draft]) -> Result<Vec<u32>, Failure> {
         let mut places = vec![NONE; drafts.len()];
         let mut first_peek = 0;
@@ -292,7 +292,7 @@ fn put_in(drafts: &mut [Draft], item: u32, put: Span) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Numbers all events from `before` + 1, invocations before returns at equal positions; gives the number of the last
+/// Numbers all events from `before` + 1, invocations before returns at equal positions; returns the number of the last
 /// one as well.
 fn number_events(operations: &[Operation], before: Moment) -> (Vec<Span>, Moment) {
     let completed = operations.iter().zip(0..);

@@ -1,4 +1,4 @@
-//! A row of numbers, in which those that are small enough are found quickly.
+//! A segment tree of minima: finds the first or last number below a bound.
 
 /// A tree of minima.
 pub(super) struct MinTree {

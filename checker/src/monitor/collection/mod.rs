@@ -1,13 +1,13 @@
-//! Queues, stacks, priority queues and bags, every item put in once, but for a few (docs/algorithms.md, Queues,
-//! Stacks, Priority queues and bags).
+//! Monitors for queues, stacks, priority queues and bags whose items are all, or nearly all, distinct (docs/algorithms.md,
+//! Queues, Stacks, Priority queues and bags).
 //!
 //! An item was certainly there from when the first of its operations ended until the last of them began. From these
 //! times each kind of collection tells by its own rule whether there is an order (`queue`, `stack`, `priority_queue`,
 //! `bag`), or finds a few items that allow none: without all others, there is still none.
 //!
 //! An item that was put in by an operation of unknown outcome is there if something completed saw or took it, and is
-//! left out otherwise. What an operation of unknown outcome may have removed is settled in `removals`, and which of
-//! several equal items an operation saw or took in `repeats`.
+//! left out otherwise. What an operation of unknown outcome may have removed is settled in `crashed_removals`, and which of
+//! several equal items an operation saw or took in `duplicate_items`.
 
 mod bag;
 mod crashed_removals;

@@ -1,4 +1,4 @@
-//! When items certainly were there, all taken together.
+//! The intervals in which items were certainly in the collection.
 
 use super::Conflict;
 use super::item_table::{ItemTable, Moment, Span};

@@ -3,7 +3,7 @@
 //!
 //! Item a was certainly put in before b if the first operation of a ends before b begins to be put in; it was
 //! certainly at the front after b if the last gap of b at the front is before the first of a. There is an order of the
-//! items unless some a and b are like that: both relations are interval orders, so that in any longer circle of them
+//! items unless some a and b are like that: both relations are interval orders, so that in any longer cycle of them
 //! there is one of two items.
 
 use std::cmp::Reverse;

@@ -1,4 +1,4 @@
-//! By when items must be gone that nothing took, so that others can be seen and taken.
+//! Computes by when an item must have been removed by a crashed operation, so that others can be seen and taken.
 
 use super::item_table::{Item, ItemTable, Moment};
 

@@ -1,4 +1,4 @@
-//! A lock that only its holder can release.
+//! The sweep for a lock that only its holder can release.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -104,7 +104,7 @@ impl Owned {
         Ok(())
     }
 
-    /// Whoever holds it releases it, if anybody does.
+    /// The holder, if there is one, releases it.
     fn release(&mut self, order: &mut Order) -> Result<(), Violation> {
         if let Some(holder) = self.holder {
             let Reverse((_, index)) = self.owner(holder).release.pop().ok_or(Violation)?;

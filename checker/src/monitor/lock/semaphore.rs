@@ -1,4 +1,4 @@
-//! A semaphore whose permits are acquired and released one at a time.
+//! The sweep for a semaphore whose permits are acquired and released one at a time.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

@@ -68,7 +68,7 @@ impl Chains {
             }
         }
         if reached < happened {
-            return Err(Failure::Violation(circle(versions)));
+            return Err(Failure::Violation(cycle_ops(versions)));
         }
         chains.sort_unstable_by_key(Chain::rank);
         let mut latest: Option<&Chain> = None;
@@ -163,7 +163,7 @@ fn walk(operations: &[Operation], versions: &Versions, root: u32) -> Result<(Cha
 }
 
 /// The compare-and-sets of versions that were each made from another one.
-fn circle(versions: &Versions) -> Vec<u32> {
+fn cycle_ops(versions: &Versions) -> Vec<u32> {
     let mut is_reached = vec![false; versions.len()];
     for root in versions.values() {
         if root == INITIAL || versions.get(root).predecessor == NONE {
@@ -173,12 +173,12 @@ fn circle(versions: &Versions) -> Vec<u32> {
         }
     }
     let unreached = versions.values().find(|&value| !is_reached[value as usize]);
-    let mut circle = Vec::new();
+    let mut cycle_ops = Vec::new();
     let mut next = unreached;
     while let Some(value) = next {
         let version = versions.get(value);
-        circle.push(version.writer);
+        cycle_ops.push(version.writer);
         next = (unreached != Some(version.predecessor)).then_some(version.predecessor);
     }
-    circle
+    cycle_ops
 }

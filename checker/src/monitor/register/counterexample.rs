@@ -1,4 +1,4 @@
-//! The operations that make a violation one by themselves.
+//! Completes the operations of a violation to a counterexample that stands alone.
 
 use super::versions::Versions;
 use super::{NONE, Operation};

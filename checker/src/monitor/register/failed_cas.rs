@@ -1,4 +1,4 @@
-//! Operations that found "not u" (docs/algorithms.md, Refusals).
+//! Places failed compare-and-sets, which only say that the value was not u (docs/algorithms.md, Refusals).
 
 use super::chains::{Bound, Chains, at, successors, written};
 use super::versions::Versions;

@@ -100,7 +100,7 @@ impl Operation {
     }
 }
 
-/// Judges operations in the order of their invocations on values below `values`; gives a linearization.
+/// Judges operations in the order of their invocations on values below `values`; returns a linearization.
 fn judge(operations: &[Operation], values: u32) -> MonitorResult {
     let versions = match Versions::new(operations, values) {
         Ok(versions) => versions,
@@ -179,7 +179,7 @@ impl Monitor for Register {
     }
 }
 
-/// Numbers only the values that occur; gives how many.
+/// Numbers only the values that occur; returns how many.
 fn renumber(operations: &mut [Operation]) -> u32 {
     let mut names = BTreeMap::from([(INITIAL, INITIAL)]);
     for operation in &mut *operations {

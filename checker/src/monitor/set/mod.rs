@@ -1,8 +1,8 @@
 //! A set whose elements come and go: each element is a switch (docs/algorithms.md, Switches).
 //!
-//! An `add` or `remove` of which it is not known whether it changed the set is either an observer or a change. Where
-//! the element can go one way only that is exact all the same. Where it can come and go, a linearization that the
-//! sweep finds is one; otherwise a few such operations are tried as both (`doubtful`).
+//! An `add` or `remove` that does not say whether it changed the set is either an observer or a change. If the element
+//! moves in only one direction, the sweep is still exact. Otherwise a linearization that it finds is valid, and without one
+//! a few such operations are tried both ways (`unknown_results`).
 //!
 //! A set that is only added to, and read as a whole, is judged as a grow-only set. With other operations, a read of
 //! the whole set connects the elements: then only violations without it are found.
@@ -140,7 +140,7 @@ impl Set {
     }
 }
 
-/// If few of the elements occur, numbers these only. Gives whether they are there at first.
+/// If few of the elements occur, numbers these only. Returns whether they are there at first.
 fn renumbered(operations: &mut [OnElement], initial: &[bool]) -> Vec<bool> {
     if operations.len() >= initial.len() / 16 {
         return initial.to_vec();

@@ -1,4 +1,4 @@
-//! An element that comes and goes, with operations of which it is not known whether they changed it.
+//! Resolves additions and removals of one element that do not say whether they changed the set.
 
 use crate::monitor::MonitorResult;
 use crate::monitor::sweep::{self, NEVER, Operation};

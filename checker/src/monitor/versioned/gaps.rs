@@ -1,4 +1,4 @@
-//! Which pending changes must have happened.
+//! Fills the gaps in a sequence of versions with pending changes.
 
 use rustc_hash::FxHashMap;
 

@@ -1,8 +1,9 @@
-//! Objects whose changes are numbered: versions, offsets, counts that are returned (docs/algorithms.md, Levels).
+//! The monitor for objects whose changes are numbered: by versions, offsets or returned counts (docs/algorithms.md,
+//! Levels).
 //!
-//! The n-th change makes *state* n; state 0 is the initial one. An operation tells of which change it was, or between
-//! which states it was. Changes of which nobody knows the number are pending ones: they may fill the gaps, each at
-//! a moment before the first operation ends that needs it; the gaps are filled from the left with what began first.
+//! The n-th change makes *state* n; state 0 is the initial one. An operation says which change it was, or between which
+//! states it ran. Changes without a known number are pending. They may fill the gaps, each before the end of the first
+//! operation that needs it; gaps are filled from the left with the change that began first.
 
 mod gaps;
 mod models;

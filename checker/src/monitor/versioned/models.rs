@@ -1,4 +1,4 @@
-//! What the operations of the models say of states.
+//! Translates operations of counters, logs and versioned registers into steps on numbered states.
 
 use partita_history::Value;
 use rustc_hash::FxHashMap;

@@ -78,7 +78,7 @@ fn all_intervals(count: usize, visit: Visit<'_>) {
     go(&mut vec![(u32::MAX, u32::MAX); count], 0, (false, 0), visit);
 }
 
-/// Every way in which these operations can overlap, each of them pending in turn; gives how many were linearizable, how
+/// Every way in which these operations can overlap, each of them pending in turn; returns how many were linearizable, how
 /// many not, and how many the monitor did not judge.
 fn judge_all(kind: Kind, ops: &[Op], initial: &[i64]) -> [u32; 3] {
     let history = to_history(kind, ops);

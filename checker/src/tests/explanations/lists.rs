@@ -1,4 +1,4 @@
-//! What is told of lists.
+//! The explanations of violations of lists.
 
 use partita_history::Value;
 

@@ -1,4 +1,4 @@
-//! What keeps items from being peeled off: a few that hold each other.
+//! Extracts a small counterexample from the items that can't be peeled off a stack.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! How many items cover each gap, as they are peeled off.
+//! A segment tree that counts the items covering each gap, as they are peeled off.
 
 /// A gap is out of reach once so many are added to its number.
 const RETIRED: u32 = u32::MAX / 2;
@@ -29,7 +29,7 @@ pub(super) struct Least {
 }
 
 impl CoverCounts {
-    /// Of these numbers and sums of indices. Gaps that less than two items cover are out of reach.
+    /// Builds the tree from counts and sums of indices. Gaps that fewer than two items cover are retired at once.
     pub(super) fn new(counts: &[u32], indices: &[u32]) -> CoverCounts {
         let leaves = counts.len().next_power_of_two();
         let out_of_reach = Node {

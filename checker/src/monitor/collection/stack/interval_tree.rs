@@ -1,4 +1,4 @@
-//! Windows, of which all that contain some gap can be taken away.
+//! An interval tree: finds and removes the windows that contain a gap.
 
 /// A tree over windows sorted by their starts: the latest end of each group.
 pub(super) struct IntervalTree {
@@ -31,7 +31,7 @@ impl IntervalTree {
         }
     }
 
-    /// Of the windows from `from` on and before `until`, all that end after `gap`.
+    /// Collects the windows in `from..until` that end after `gap`.
     pub(super) fn find(&self, from: u32, until: u32, gap: u32, found: &mut Vec<u32>) {
         let (mut left, mut right) = (self.leaves + from as usize, self.leaves + until as usize);
         while left < right {

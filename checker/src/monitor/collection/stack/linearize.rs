@@ -1,4 +1,4 @@
-//! The order that a peeling proves.
+//! Builds the linearization of a stack from the order in which its items were peeled off.
 //!
 //! Items are laid out from the outermost inwards. The operations of those that are laid out are in order, and no other
 //! item had to be there in the gaps where they are. So the next item fits in between two neighbouring operations,
@@ -70,7 +70,7 @@ impl List {
         START
     }
 
-    /// Puts an operation after a place; gives its own.
+    /// Puts an operation after a place; returns its own.
     fn insert(&mut self, after: u32, gap: Moment, operation: u32) -> u32 {
         let place = self.operations.len() as u32;
         self.operations.push(operation);
