@@ -12,7 +12,7 @@ use partita_protocols::{
     Command, Config, Effect, Encode, Facts, Input, NodeId, OnDisk, Protocol, Random, RecoverError, RequestId,
     Role, Status, WriteId, coded,
 };
-use partita_simulator::{Options, hunt_guided};
+use partita_simulator::{Options, find_failure_guided};
 
 /// The bug to try.
 pub(crate) static HASTY: AtomicBool = AtomicBool::new(false);
@@ -27,7 +27,7 @@ pub(crate) fn options() -> Options {
 
 fn main() {
     HASTY.store(std::env::args().any(|it| it == "hasty"), Ordering::Relaxed);
-    match hunt_guided::<FixedLeader>(0..1_000, &options()) {
+    match find_failure_guided::<FixedLeader>(0..1_000, &options()) {
         Some(failure) => println!("{failure}"),
         None => println!("1000 runs, and nothing wrong"),
     }

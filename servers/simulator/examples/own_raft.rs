@@ -13,7 +13,7 @@ use partita_protocols::{
     Command, Config, Decode, Effect, Encode, Facts, Input, NodeId, OnDisk, Protocol, Random, RecoverError,
     RequestId, Role, Status, coded,
 };
-use partita_simulator::{Options, hunt_guided};
+use partita_simulator::{Options, find_failure_guided};
 use rand::RngExt;
 
 /// The bug to try.
@@ -21,7 +21,7 @@ pub(crate) static FORGETFUL: AtomicBool = AtomicBool::new(false);
 
 fn main() {
     FORGETFUL.store(std::env::args().any(|it| it == "forgetful"), Ordering::Relaxed);
-    match hunt_guided::<OwnRaft>(0..1_000, &Options::default()) {
+    match find_failure_guided::<OwnRaft>(0..1_000, &Options::default()) {
         Some(failure) => println!("{failure}"),
         None => println!("1000 runs, and nothing wrong"),
     }

@@ -1,19 +1,18 @@
-//! What a run is like when no fault is at work: timeouts, the network, and the habits of clients.
+//! The conditions of a run between faults: timeouts, the network's unreliability, and how clients behave.
 //!
-//! Usually that is as in a real cluster. Most steps are then heartbeats and operations that go well, and a change of
-//! leader costs thousands of them. Under [`Stress`] it costs about a hundred.
+//! By default they are those of a real cluster. Most steps are then heartbeats and successful operations, and a change of
+//! leader costs thousands of steps. Under [`Stress`] it costs about a hundred.
 
 use serde::{Deserialize, Serialize};
 
-use crate::node::TICK;
-use crate::queue::{MILLISECOND, Time};
+use crate::event_queue::{MILLISECOND, TICK, Time};
 
-/// Short timeouts, a rough network, and clients that ask at the same moment. A correct protocol bears it all.
+/// Short timeouts, a lossy network, and clients that send in bursts. A correct protocol tolerates all of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stress {
-    /// The shortest election timeout, in ticks of 10 ms; less than 2 counts as 2. Everything else that waits follows it.
+    /// The shortest election timeout, in ticks of 10 ms; less than 2 counts as 2. All other timeouts scale with it.
     pub election_ticks: u16,
-    /// How many of 100 messages are lost until the faults are over.
+    /// The percentage of messages that are lost until the faults are healed.
     pub loss_percent: u8,
 }
 
@@ -35,35 +34,35 @@ pub(crate) struct Conditions {
     pub(crate) election_ticks: u32,
     /// The window of slots (alpha) of Multi-Paxos: small, so that its end is reached.
     pub(crate) window: u64,
-    pub(crate) weather: Weather,
-    pub(crate) habits: Habits,
-    /// How long a run goes on when the cluster has shown that it works again: what was wrong before may show only when
-    /// those that were behind have caught up.
+    pub(crate) unreliability: Unreliability,
+    pub(crate) behaviour: ClientBehaviour,
+    /// How long a run continues after the cluster has recovered: earlier damage may show only once lagging nodes have
+    /// caught up.
     pub(crate) settling: Time,
 }
 
-/// What befalls messages.
+/// How unreliable the network is.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Weather {
-    /// The chances that one is lost, comes twice, and is slow.
+pub(crate) struct Unreliability {
+    /// The probabilities that a message is lost, duplicated or slow.
     pub(crate) loss: f64,
     pub(crate) double: f64,
     pub(crate) slow: f64,
-    /// How long a slow one takes at most.
+    /// The longest delay of a slow message.
     pub(crate) slowest: Time,
 }
 
 /// How clients behave.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Habits {
-    /// How long one waits before it asks elsewhere.
-    pub(crate) patience: Time,
+pub(crate) struct ClientBehaviour {
+    /// How long a client waits before it tries another node.
+    pub(crate) timeout: Time,
     /// How long a request or an answer travels at most.
     pub(crate) travel: Time,
-    /// The chance that one asks any node, whoever leads.
+    /// The probability that a client asks a random node instead of the leader.
     pub(crate) stray: f64,
-    /// If so, requests come at the multiples of this time, so that few are enough to meet each other. Clients then
-    /// also find nodes that take themselves for leaders, the deposed ones among them.
+    /// If set, requests are sent at multiples of this time, so that even a few are concurrent. Clients then also seek out
+    /// nodes that consider themselves leaders, including deposed ones.
     pub(crate) burst: Option<Time>,
 }
 
@@ -73,14 +72,14 @@ impl Conditions {
         heartbeat_ticks: 5,
         election_ticks: 50,
         window: 16,
-        weather: Weather {
+        unreliability: Unreliability {
             loss: 0.001,
             double: 0.002,
             slow: 0.01,
             slowest: 200 * MILLISECOND,
         },
-        habits: Habits {
-            patience: 300 * MILLISECOND,
+        behaviour: ClientBehaviour {
+            timeout: 300 * MILLISECOND,
             travel: 10 * MILLISECOND,
             stray: 0.02,
             burst: None,
@@ -88,22 +87,22 @@ impl Conditions {
         settling: 500 * MILLISECOND,
     };
 
-    /// Stored scenarios repeat their runs only as long as these numbers, and what clients draw, stay as they are.
+    /// Stored scenarios replay only as long as these numbers, and the clients' random draws, stay the same.
     pub(crate) fn under(stress: Stress, clients: usize) -> Conditions {
         let election = stress.election();
         Conditions {
             heartbeat_ticks: (stress.ticks() / 3).max(1),
             election_ticks: stress.ticks(),
-            // Too small a one for the clients would keep them waiting until they give up, however long the calm is.
+            // With too small a window, clients would time out however long the calm is.
             window: (clients as u64 * 3 / 4).max(3),
-            weather: Weather {
+            unreliability: Unreliability {
                 loss: f64::from(stress.loss_percent.min(100)) / 100.0,
                 double: 0.02,
                 slow: 0.04,
                 slowest: 2 * election,
             },
-            habits: Habits {
-                patience: election * 6 / 10,
+            behaviour: ClientBehaviour {
+                timeout: election * 6 / 10,
                 travel: 3 * MILLISECOND / 2,
                 stray: 0.1,
                 burst: Some(election * 3 / 10),

@@ -1,13 +1,13 @@
-//! A fingerprint of all that happened.
+//! A hash of everything that happens in a run, by which runs are compared.
 
 use partita_protocols::{Administration, Effect, Encode, Input, NodeId};
 
-/// Takes in everything that happens, in order; two runs that differ anywhere differ in it, as good as
-/// certainly. It is the same on every machine.
+/// Hashes all inputs and effects in order. Two different runs almost certainly differ in it, and it is the same on every
+/// machine.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Fingerprint {
     value: u64,
-    /// What is being taken in; kept, so that its memory is.
+    /// A buffer that is reused.
     bytes: Vec<u8>,
 }
 
@@ -16,13 +16,13 @@ impl Fingerprint {
         self.value
     }
 
-    /// A message reaches a node. What it says was taken in when it was sent.
+    /// A message is delivered. Its content was hashed when it was sent.
     pub(crate) fn delivery(&mut self, node: NodeId, number: u64) {
         self.bytes.extend_from_slice(node.as_bytes());
         self.take(1, number);
     }
 
-    /// A node takes an input, other than ticks, which show in their effects, and messages.
+    /// A node handles an input. Ticks show in their effects, and messages have [`Fingerprint::delivery`].
     pub(crate) fn input<M>(&mut self, node: NodeId, input: &Input<M>) {
         let (tag, number) = match input {
             Input::Tick | Input::Receive { .. } => return,
@@ -38,7 +38,7 @@ impl Fingerprint {
                 (4, request.0)
             }
             Input::Persisted(write) => (5, write.0),
-            // A state follows from what was applied; its bytes are taken in when they go to disk.
+            // The state follows from what was applied, and is hashed when it is written.
             Input::SnapshotTaken { index, .. } => (6, *index),
         };
         self.bytes.extend_from_slice(node.as_bytes());
@@ -95,7 +95,7 @@ impl Fingerprint {
         self.take(tag, number);
     }
 
-    /// Something else happens.
+    /// Any other event.
     pub(crate) fn text(&mut self, text: &str) {
         self.bytes.extend_from_slice(text.as_bytes());
         self.take(30, 0);
@@ -127,7 +127,7 @@ impl Fingerprint {
         self.bytes.clear();
     }
 
-    /// As FxHash mixes: fast, and good enough to tell runs apart.
+    /// The mixing step of FxHash: fast, and good enough to tell runs apart.
     fn mix(&mut self, word: u64) {
         self.value = (self.value.rotate_left(5) ^ word).wrapping_mul(0x51_7c_c1_b7_27_22_0a_95);
     }

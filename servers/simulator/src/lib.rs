@@ -1,77 +1,60 @@
-//! Runs protocol cores in virtual time: network, disk and clock from one seed.
+//! Deterministic simulation of consensus protocols: network, disks and clocks run in virtual time, from one seed.
 //!
-//! [`simulate`] runs a cluster, its clients and the faults that befall it, until the time is over or
-//! something is violated. Everything that happens is drawn from the seed, so the same seed is the same run:
-//! [`Report::trace`] says so.
+//! [`simulate`] runs a cluster with clients and faults until the time is over or a property is violated. The same seed
+//! gives the same run, as its fingerprint ([`Report::trace`]) shows. After the faults are healed the cluster must serve
+//! clients again; that is the property "progress". To test a protocol of your own, start with [`find_failure_guided`].
 //!
-//! - [`Options`], [`Report`]: what to run, what came of it.
-//! - `simulation`: the loop: takes the next event, whatever its kind. `ahead`: what lies ahead. `requests`: what
-//!   clients and the operator ask for, under way. `mishaps`: what goes wrong, carried out. `settings`: what nodes
-//!   are told.
-//! - `world`: the nodes, and what befalls them. `step`: what their effects do to disk, network and store.
-//! - [`TraceEvent`]: what happened, for a reader. `fingerprint`: the same, for a comparison.
-//! - [`Simulator`]: the protocols by name.
-//! - `network`: delays, losses, doubles, cuts. `disk`: what a crash leaves. `node`: one node and its clock.
-//! - [`minimize`]: a smaller [`Scenario`] that still fails. [`hunt_guided`], [`hunt`]: the first failure of a protocol of
-//!   your own, and that.
-//! - [`schedule`]: faults as data. `faults`, `membership`: draw them. `operator`: changes members, moves leaders.
-//! - [`Options::guided`]: runs that find bugs sooner. `swarm` draws their sizes, `conditions` has their timeouts
-//!   ([`Stress`]), and `aim` draws their faults.
-//! - [`invariants`]: what must hold after every step. [`Repeat`]: the same for the steps of real processes.
-//! - [`Load`]: what clients do, and who judges it; [`ClientEvent`]: what they did and saw. [`Lists`]: single-writer lists, of which every read must be
-//!   a prefix, no shorter than what was acknowledged or read before it. [`Registers`]: registers that are
-//!   written once. `clients`: whom they ask.
+//! Each module uses only those above it:
 //!
-//! When the faults are over the cluster must work again: that is a property like any other, "progress".
+//! | module | what it has |
+//! |---|---|
+//! | `event_queue` | virtual time |
+//! | `conditions`, `options` | [`Options`] of a run; [`Options::guided`] and [`Stress`] for runs that find bugs sooner |
+//! | [`schedule`] | faults as data |
+//! | `report`, `trace`, `fingerprint` | the [`Report`] of a run, its [`TraceEvent`]s, and its hash |
+//! | `event` | the events of the loop |
+//! | [`invariants`] | what must hold after every step |
+//! | `load` | the [`Load`] of clients; [`Lists`] and [`Registers`] are built in |
+//! | `random_faults` | draws faults, at random times or after steps |
+//! | `cluster` | nodes with their disks and clocks, and the network |
+//! | `simulation` | the loop, with clients, the operator, fault injection, and a [`FaultRecord`] for each phase of a fault |
+//! | `scenario`, `minimize`, `search` | a stored [`Scenario`], how to [`minimize()`] it, and [`find_failure`] |
+//! | `registry` | the built-in protocols: [`Simulator`], [`simulate_kind`] |
+//! | `step_replay` | [`Repeat`] checks the same invariants on the steps of real processes |
 //!
-//! **Invariant.** A crash drops the core and keeps what the disk had synced, and then some prefix of the
-//! rest. What belongs to an earlier incarnation of a node, a tick or the completion of a write, never reaches
-//! a later one.
+//! **Invariant.** A crash drops the core, and keeps the synced writes and some prefix of the others. An event of an
+//! earlier incarnation of a node, such as a tick or a completed write, never reaches a later one.
 
-mod ahead;
-mod aim;
-mod clients;
+mod cluster;
 mod conditions;
-mod disk;
-mod faults;
+mod deprecated;
+mod event;
+mod event_queue;
 mod fingerprint;
-mod frame;
-mod hunting;
 pub mod invariants;
-mod lists;
 mod load;
-mod membership;
 mod minimize;
-mod mishaps;
-mod names;
-mod network;
-mod node;
-mod operator;
-mod queue;
-mod registers;
+mod options;
+mod random_faults;
 mod registry;
-mod repeat;
 mod report;
-mod requests;
+mod scenario;
 pub mod schedule;
-mod settings;
+mod search;
 mod simulation;
-mod step;
-mod swarm;
+mod step_replay;
 mod trace;
-mod world;
 
 pub use conditions::Stress;
-pub use hunting::{Failure, hunt, hunt_guided};
+pub use deprecated::*;
 pub use invariants::{Invariant, Observed};
-pub use lists::Lists;
-pub use load::{Ask, ClientDid, ClientEvent, Ended, Load};
-pub use minimize::{Run, Scenario, minimize};
-/// The name that a bound may still have: every protocol can be simulated.
-pub use partita_protocols::Protocol as Simulated;
-pub use registers::Registers;
-pub use registry::Simulator;
-pub use repeat::{Repeat, repeat};
-pub use report::{Counts, Options, Report, Violation};
-pub use simulation::{Extras, Recorded, simulate, simulate_with};
-pub use trace::{Happened, TraceEvent};
+pub use load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, Lists, Load, Registers};
+pub use minimize::{Run, minimize};
+pub use options::Options;
+pub use registry::{Simulator, simulate_kind};
+pub use report::{Counts, Report, Violation};
+pub use scenario::Scenario;
+pub use search::{Failure, find_failure, find_failure_guided};
+pub use simulation::{FaultRecord, Overrides, Phase, Recorded, simulate, simulate_with};
+pub use step_replay::{Repeat, repeat};
+pub use trace::{EventKind, TraceEvent};

@@ -1,72 +1,40 @@
-//! Smaller runs that still fail.
+//! Shrinks a failing scenario.
 //!
-//! Whatever is left out of a run changes all that is drawn after it, so a smaller run that could fail need
-//! not do so at the same seed: each is tried with a few. What is left in the end is small, not smallest.
+//! Removing anything from a run changes all later random draws, so a smaller run may fail only with another seed. Each
+//! candidate is therefore tried with several. The result is small, not minimal.
 
-use serde::{Deserialize, Serialize};
-
-use crate::report::{Options, Violation};
+use crate::options::Options;
+use crate::report::Violation;
+use crate::scenario::Scenario;
 use crate::schedule::{Schedule, Turn};
-use crate::simulation::{Extras, Recorded};
+use crate::simulation::{Overrides, Recorded};
 
-/// How many seeds a smaller run is tried with; and one of few operations, which takes hardly any time.
+/// The seeds to try for each candidate. One with few operations runs quickly, and gets more.
 const SEEDS_TRIED: u64 = 4;
 const FEW_SEEDS_TRIED: u64 = 30;
 const FEW_OPERATIONS: usize = 60;
-/// How long a run with few operations goes on after the moment at which something was violated, in virtual
-/// milliseconds, both with faults and without.
+/// How long a run with fixed turns continues after the time of the violation, in virtual milliseconds: once with faults,
+/// once without.
 const AFTERWARDS_MS: u64 = 100;
-/// With how many it is tried to have operations at given moments.
+/// The seeds to try when the times of requests are fixed.
 const TURNS_SEEDS_TRIED: u64 = 60;
-/// With how many it is tried to begin with few nodes.
+/// The seeds to try for each small cluster.
 const SMALL_SEEDS_TRIED: u64 = 30;
-/// What a person can go through: so many faults, and so many operations.
+/// The numbers of faults and operations that a person can still follow.
 const READABLE: (usize, usize) = (3, 10);
-/// Some runs do not become so, and others that fail alike do: of the runs that may be tried, one part of so many goes
-/// to each.
+/// Some failing runs shrink better than others, so the budget is split among this many starting points.
 const BEGINNINGS: u64 = 6;
-/// With how many seeds another run that fails alike is looked for.
+/// The seeds to try for another starting point.
 const OTHER_SEEDS_TRIED: u64 = 100;
 
-/// A run, as data: it is the same wherever and whenever it is run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Scenario {
-    /// The protocol, by its name.
-    pub protocol: String,
-    /// Of all that is drawn.
-    pub seed: u64,
-    /// What clients do, by the name of the workload, if it is not what the protocol's clients do.
-    #[serde(default)]
-    pub workload: Option<String>,
-    /// What to run.
-    pub options: Options,
-    /// What goes wrong.
-    pub schedule: Schedule,
-    /// When clients want something, if not whenever they have thought enough.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub turns: Option<Vec<Turn>>,
-    /// Whether what a client wants at its turn depends on nothing but the seed and the moment.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub independent_turns: bool,
-}
+/// Runs one seed. The caller supplies it, because it may have a load of its own.
+pub type Run<'a, E> = dyn Fn(u64, &Options, Overrides) -> Result<Recorded, E> + 'a;
 
-impl Scenario {
-    /// What is given to whoever runs it.
-    pub fn extras(&self) -> Extras {
-        Extras {
-            schedule: Some(self.schedule.clone()),
-            turns: self.turns.clone(),
-            independent_turns: self.independent_turns,
-            ..Extras::default()
-        }
-    }
-}
-
-/// How a seed is run. It is the caller's, as it may have clients of its own.
-pub type Run<'a, E> = dyn Fn(u64, &Options, Extras) -> Result<Recorded, E> + 'a;
-
-/// A smaller scenario in which the same property is violated, found within so many runs; or nothing if
-/// nothing is violated in this one.
+/// Returns a smaller scenario that violates the same property, using at most `runs_max` runs; `None` if `scenario` does not
+/// fail.
+///
+/// It first tries small clusters. Then it removes faults by halves, quarters and so on (delta debugging), shortens the
+/// rest, and removes clients and nodes. Finally it removes requests in the same way.
 ///
 /// It begins with fewer nodes and clients, if such a run fails alike. Faults are left out, by halves, quarters and so
 /// on (delta debugging), then lasting ones are made shorter, and there are fewer clients and nodes. Then what
@@ -79,7 +47,7 @@ pub fn minimize<E>(
     runs_max: u64,
     run: &Run<'_, E>,
 ) -> Result<Option<(Scenario, Violation)>, E> {
-    let recorded = run(scenario.seed, &scenario.options, scenario.extras())?;
+    let recorded = run(scenario.seed, &scenario.options, scenario.overrides())?;
     let Some(violation) = recorded.report.violation else {
         return Ok(None);
     };
@@ -106,17 +74,17 @@ pub fn minimize<E>(
         if kept.as_ref().is_none_or(is_smaller) {
             kept = Some((search.best.clone(), search.violation.clone()));
         }
-        // A scenario that was given with its operations is not to become another run.
+        // A scenario with fixed turns must stay the same run.
         let (faults, turns) = size(&search.best);
         let is_readable = faults <= READABLE.0 && turns <= READABLE.1;
-        if is_readable || scenario.turns.is_some() || !search.begin_elsewhere(scenario, &mut to_spend)? {
+        if is_readable || scenario.turns.is_some() || !search.try_other_seeds(scenario, &mut to_spend)? {
             break;
         }
     }
     Ok(kept)
 }
 
-/// How much there is to read: faults, and operations.
+/// The numbers of faults and operations.
 fn size(scenario: &Scenario) -> (usize, usize) {
     let turns = scenario.turns.as_ref().map_or(usize::MAX, Vec::len);
     (scenario.schedule.0.len(), turns)
@@ -125,9 +93,9 @@ fn size(scenario: &Scenario) -> (usize, usize) {
 struct Search<'a, E> {
     best: Scenario,
     violation: Violation,
-    /// When clients wanted something in the best run.
+    /// The times of the requests in the best run.
     turns: Vec<Turn>,
-    /// The seed that the best run was made of.
+    /// The seed of the current starting point.
     began_at: u64,
     runs_left: u64,
     run: &'a Run<'a, E>,
@@ -135,32 +103,24 @@ struct Search<'a, E> {
 
 impl<E> Search<'_, E> {
     fn shrink(&mut self) -> Result<(), E> {
-        self.begin_small()?;
+        self.try_small_clusters()?;
         let until = self.violation.time_us;
         self.try_change(|it| it.schedule.0.retain(|entry| entry.at_us <= until))?;
         self.reduce()?;
-        if self.give_turns()? {
+        if self.fix_turns()? {
             self.reduce()?;
         }
         Ok(())
     }
 
-    /// Goes to the next seed at which the run fails alike, with what that draws; false if none is found.
-    fn begin_elsewhere(&mut self, scenario: &Scenario, to_spend: &mut u64) -> Result<bool, E> {
+    /// Starts over from the next seed that fails the same way. Returns false if there is none.
+    fn try_other_seeds(&mut self, scenario: &Scenario, to_spend: &mut u64) -> Result<bool, E> {
         self.runs_left = OTHER_SEEDS_TRIED.min(*to_spend);
         *to_spend -= self.runs_left;
         let last = self.began_at;
         while self.runs_left > 0 {
             self.began_at = self.began_at.wrapping_add(1);
-            let recorded = self.try_run(self.began_at, &scenario.options, Extras::default())?;
-            if let Some(violation) = self.fails_alike(&recorded) {
-                self.violation = violation;
-                self.turns = recorded.turns;
-                self.best = Scenario {
-                    seed: self.began_at,
-                    schedule: recorded.schedule,
-                    ..scenario.clone()
-                };
+            if self.try_random_faults(self.began_at, scenario)? {
                 *to_spend += self.runs_left;
                 return Ok(true);
             }
@@ -169,7 +129,7 @@ impl<E> Search<'_, E> {
         Ok(false)
     }
 
-    /// Makes everything smaller, as long as anything becomes so.
+    /// Repeats all reductions until none helps.
     fn reduce(&mut self) -> Result<(), E> {
         loop {
             let before = self.size();
@@ -187,9 +147,8 @@ impl<E> Search<'_, E> {
         }
     }
 
-    /// Has clients want something only when they did before the violation, and the run end soon after it. Does that
-    /// fail alike?
-    fn give_turns(&mut self) -> Result<bool, E> {
+    /// Fixes the requests to those before the violation, and ends the run soon after it. Returns whether it still fails.
+    fn fix_turns(&mut self) -> Result<bool, E> {
         if self.best.turns.is_some() {
             return Ok(true);
         }
@@ -200,7 +159,7 @@ impl<E> Search<'_, E> {
         candidate.turns = Some(turns);
         candidate.options.faulty_ms = candidate.options.faulty_ms.min(until / 1_000 + AFTERWARDS_MS);
         candidate.options.calm_ms = AFTERWARDS_MS;
-        // What each operation is, is drawn anew then: that takes more seeds.
+        // That draws all operations anew, so it needs more seeds.
         candidate.independent_turns = true;
         if self.improves(candidate.clone(), TURNS_SEEDS_TRIED)? {
             return Ok(true);
@@ -225,17 +184,17 @@ impl<E> Search<'_, E> {
         )
     }
 
-    /// Does the same property fail there, at one seed or another? If so that is the best so far.
+    /// Tries a candidate with several seeds. If one fails the same way, it becomes the best.
     fn improves(&mut self, mut candidate: Scenario, seeds: u64) -> Result<bool, E> {
         for offset in 0..seeds {
             if self.runs_left == 0 {
                 return Ok(false);
             }
             candidate.seed = self.best.seed.wrapping_add(offset);
-            let recorded = self.try_run(candidate.seed, &candidate.options, candidate.extras())?;
-            if let Some(violation) = self.fails_alike(&recorded) {
-                self.violation = violation;
-                self.turns = recorded.turns;
+            if self
+                .fails(candidate.seed, &candidate.options, candidate.overrides())?
+                .is_some()
+            {
                 self.best = candidate;
                 return Ok(true);
             }
@@ -243,29 +202,21 @@ impl<E> Search<'_, E> {
         Ok(false)
     }
 
-    /// Looks for a run with few nodes and clients that fails alike with what *it* draws to go wrong: faults
-    /// name nodes, so that of a schedule for five nodes little is left with three.
-    fn begin_small(&mut self) -> Result<(), E> {
+    /// Looks for a failing run with few nodes and clients and its own random faults. Faults name nodes, so a schedule for
+    /// five nodes is of little use with three.
+    fn try_small_clusters(&mut self) -> Result<(), E> {
         if self.best.turns.is_some() {
-            // It has been made small before.
+            // It was minimized before.
             return Ok(());
         }
         for (nodes, spares, clients) in [(3, 0, 2), (3, 0, 4), (3, 2, 4)] {
-            let mut options = self.best.options.clone();
+            let mut small = self.best.clone();
+            let options = &mut small.options;
             options.nodes = options.nodes.min(nodes);
             options.spares = options.spares.min(spares);
             options.clients = options.clients.min(clients);
             for seed in (self.best.seed..).take(SMALL_SEEDS_TRIED as usize) {
-                if self.runs_left == 0 {
-                    return Ok(());
-                }
-                let recorded = self.try_run(seed, &options, Extras::default())?;
-                if let Some(violation) = self.fails_alike(&recorded) {
-                    self.violation = violation;
-                    self.turns = recorded.turns;
-                    self.best.seed = seed;
-                    self.best.options = options;
-                    self.best.schedule = recorded.schedule;
+                if self.runs_left == 0 || self.try_random_faults(seed, &small)? {
                     return Ok(());
                 }
             }
@@ -273,17 +224,29 @@ impl<E> Search<'_, E> {
         Ok(())
     }
 
-    fn try_run(&mut self, seed: u64, options: &Options, extras: Extras) -> Result<Recorded, E> {
-        self.runs_left -= 1;
-        (self.run)(seed, options, extras)
+    /// Runs a scenario with this seed and the faults that it draws. If that fails the same way, it becomes the best.
+    fn try_random_faults(&mut self, seed: u64, scenario: &Scenario) -> Result<bool, E> {
+        let Some(schedule) = self.fails(seed, &scenario.options, Overrides::default())? else {
+            return Ok(false);
+        };
+        self.best = Scenario {
+            seed,
+            schedule,
+            ..scenario.clone()
+        };
+        Ok(true)
     }
 
-    /// Is the same property violated there?
-    fn fails_alike(&self, recorded: &Recorded) -> Option<Violation> {
-        let found = recorded.report.violation.as_ref();
-        found
-            .filter(|found| found.property == self.violation.property)
-            .cloned()
+    /// Spends one run. If it violates the same property, keeps its violation and turns, and returns its faults.
+    fn fails(&mut self, seed: u64, options: &Options, overrides: Overrides) -> Result<Option<Schedule>, E> {
+        self.runs_left -= 1;
+        let recorded = (self.run)(seed, options, overrides)?;
+        let is_same = |found: &Violation| found.property == self.violation.property;
+        let Some(violation) = recorded.report.violation.filter(is_same) else {
+            return Ok(None);
+        };
+        (self.violation, self.turns) = (violation, recorded.turns);
+        Ok(Some(recorded.schedule))
     }
 
     fn seeds_tried(&self) -> u64 {
@@ -301,7 +264,7 @@ impl<E> Search<'_, E> {
         Ok(candidate != self.best && self.improves(candidate, self.seeds_tried())?)
     }
 
-    /// Leaves out faults, or turns: larger parts first.
+    /// Removes faults or turns, in large chunks first.
     fn leave_out<T>(&mut self, list: fn(&mut Scenario) -> &mut Vec<T>) -> Result<(), E> {
         let mut size = list(&mut self.best).len().div_ceil(2);
         while size > 0 {
@@ -321,7 +284,7 @@ impl<E> Search<'_, E> {
         Ok(())
     }
 
-    /// Has faults end sooner.
+    /// Shortens faults.
     fn shorten(&mut self) -> Result<(), E> {
         for number in 0..self.best.schedule.0.len() {
             while self
@@ -336,7 +299,7 @@ impl<E> Search<'_, E> {
         Ok(())
     }
 
-    /// Has fewer of something.
+    /// Decrements an option as long as the run still fails.
     fn fewer(&mut self, field: fn(&mut Options) -> &mut usize, at_least: usize) -> Result<(), E> {
         loop {
             let mut candidate = self.best.clone();

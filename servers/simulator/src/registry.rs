@@ -1,11 +1,12 @@
-//! Every protocol's simulator, by name.
+//! The simulators of the built-in protocols.
 
-use partita_protocols::Protocol;
+use partita_protocols::{Protocol, ProtocolKind, ProtocolVisitor};
 
-use crate::report::{Options, Report};
-use crate::simulation::{Extras, Recorded, simulate, simulate_with};
+use crate::options::Options;
+use crate::report::Report;
+use crate::simulation::{FaultRecord, Overrides, Recorded, simulate, simulate_with, simulate_with_faults};
 
-/// What can be done with a protocol in virtual time.
+/// The simulation functions of one protocol.
 #[derive(Clone, Copy, Debug)]
 pub struct Simulator {
     /// The protocol's name.
@@ -13,7 +14,7 @@ pub struct Simulator {
     /// [`simulate`].
     pub simulate: fn(u64, &Options) -> Report,
     /// [`simulate_with`].
-    pub simulate_with: fn(u64, &Options, Extras) -> Recorded,
+    pub simulate_with: fn(u64, &Options, Overrides) -> Recorded,
 }
 
 macro_rules! simulators {
@@ -31,11 +32,31 @@ impl Simulator {
         }
     }
 
-    /// Every protocol's, in the order they are listed.
+    /// Those of all built-in protocols.
     pub const ALL: &[Simulator] = partita_protocols::for_each_protocol!(simulators);
 
-    /// The one of this name.
+    /// That of the protocol with this name.
     pub fn by_name(name: &str) -> Option<&'static Simulator> {
         Self::ALL.iter().find(|simulator| simulator.name == name)
     }
+}
+
+/// Runs a built-in protocol like [`simulate_with`]. If the run is traced, also returns the phases of its faults in order.
+pub fn simulate_kind(
+    protocol: ProtocolKind,
+    seed: u64,
+    options: &Options,
+    overrides: Overrides,
+) -> (Recorded, Vec<FaultRecord>) {
+    struct Simulate<'a>(u64, &'a Options, Overrides);
+
+    impl ProtocolVisitor for Simulate<'_> {
+        type Output = (Recorded, Vec<FaultRecord>);
+
+        fn visit<P: Protocol>(self) -> Self::Output {
+            simulate_with_faults::<P>(self.0, self.1, self.2)
+        }
+    }
+
+    protocol.visit(Simulate(seed, options, overrides))
 }

@@ -1,4 +1,4 @@
-//! Faults as data: what goes wrong, when, and for how long.
+//! Faults as data: which fault, when, and for how long.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -6,69 +6,70 @@ use std::fmt;
 use partita_protocols::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::names::{maybe_node, node, nodes};
-use crate::queue::Time;
+use crate::event_queue::Time;
 
-/// Something that goes wrong.
+/// A fault. Its [name](Fault::name) is that of the same fault in real runs, where there is one.
+///
+/// Its `Debug` form is part of a run's fingerprint.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
-    /// Nodes crash, and start again from their disks when it ends.
-    Crash(#[serde(with = "nodes")] Vec<NodeId>),
-    /// A node crashes at some moment of its next sync, and starts again when it ends.
-    CrashAtSync(#[serde(with = "node")] NodeId),
-    /// The same, and the write that reached the disk last is cut in its middle.
-    TornWrite(#[serde(with = "node")] NodeId),
-    /// A node stops, as by SIGSTOP, and goes on when it ends.
-    Pause(#[serde(with = "node")] NodeId),
-    /// The one group does not reach the other, nor, unless it is one way, the other the one. Who is in
-    /// neither reaches both.
+    /// Kills nodes, which may lose unsynced writes. They restart from their disks when the fault ends.
+    #[serde(rename = "kill", alias = "crash")]
+    Crash(Vec<NodeId>),
+    /// Kills a node during its next sync. It restarts when the fault ends.
+    #[serde(rename = "kill-in-sync", alias = "crash-at-sync")]
+    CrashAtSync(NodeId),
+    /// Like [`Fault::CrashAtSync`], and the last write to reach the disk is torn.
+    #[serde(rename = "torn-writes", alias = "torn-write")]
+    TornWrite(NodeId),
+    /// Pauses a node, like SIGSTOP, until the fault ends.
+    Pause(NodeId),
+    /// Cuts the links between two groups. A node in neither group reaches both.
     Partition {
-        /// The one group.
-        #[serde(with = "nodes")]
+        /// The first group.
         one: Vec<NodeId>,
-        /// The other.
-        #[serde(with = "nodes")]
+        /// The second group.
         other: Vec<NodeId>,
-        /// Does only what the one sends get lost?
+        /// Whether only messages from the first group to the second are lost.
         one_way: bool,
     },
-    /// The network loses, doubles and delays much.
+    /// The network loses, duplicates and delays many messages.
     Storm,
-    /// A node's clock has another speed, in percent of the right one.
+    /// A node's clock runs at another speed.
+    #[serde(rename = "clock-skew", alias = "clock")]
     Clock {
-        /// Whose clock.
-        #[serde(with = "node")]
+        /// The node.
         node: NodeId,
-        /// Its speed.
+        /// The speed, in percent of the correct one.
         percent: u32,
     },
-    /// A node's clock jumps by so many milliseconds, forward or back. Not where reads rest on leases, which assume
-    /// that none does, unless that is asked for.
+    /// A node's clock jumps. Skipped if reads use leases, unless [`jumps_under_leases`](crate::Options::jumps_under_leases)
+    /// is set.
     ClockJump {
-        /// Whose clock.
-        #[serde(with = "node")]
+        /// The node.
         node: NodeId,
-        /// How far.
+        /// By how many milliseconds; negative is backwards.
         by_ms: i64,
     },
-    /// A node's disk takes long to sync.
-    SlowDisk(#[serde(with = "node")] NodeId),
-    /// A node crashes, and a bit on its disk rots, so that it does not start again: only if all other members
-    /// are well. Where the protocol has a way back for a member that has forgotten everything, it starts with an
-    /// empty disk when it ends.
-    Rot(#[serde(with = "node")] NodeId),
-    /// An operator wants this node to be a member; it is started if it does not run.
-    AddMember(#[serde(with = "node")] NodeId),
-    /// An operator wants this node to be a member no more.
-    RemoveMember(#[serde(with = "node")] NodeId),
-    /// An operator wants the leader to hand over.
-    Transfer(#[serde(with = "maybe_node")] Option<NodeId>),
-    /// An operator wants this node to take a snapshot.
-    Snapshot(#[serde(with = "node")] NodeId),
+    /// A node's syncs are slow.
+    #[serde(rename = "slow-fsync", alias = "slow-disk")]
+    SlowDisk(NodeId),
+    /// Kills a node and corrupts its disk, so that it can't restart. Skipped unless all other members are healthy. If the
+    /// protocol recovers from lost disks, the node restarts with an empty one when the fault ends.
+    #[serde(rename = "bit-rot", alias = "rot")]
+    Rot(NodeId),
+    /// The operator asks to add this node, which is started if necessary.
+    AddMember(NodeId),
+    /// The operator asks to remove this node.
+    RemoveMember(NodeId),
+    /// The operator asks the leader to hand over, to this node or to any.
+    Transfer(Option<NodeId>),
+    /// The operator asks this node to take a snapshot.
+    Snapshot(NodeId),
 }
 
-/// `crash n1, n2`, `partition n1 | n2, n3`.
+/// `kill n1, n2`, `partition n1 | n2, n3`.
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let list = |nodes: &[NodeId]| {
@@ -90,19 +91,19 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    /// What it is called, as in a schedule's JSON.
+    /// Its name in traces, reports and scenario files.
     pub fn name(&self) -> &'static str {
         match self {
-            Fault::Crash(_) => "crash",
-            Fault::CrashAtSync(_) => "crash-at-sync",
-            Fault::TornWrite(_) => "torn-write",
+            Fault::Crash(_) => "kill",
+            Fault::CrashAtSync(_) => "kill-in-sync",
+            Fault::TornWrite(_) => "torn-writes",
             Fault::Pause(_) => "pause",
             Fault::Partition { .. } => "partition",
             Fault::Storm => "storm",
-            Fault::Clock { .. } => "clock",
+            Fault::Clock { .. } => "clock-skew",
             Fault::ClockJump { .. } => "clock-jump",
-            Fault::SlowDisk(_) => "slow-disk",
-            Fault::Rot(_) => "rot",
+            Fault::SlowDisk(_) => "slow-fsync",
+            Fault::Rot(_) => "bit-rot",
             Fault::AddMember(_) => "add-member",
             Fault::RemoveMember(_) => "remove-member",
             Fault::Transfer(_) => "transfer",
@@ -110,7 +111,7 @@ impl Fault {
         }
     }
 
-    /// The nodes that it names; of a partition the one group.
+    /// The nodes that it hits; for a partition, the first group.
     pub fn nodes(&self) -> &[NodeId] {
         match self {
             Fault::Crash(nodes) | Fault::Partition { one: nodes, .. } => nodes,
@@ -130,47 +131,47 @@ impl Fault {
     }
 }
 
-/// A fault at its time.
+/// A scheduled fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// When it begins, in virtual microseconds.
     pub at_us: Time,
-    /// What goes wrong.
+    /// The fault.
     pub fault: Fault,
-    /// How long it lasts, in virtual microseconds, if it is one that lasts.
+    /// How long it lasts, in virtual microseconds. Instantaneous faults ignore this.
     pub for_us: Time,
 }
 
-/// A client's turn: it wants something, as soon as it waits for nothing.
+/// A time at which a client sends a request, or as soon after it as the client is idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turn {
     /// When, in virtual microseconds.
     pub at_us: Time,
-    /// Which client, by its number.
+    /// The number of the client.
     pub client: usize,
 }
 
-/// All that goes wrong in a run, in the order in which it was drawn.
+/// The faults of a run, in the order in which they were drawn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule(pub Vec<Entry>);
 
-/// What of a schedule is to come. Where two things fall on one moment, the entries' order decides, so that a
-/// schedule that was drawn on the way and one that was given are carried out alike.
+/// The beginnings and ends of faults that are still to come. Ties are broken by the order of the entries, so a stored
+/// schedule runs exactly like the run that drew it.
 #[derive(Debug, Default)]
-pub(crate) struct Agenda {
+pub(crate) struct Timetable {
     pub(crate) schedule: Schedule,
     due: BTreeSet<(Time, usize, Edge)>,
 }
 
-/// Which end of a fault.
+/// The beginning or the end of a fault. Its `Debug` form is part of a run's fingerprint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Edge {
     Begins,
     Ends,
 }
 
-impl Agenda {
-    pub(crate) fn push(&mut self, entry: Entry) {
+impl Timetable {
+    fn push(&mut self, entry: Entry) {
         let number = self.schedule.0.len();
         self.due.insert((entry.at_us, number, Edge::Begins));
         self.due
@@ -178,19 +179,28 @@ impl Agenda {
         self.schedule.0.push(entry);
     }
 
-    /// When something is next to be done.
+    pub(crate) fn extend(&mut self, entries: Vec<Entry>) {
+        entries.into_iter().for_each(|entry| self.push(entry));
+    }
+
+    /// When the next fault begins or ends.
     pub(crate) fn next_time(&self) -> Option<Time> {
         self.due.first().map(|&(time, ..)| time)
     }
 
-    /// The next thing to be done: of which entry.
+    /// Whether the end of this entry is still to come.
+    pub(crate) fn is_unfinished(&self, number: usize) -> bool {
+        self.due.iter().any(|&(_, entry, _)| entry == number)
+    }
+
+    /// Removes the next beginning or end, and returns it with the number of its entry.
     pub(crate) fn next(&mut self) -> Option<(usize, Fault, Edge)> {
         let (_, number, edge) = self.due.pop_first()?;
         let entry = self.schedule.0.get(number)?;
         Some((number, entry.fault.clone(), edge))
     }
 
-    /// Nothing more is to come.
+    /// Drops everything that is still to come.
     pub(crate) fn end(&mut self) {
         self.due.clear();
     }

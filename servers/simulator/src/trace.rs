@@ -1,74 +1,74 @@
-//! What happened, as a reader wants it: events in order, each a line.
+//! The readable trace of a run: its events in order, one line each.
 
 use std::fmt;
 
 use partita_protocols::{Effect, NodeId};
 use serde::{Deserialize, Serialize};
 
-use crate::queue::Time;
+use crate::event_queue::Time;
 use crate::schedule::Fault;
 
 /// The longest text of a message or a command in an event, in characters.
 const TEXT_MAX: usize = 200;
 
-/// Something that happened, when, and at which node if it was at one.
+/// An event of a trace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceEvent {
     /// Virtual microseconds since the start.
     pub time_us: Time,
-    /// The node.
+    /// The node at which it happened, if any.
     pub node: Option<String>,
     /// What happened.
-    pub what: Happened,
+    pub what: EventKind,
 }
 
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Happened {
+pub enum EventKind {
     /// The node sent a message.
     Sent {
-        /// Names it.
+        /// The number of the message.
         message: u64,
-        /// To whom.
+        /// The receiver.
         to: String,
-        /// What it says.
+        /// The message as text.
         text: String,
     },
     /// A message reached the node.
     Delivered {
-        /// Which.
+        /// The number of the message.
         message: u64,
-        /// From whom.
+        /// The sender.
         from: String,
     },
     /// A message to the node was lost.
     Lost {
-        /// Which.
+        /// The number of the message.
         message: u64,
-        /// From whom.
+        /// The sender.
         from: String,
     },
     /// The node began to write a record.
     Wrote {
-        /// Which write.
+        /// The number of the write.
         write: u64,
-        /// How many bytes.
+        /// The size of the record.
         bytes: usize,
     },
     /// The node started to replace its log by a snapshot.
     Compacted {
-        /// Which write.
+        /// The number of the write.
         write: u64,
-        /// How many bytes the snapshot has.
+        /// The size of the snapshot.
         bytes: usize,
     },
     /// All the node's writes up to this one are durable.
     Synced {
-        /// Which write.
+        /// The number of the write.
         write: u64,
     },
-    /// The node took over the state of a snapshot.
+    /// The node restored its state from a snapshot.
     Restored {
         /// Its last index.
         index: u64,
@@ -78,7 +78,7 @@ pub enum Happened {
         /// Its index.
         index: u64,
     },
-    /// The node has another role, or is in another term.
+    /// The node's role or term changed.
     Became {
         /// Its role.
         role: String,
@@ -94,46 +94,46 @@ pub enum Happened {
     },
     /// A fault began.
     FaultBegan {
-        /// Its place in the schedule.
+        /// The fault's index in the schedule.
         number: usize,
-        /// Which.
+        /// The fault.
         fault: Fault,
     },
-    /// Nothing came of the fault that just began.
+    /// The fault that just began had no effect.
     FaultSkipped {
-        /// Its place in the schedule.
+        /// The fault's index in the schedule.
         number: usize,
-        /// Why, in words.
+        /// The reason.
         why: String,
     },
-    /// A fault ended.
+    /// A fault reached its scheduled end.
     FaultEnded {
-        /// Its place in the schedule.
+        /// The fault's index in the schedule.
         number: usize,
-        /// Which.
+        /// The fault.
         fault: Fault,
     },
-    /// All faults are over.
+    /// All faults were healed.
     Healed,
-    /// A client, or the operator, asked the node for something.
+    /// A client or the operator sent the node a request.
     Asked {
-        /// Names the request.
+        /// The number of the request.
         request: u64,
-        /// Who.
+        /// The client, or `operator`.
         by: String,
-        /// For what.
+        /// The request as text.
         text: String,
     },
     /// A request ended at the node.
     Ended {
-        /// Which.
+        /// The number of the request.
         request: u64,
-        /// How.
+        /// The outcome as text.
         text: String,
     },
     /// A property was violated.
     Violated {
-        /// Which.
+        /// The name of the property.
         property: String,
         /// How it showed.
         text: String,
@@ -148,37 +148,37 @@ impl fmt::Display for TraceEvent {
     }
 }
 
-impl fmt::Display for Happened {
+impl fmt::Display for EventKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Happened::Sent { message, to, text } => write!(f, "-> {to} #{message} {text}"),
-            Happened::Delivered { message, from } => write!(f, "<- {from} #{message}"),
-            Happened::Lost { message, from } => write!(f, "x- {from} #{message} lost"),
-            Happened::Wrote { write, bytes } => write!(f, "write {write}: {bytes} bytes"),
-            Happened::Compacted { write, bytes } => {
+            EventKind::Sent { message, to, text } => write!(f, "-> {to} #{message} {text}"),
+            EventKind::Delivered { message, from } => write!(f, "<- {from} #{message}"),
+            EventKind::Lost { message, from } => write!(f, "x- {from} #{message} lost"),
+            EventKind::Wrote { write, bytes } => write!(f, "write {write}: {bytes} bytes"),
+            EventKind::Compacted { write, bytes } => {
                 write!(
                     f,
                     "write {write}: replaces the log by a snapshot of {bytes} bytes"
                 )
             }
-            Happened::Synced { write } => write!(f, "synced up to write {write}"),
-            Happened::Restored { index } => write!(f, "restores the state at index {index}"),
-            Happened::Applied { index } => write!(f, "applies index {index}"),
-            Happened::Became { role, term } => write!(f, "is {role} in term {term}"),
-            Happened::Started => f.write_str("starts"),
-            Happened::Crashed { writes_lost } => write!(f, "crashes, and loses {writes_lost} writes"),
-            Happened::FaultBegan { fault, .. } => write!(f, "fault: {fault}"),
-            Happened::FaultSkipped { why, .. } => write!(f, "fault skipped: {why}"),
-            Happened::FaultEnded { fault, .. } => write!(f, "fault ends: {fault}"),
-            Happened::Healed => f.write_str("all faults are over"),
-            Happened::Asked { request, by, text } => write!(f, "{by} asks ?{request}: {text}"),
-            Happened::Ended { request, text } => write!(f, "?{request} ends: {text}"),
-            Happened::Violated { property, text } => write!(f, "VIOLATED: {property}: {text}"),
+            EventKind::Synced { write } => write!(f, "synced up to write {write}"),
+            EventKind::Restored { index } => write!(f, "restores the state at index {index}"),
+            EventKind::Applied { index } => write!(f, "applies index {index}"),
+            EventKind::Became { role, term } => write!(f, "is {role} in term {term}"),
+            EventKind::Started => f.write_str("starts"),
+            EventKind::Crashed { writes_lost } => write!(f, "crashes, and loses {writes_lost} writes"),
+            EventKind::FaultBegan { fault, .. } => write!(f, "fault: {fault}"),
+            EventKind::FaultSkipped { why, .. } => write!(f, "fault skipped: {why}"),
+            EventKind::FaultEnded { fault, .. } => write!(f, "fault ends: {fault}"),
+            EventKind::Healed => f.write_str("all faults are over"),
+            EventKind::Asked { request, by, text } => write!(f, "{by} asks ?{request}: {text}"),
+            EventKind::Ended { request, text } => write!(f, "?{request} ends: {text}"),
+            EventKind::Violated { property, text } => write!(f, "VIOLATED: {property}: {text}"),
         }
     }
 }
 
-/// A text, cut where it is long.
+/// Truncates a long text.
 pub(crate) fn shortened(mut text: String) -> String {
     if let Some((end, _)) = text.char_indices().nth(TEXT_MAX) {
         text.truncate(end);
@@ -187,7 +187,7 @@ pub(crate) fn shortened(mut text: String) -> String {
     text
 }
 
-/// Keeps what happened, if somebody wants to read it.
+/// Collects the trace, if one is wanted.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder(Option<Vec<TraceEvent>>);
 
@@ -200,7 +200,7 @@ impl Recorder {
         self.0.is_some()
     }
 
-    pub(crate) fn note(&mut self, time_us: Time, node: Option<NodeId>, what: impl FnOnce() -> Happened) {
+    pub(crate) fn note(&mut self, time_us: Time, node: Option<NodeId>, what: impl FnOnce() -> EventKind) {
         if let Some(events) = &mut self.0 {
             events.push(TraceEvent {
                 time_us,
@@ -210,19 +210,19 @@ impl Recorder {
         }
     }
 
-    /// Notes an effect, but for messages and ends of requests.
+    /// Records an effect on the disk or the store. Messages and answers are recorded where they are sent.
     pub(crate) fn effect<M>(&mut self, time_us: Time, node: NodeId, effect: &Effect<M>) {
         let what = match effect {
-            Effect::Persist { write, record } => Happened::Wrote {
+            Effect::Persist { write, record } => EventKind::Wrote {
                 write: write.0,
                 bytes: record.len(),
             },
-            Effect::Compact { write, snapshot, .. } => Happened::Compacted {
+            Effect::Compact { write, snapshot, .. } => EventKind::Compacted {
                 write: write.0,
                 bytes: snapshot.len(),
             },
-            Effect::Restore { index, .. } => Happened::Restored { index: *index },
-            Effect::Apply { index, .. } => Happened::Applied { index: *index },
+            Effect::Restore { index, .. } => EventKind::Restored { index: *index },
+            Effect::Apply { index, .. } => EventKind::Applied { index: *index },
             _ => return,
         };
         self.note(time_us, Some(node), || what);

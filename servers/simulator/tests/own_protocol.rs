@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use fixed_leader::{FixedLeader, HASTY, options};
 use own_raft::{FORGETFUL, OwnRaft};
 use partita_protocols::Protocol;
-use partita_simulator::{Options, hunt, hunt_guided, simulate};
+use partita_simulator::{Options, find_failure, find_failure_guided, simulate};
 
 fn nothing_is_wrong_with<P: Protocol>(options: &Options) {
     let mut working = 0;
@@ -31,7 +31,7 @@ fn the_raft_is_right_until_it_forgets_its_votes() {
     let options = Options::default();
     nothing_is_wrong_with::<OwnRaft>(&options);
     FORGETFUL.store(true, Ordering::Relaxed);
-    let failure = hunt_guided::<OwnRaft>(0..1_000, &options).unwrap();
+    let failure = find_failure_guided::<OwnRaft>(0..1_000, &options).unwrap();
     assert_eq!(failure.violation.property, "election safety", "{failure}");
     assert!(failure.scenario.options.stress.is_some());
 }
@@ -40,7 +40,7 @@ fn the_raft_is_right_until_it_forgets_its_votes() {
 fn the_bug_of_the_smallest_is_found_and_made_small() {
     nothing_is_wrong_with::<FixedLeader>(&options());
     HASTY.store(true, Ordering::Relaxed);
-    let failure = hunt::<FixedLeader>(0..200, &options()).unwrap();
+    let failure = find_failure::<FixedLeader>(0..200, &options()).unwrap();
     let told = failure.to_string();
     assert!(failure.scenario.schedule.0.len() < 5, "{told}");
     assert!(told.ends_with(&failure.violation.what), "{told}");

@@ -4,7 +4,7 @@
 //! more.
 
 use partita_protocols::{Defect, ProtocolKind};
-use partita_simulator::{Counts, Extras, Options, Report, Simulator};
+use partita_simulator::{Counts, Options, Overrides, Report, Simulator};
 
 /// Tests for each protocol.
 macro_rules! tests {
@@ -178,13 +178,13 @@ fn guided_runs_find_every_defect(protocol: ProtocolKind) {
             defect: Some(defect),
             ..Options::default()
         };
-        let run = |seed, extras| (simulator.simulate_with)(seed, &common.guided(seed), extras);
-        let mut runs = seeds(1_000).map(|seed| run(seed, Extras::default()));
+        let run = |seed, overrides| (simulator.simulate_with)(seed, &common.guided(seed), overrides);
+        let mut runs = seeds(1_000).map(|seed| run(seed, Overrides::default()));
         let found = runs.find(|recorded| recorded.report.violation.is_some());
         let found = found.unwrap_or_else(|| panic!("{name}: {defect} is not found"));
-        let given = Extras {
+        let given = Overrides {
             schedule: Some(found.schedule),
-            ..Extras::default()
+            ..Overrides::default()
         };
         assert_eq!(
             run(found.report.seed, given).report,

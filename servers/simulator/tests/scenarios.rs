@@ -20,7 +20,7 @@ fn what_was_mended_stays_so() {
         let text = fs::read_to_string(&file).expect("a file");
         let scenario: Scenario = serde_json::from_str(&text).expect("a scenario");
         let simulator = Simulator::by_name(&scenario.protocol).expect("a protocol");
-        let recorded = (simulator.simulate_with)(scenario.seed, &scenario.options, scenario.extras());
+        let recorded = (simulator.simulate_with)(scenario.seed, &scenario.options, scenario.overrides());
         assert_eq!(recorded.report.violation, None, "{}", file.display());
         let counts = recorded.report.counts;
         // Viewstamped's first view is not counted, and a guided run may be too short for a second.

@@ -1,7 +1,7 @@
 //! The readable trace.
 
 use partita_protocols::Defect;
-use partita_simulator::{Extras, Happened, Options, Simulator};
+use partita_simulator::{EventKind, Options, Overrides, Simulator};
 
 #[test]
 fn a_trace_changes_nothing_and_ends_with_what_was_violated() {
@@ -15,23 +15,23 @@ fn a_trace_changes_nothing_and_ends_with_what_was_violated() {
             .find(|report| report.violation.is_some())
             .expect("a seed that finds it");
         let traced = || {
-            let extras = Extras {
+            let overrides = Overrides {
                 traced: true,
-                ..Extras::default()
+                ..Overrides::default()
             };
-            (simulator.simulate_with)(report.seed, &options, extras)
+            (simulator.simulate_with)(report.seed, &options, overrides)
         };
         let recorded = traced();
         assert_eq!(recorded.report, report);
         let last = recorded.events.last().expect("events");
-        assert!(matches!(last.what, Happened::Violated { .. }), "{last}");
+        assert!(matches!(last.what, EventKind::Violated { .. }), "{last}");
         assert!(recorded.events.is_sorted_by_key(|event| event.time_us));
-        let messages = |wanted: fn(&Happened) -> bool| {
+        let messages = |wanted: fn(&EventKind) -> bool| {
             let events = recorded.events.iter();
             events.filter(|event| wanted(&event.what)).count()
         };
-        let sent = messages(|what| matches!(what, Happened::Sent { .. }));
-        let arrived = messages(|what| matches!(what, Happened::Delivered { .. }));
+        let sent = messages(|what| matches!(what, EventKind::Sent { .. }));
+        let arrived = messages(|what| matches!(what, EventKind::Delivered { .. }));
         assert!(sent > 100 && arrived > 100, "{sent} sent, {arrived} arrived");
         assert!(
             recorded

@@ -22,7 +22,7 @@ use partita_protocols::Protocol;
 
 use crate::report::Violation;
 
-/// All that must hold of a protocol, as at the start of a run.
+/// The invariants of a protocol, in their initial state.
 pub(crate) fn of<P: Protocol>() -> Vec<Box<dyn Invariant<P>>> {
     let mut all: Vec<Box<dyn Invariant<P>>> = Vec::new();
     if P::FACTS.has_one_leader_a_term {
@@ -35,17 +35,14 @@ pub(crate) fn of<P: Protocol>() -> Vec<Box<dyn Invariant<P>>> {
     all
 }
 
-/// Shows a step to all of them. The caller knows when it was.
+/// Checks a step against all invariants. The caller fills in the time of a violation.
 pub(crate) fn check<P: Protocol>(
     all: &mut [Box<dyn Invariant<P>>],
     observed: &Observed<'_, P>,
 ) -> Result<(), Violation> {
     all.iter_mut().try_for_each(|invariant| {
-        invariant.check(observed).map_err(|what| Violation {
-            time_us: 0,
-            property: invariant.name(),
-            node: Some(observed.node),
-            what,
-        })
+        invariant
+            .check(observed)
+            .map_err(|what| Violation::new(invariant.name(), Some(observed.node), what))
     })
 }

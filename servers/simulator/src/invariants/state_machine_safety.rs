@@ -6,7 +6,7 @@ use partita_protocols::{Command, Effect, NodeId, Protocol, store};
 
 use super::{Invariant, Observed};
 
-/// No two nodes, and no two lives of one node, apply different commands at one index (Raft paper 5.4.3).
+/// No two nodes, and no two incarnations of one node, apply different commands at one index (Raft paper 5.4.3).
 #[derive(Debug, Default)]
 pub struct StateMachineSafety {
     applied: BTreeMap<u64, (NodeId, Option<Command>)>,

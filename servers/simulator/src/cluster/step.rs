@@ -5,23 +5,22 @@ use std::fmt::Debug;
 use partita_protocols::{Effect, Encode as _, Input, NodeId, Protocol, Role};
 use rand::RngExt;
 
-use crate::ahead::Ahead;
-use crate::clients::{Outcome, Request};
+use super::Cluster;
+use super::network::Deliveries;
+use super::node::AtSync;
+use crate::event::{NodeEvent, Outcome, Pending, Request};
+use crate::event_queue::MILLISECOND;
 use crate::invariants::{self, Observed};
-use crate::network::Deliveries;
-use crate::node::{AtSync, NodeEvent};
-use crate::queue::MILLISECOND;
 use crate::report::Violation;
-use crate::trace::{Happened, shortened};
-use crate::world::World;
+use crate::trace::{EventKind, shortened};
 
-impl<P: Protocol> World<P> {
-    /// Something happens at a node.
-    pub(crate) fn happen(
+impl<P: Protocol> Cluster<P> {
+    /// Handles an event at a node.
+    pub(crate) fn handle(
         &mut self,
         id: NodeId,
         event: NodeEvent<P::Message>,
-        ahead: &mut Ahead<P>,
+        pending: &mut Pending<P>,
     ) -> Result<(), Violation> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
@@ -35,14 +34,14 @@ impl<P: Protocol> World<P> {
         if let NodeEvent::Synced { incarnation, last } = event
             && incarnation == node.incarnation
         {
-            // The disk works on even when the process is paused; it learns of it later.
+            // The disk keeps working while the process is paused; the process finds out later.
             node.end_sync(last);
             self.recorder
-                .note(self.now, Some(id), || Happened::Synced { write: last.0 });
+                .note(self.now, Some(id), || EventKind::Synced { write: last.0 });
             if !node.disk.lies() {
-                ahead.at(0, id, NodeEvent::Claimed { incarnation, last });
+                pending.at(0, id, NodeEvent::Claimed { incarnation, last });
             }
-            self.sync(id, ahead);
+            self.sync(id, pending);
             return Ok(());
         }
         if let Some(backlog) = &mut node.backlog {
@@ -51,15 +50,15 @@ impl<P: Protocol> World<P> {
         }
         let current = node.incarnation;
         if node.clock.keeps_time() {
-            self.catch_up(id, ahead)?;
+            self.catch_up(id, pending)?;
         }
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
         };
         let input = match event {
             NodeEvent::Tick { incarnation } if incarnation == current => {
-                self.catch_up(id, ahead)?;
-                self.plan_tick(id, ahead);
+                self.catch_up(id, pending)?;
+                self.schedule_tick(id, pending);
                 return Ok(());
             }
             NodeEvent::SyncCrash { incarnation } if incarnation == current => {
@@ -103,12 +102,12 @@ impl<P: Protocol> World<P> {
             } if incarnation == current => Input::SnapshotTaken { index, state },
             NodeEvent::Copied { .. } => return Ok(()),
         };
-        self.step(id, input, ahead)
+        self.step(id, input, pending)
     }
 
     fn lose(&mut self, from: NodeId, to: NodeId, message: u64) {
         self.counts.messages_lost += 1;
-        self.recorder.note(self.now, Some(to), || Happened::Lost {
+        self.recorder.note(self.now, Some(to), || EventKind::Lost {
             message,
             from: from.to_string(),
         });
@@ -118,7 +117,7 @@ impl<P: Protocol> World<P> {
         &mut self,
         id: NodeId,
         input: Input<P::Message>,
-        ahead: &mut Ahead<P>,
+        pending: &mut Pending<P>,
     ) -> Result<(), Violation> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
@@ -138,15 +137,15 @@ impl<P: Protocol> World<P> {
         }
         let installs = |effect: &&Effect<_>| matches!(effect, Effect::Restore { .. });
         self.counts.installed += effects.iter().filter(installs).count() as u64;
-        self.conclude(id, effects, ahead)
+        self.finish_step(id, effects, pending)
     }
 
-    /// Looks at a node after a step, and carries out what it wants done.
-    pub(crate) fn conclude(
+    /// Checks the invariants after a step, and carries out its effects.
+    pub(crate) fn finish_step(
         &mut self,
         id: NodeId,
         mut effects: Vec<Effect<P::Message>>,
-        ahead: &mut Ahead<P>,
+        pending: &mut Pending<P>,
     ) -> Result<(), Violation> {
         self.observe(id, &effects)?;
         for effect in effects.drain(..) {
@@ -154,10 +153,10 @@ impl<P: Protocol> World<P> {
             if self.recorder.is_on() {
                 self.recorder.effect(self.now, id, &effect);
             }
-            self.carry_out(id, effect, ahead)?;
+            self.apply(id, effect, pending)?;
         }
         self.effects = effects;
-        self.sync(id, ahead);
+        self.sync(id, pending);
         Ok(())
     }
 
@@ -171,12 +170,12 @@ impl<P: Protocol> World<P> {
         let status = core.status();
         let before = node.status.replace(status);
         self.has_committed |= status.commit > 0;
-        if let (Some(aim), Some(before)) = (&mut self.aim, &before) {
-            aim.see(id, before, &status);
+        if let (Some(guided_faults), Some(before)) = (&mut self.guided_faults, &before) {
+            guided_faults.see(id, before, &status);
         }
         let same = before.is_some_and(|before| (before.role, before.term) == (status.role, status.term));
         if self.recorder.is_on() && !same {
-            self.recorder.note(self.now, Some(id), || Happened::Became {
+            self.recorder.note(self.now, Some(id), || EventKind::Became {
                 role: status.role.name().to_owned(),
                 term: status.term,
             });
@@ -194,21 +193,21 @@ impl<P: Protocol> World<P> {
         invariants::check(&mut self.invariants, &observed)
     }
 
-    fn carry_out(
+    fn apply(
         &mut self,
         id: NodeId,
         effect: Effect<P::Message>,
-        ahead: &mut Ahead<P>,
+        pending: &mut Pending<P>,
     ) -> Result<(), Violation> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
         };
-        let mut settle = |request, outcome| ahead.outcomes.push((request, outcome));
+        let mut settle = |request, outcome| pending.outcomes.push((request, outcome));
         match effect {
             Effect::Persist { write, record } => {
                 node.disk.append(write, record);
                 if let Some(event) = node.claim(write) {
-                    ahead.at(0, id, event);
+                    pending.at(0, id, event);
                 }
             }
             Effect::Compact {
@@ -219,7 +218,7 @@ impl<P: Protocol> World<P> {
                 self.counts.snapshots += 1;
                 node.disk.compact(write, snapshot, records);
                 if let Some(event) = node.claim(write) {
-                    ahead.at(0, id, event);
+                    pending.at(0, id, event);
                 }
             }
             Effect::TakeSnapshot => {
@@ -229,7 +228,7 @@ impl<P: Protocol> World<P> {
                     index: node.applied,
                     state: node.store.snapshot().to_bytes().into(),
                 };
-                ahead.at(delay, id, event);
+                pending.at(delay, id, event);
             }
             Effect::Restore { index, state } => {
                 self.counts.restored += 1;
@@ -250,7 +249,7 @@ impl<P: Protocol> World<P> {
                         number,
                         message,
                     };
-                    ahead.at(delay, to, event);
+                    pending.at(delay, to, event);
                 };
                 match self.network.deliveries(id, to) {
                     Deliveries::None => self.lose(id, to, number),
@@ -267,12 +266,11 @@ impl<P: Protocol> World<P> {
                 index,
             } => {
                 if index != node.applied + 1 {
-                    return Err(Violation {
-                        time_us: 0,
-                        property: "order of application",
-                        node: Some(id),
-                        what: format!("index {index} was applied right after index {}", node.applied),
-                    });
+                    return Err(Violation::new(
+                        "order of application",
+                        Some(id),
+                        format!("index {index} was applied right after index {}", node.applied),
+                    ));
                 }
                 node.applied = index;
                 let Some(command) = command else { return Ok(()) };
@@ -307,8 +305,8 @@ impl<P: Protocol> World<P> {
         Ok(())
     }
 
-    /// Has the disk sync what is written, unless it is at it.
-    fn sync(&mut self, id: NodeId, ahead: &mut Ahead<P>) {
+    /// Begins a sync, if one is needed and none is under way.
+    fn sync(&mut self, id: NodeId, pending: &mut Pending<P>) {
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
         };
@@ -316,33 +314,32 @@ impl<P: Protocol> World<P> {
             let incarnation = node.incarnation;
             if node.at_sync.is_some() {
                 let until = self.disk_random.random_range(0..=delay);
-                ahead.at(until, id, NodeEvent::SyncCrash { incarnation });
+                pending.at(until, id, NodeEvent::SyncCrash { incarnation });
             }
-            ahead.at(delay, id, NodeEvent::Synced { incarnation, last });
+            pending.at(delay, id, NodeEvent::Synced { incarnation, last });
         }
     }
 }
 
-fn sent(message: u64, to: NodeId, what: &impl Debug) -> Happened {
-    Happened::Sent {
+fn sent(message: u64, to: NodeId, what: &impl Debug) -> EventKind {
+    EventKind::Sent {
         message,
         to: to.to_string(),
         text: shortened(format!("{what:?}")),
     }
 }
 
-fn delivered(message: u64, from: NodeId) -> Happened {
-    Happened::Delivered {
+fn delivered(message: u64, from: NodeId) -> EventKind {
+    EventKind::Delivered {
         message,
         from: from.to_string(),
     }
 }
 
 fn decoding(node: NodeId, index: u64, error: &dyn std::fmt::Display) -> Violation {
-    Violation {
-        time_us: 0,
-        property: "decoding",
-        node: Some(node),
-        what: format!("the command at index {index} is not understood: {error}"),
-    }
+    Violation::new(
+        "decoding",
+        Some(node),
+        format!("the command at index {index} is not understood: {error}"),
+    )
 }

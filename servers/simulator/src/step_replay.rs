@@ -1,4 +1,4 @@
-//! Repeats the steps that real processes took, and checks the invariants after each.
+//! Replays the recorded steps of real processes, and checks the invariants after each.
 
 use std::collections::BTreeMap;
 

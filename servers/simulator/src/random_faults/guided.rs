@@ -1,23 +1,22 @@
-//! Draws what goes wrong under [`Stress`]: not by the clock, but right after a step, and mostly at the node that took it.
+//! Draws the faults of a guided run: right after a step, and mostly at the node that took it.
 //!
-//! So a fault comes while a vote, an append or a snapshot is under way. And faults follow the work: a cluster that they
-//! have brought to a stand takes few steps, and gets the time to recover. All that is known of a step is the node's
-//! [`Status`], so this works for any protocol.
+//! So faults hit while a vote, an append or a snapshot is under way. A cluster that they have stalled takes few steps, and
+//! thus gets time to recover. Only the node's [`Status`] is used, so this works for any protocol.
 
 use partita_protocols::{NodeId, Random, Role, Status};
 use rand::RngExt;
-use rand::seq::{IndexedRandom, SliceRandom};
+use rand::seq::IndexedRandom;
 
+use super::membership::{self, Timing};
+use super::{ClusterView, speed_percent, split};
 use crate::conditions::Stress;
-use crate::faults::{View, speed_percent, split};
-use crate::membership::{self, Spans};
-use crate::queue::{MILLISECOND, Time};
+use crate::event_queue::{MILLISECOND, Time};
 use crate::schedule::{Entry, Fault};
 
-/// What can be drawn. *The node* is the one that is aimed at.
+/// The kinds of faults to draw from. *The node* is the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// The node crashes and is back at once, while messages to its former life are under way.
+    /// The node crashes and restarts at once, while messages to its previous incarnation are in flight.
     Restart,
     RestartMajority,
     RestartAll,
@@ -29,7 +28,7 @@ enum Kind {
     Isolate,
     /// The node and perhaps some others are cut off.
     Split,
-    /// A minority without the node is.
+    /// A minority without the node is cut off.
     SplitOthers,
     OneWay,
     Bridge,
@@ -47,7 +46,7 @@ enum Kind {
     Snapshot,
 }
 
-/// Each with its weight. A run leaves out about a tenth of them.
+/// The kinds and their weights. Each run leaves out about a tenth of them.
 const KINDS: [(Kind, usize); 22] = [
     (Kind::Restart, 3),
     (Kind::RestartMajority, 3),
@@ -73,30 +72,30 @@ const KINDS: [(Kind, usize); 22] = [
     (Kind::Snapshot, 1),
 ];
 
-/// A run has a fault after one of so many ordinary steps.
+/// The average number of ordinary steps between faults. Each run draws one of these.
 const STEPS: [u32; 3] = [20, 35, 70];
 /// About as long as a message and a sync take.
 const MOMENT: Time = 10 * MILLISECOND;
 
-/// Looks at steps, and draws faults after some.
+/// Watches steps, and draws faults after some of them.
 #[derive(Debug)]
-pub(crate) struct Aim {
+pub(crate) struct GuidedFaults {
     random: Random,
     kinds: Vec<Kind>,
     steps: u32,
     election: Time,
     clock_drift_percent: u32,
-    /// The node after whose step something is to go wrong.
+    /// The node whose step triggered the next fault.
     target: Option<NodeId>,
     /// Nothing is drawn before then, so that one fault has its effect before the next comes.
     quiet_until: Time,
 }
 
-impl Aim {
-    pub(crate) fn new(mut random: Random, stress: Stress, clock_drift_percent: u32) -> Aim {
+impl GuidedFaults {
+    pub(crate) fn new(mut random: Random, stress: Stress, clock_drift_percent: u32) -> GuidedFaults {
         let chosen = KINDS.into_iter().filter(|_| random.random_bool(0.9));
         let kinds = chosen.flat_map(|(kind, weight)| std::iter::repeat_n(kind, weight));
-        Aim {
+        GuidedFaults {
             kinds: kinds.collect(),
             steps: STEPS[random.random_range(0..STEPS.len())],
             random,
@@ -114,13 +113,13 @@ impl Aim {
         }
     }
 
-    /// The node that something is to befall now, if any.
+    /// Takes the target of a fault that is due now.
     pub(crate) fn take_target(&mut self, now: Time) -> Option<NodeId> {
         self.target.take().filter(|_| now >= self.quiet_until)
     }
 
-    /// What befalls it, or the leader: later than now.
-    pub(crate) fn draw(&mut self, view: &View, target: NodeId) -> Vec<Entry> {
+    /// Draws faults for the target or the leader, which begin after now.
+    pub(crate) fn draw(&mut self, view: &ClusterView, target: NodeId) -> Vec<Entry> {
         self.quiet_until = view.now + MOMENT;
         let (random, election) = (&mut self.random, self.election);
         let Some(&kind) = self.kinds.choose(random) else {
@@ -128,11 +127,8 @@ impl Aim {
         };
         let at_leader = matches!(kind, Kind::PausedLeader | Kind::TimelessLeader) || random.random_bool(0.3);
         let node = view.leader.filter(|_| at_leader).unwrap_or(target);
-        let mut nodes = view.nodes.clone();
-        nodes.retain(|&other| other != node);
-        nodes.shuffle(random);
-        nodes.insert(0, node);
-        // Sometimes what the step began gets a little further first.
+        let mut nodes = view.shuffled_after(node, random);
+        // Sometimes the step's messages and writes get a little further first.
         let is_late = kind != Kind::LoseSent && random.random_bool(0.3);
         let late = if is_late {
             random.random_range(0..MOMENT * 6 / 10)
@@ -196,12 +192,12 @@ impl Aim {
                 (Fault::ClockJump { node, by_ms }, 0)
             }
             Kind::Members => {
-                let spans = Spans {
+                let timing = Timing {
                     apart: election,
                     cut_within: MOMENT * 3 / 2,
                     cut_for: lasting,
                 };
-                return membership::change(random, view, spans);
+                return membership::change(random, view, timing);
             }
             Kind::Transfer => (Fault::Transfer(view.members.choose(random).copied()), 0),
             Kind::Snapshot => (Fault::Snapshot(node), 0),
@@ -210,8 +206,8 @@ impl Aim {
     }
 }
 
-/// How many ordinary steps one is worth. A node that has just begun to lead, or to call something committed, knows what
-/// no other does yet.
+/// How much likelier a fault is after this step than after an ordinary one. A node that has just become leader, or has just
+/// committed, knows something that no other node does yet.
 fn weight(before: &Status, after: &Status) -> u32 {
     match (before.role, after.role) {
         (Role::Leader, Role::Leader) if after.commit > before.commit => 12,

@@ -1,4 +1,4 @@
-//! Virtual time: what will happen, in order.
+//! Virtual time, and the queue of future events.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -7,36 +7,38 @@ use std::collections::BinaryHeap;
 pub(crate) type Time = u64;
 
 pub(crate) const MILLISECOND: Time = 1_000;
+/// The length of a tick on an accurate clock, as in the real replica.
+pub(crate) const TICK: Time = 10 * MILLISECOND;
 
-/// A time, the number of an event and its place in one number, which is compared at once.
+/// An event's time, sequence number and slot, packed so that one comparison orders two events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key(u128);
 
-/// For how many places, and numbers, a key has bits.
-const PLACE_BITS: u32 = 24;
+/// The widths of a key's fields.
+const SLOT_BITS: u32 = 24;
 const NUMBER_BITS: u32 = 40;
 
 impl Key {
-    fn new(time: Time, number: u64, place: usize) -> Key {
-        debug_assert!(number >> NUMBER_BITS == 0 && place >> PLACE_BITS == 0);
-        Key(u128::from(time) << (NUMBER_BITS + PLACE_BITS) | u128::from(number) << PLACE_BITS | place as u128)
+    fn new(time: Time, number: u64, slot: usize) -> Key {
+        debug_assert!(number >> NUMBER_BITS == 0 && slot >> SLOT_BITS == 0);
+        Key(u128::from(time) << (NUMBER_BITS + SLOT_BITS) | u128::from(number) << SLOT_BITS | slot as u128)
     }
 
     fn time(self) -> Time {
-        (self.0 >> (NUMBER_BITS + PLACE_BITS)) as Time
+        (self.0 >> (NUMBER_BITS + SLOT_BITS)) as Time
     }
 
-    fn place(self) -> usize {
-        (self.0 & ((1 << PLACE_BITS) - 1)) as usize
+    fn slot(self) -> usize {
+        (self.0 & ((1 << SLOT_BITS) - 1)) as usize
     }
 }
 
-/// Events to come. Those of one time happen in the order in which they were planned.
+/// Future events. Those with the same time happen in the order in which they were scheduled.
 #[derive(Debug)]
 pub(crate) struct Queue<E> {
     now: Time,
-    planned: u64,
-    /// By time and number, where in `events` each is: events are large, and a heap moves what it holds.
+    scheduled: u64,
+    /// The heap holds keys instead of events, which are large and slow to move.
     order: BinaryHeap<Reverse<Key>>,
     events: Vec<Option<E>>,
     free: Vec<usize>,
@@ -46,7 +48,7 @@ impl<E> Default for Queue<E> {
     fn default() -> Self {
         Queue {
             now: 0,
-            planned: 0,
+            scheduled: 0,
             order: BinaryHeap::new(),
             events: Vec::new(),
             free: Vec::new(),
@@ -59,44 +61,44 @@ impl<E> Queue<E> {
         self.now
     }
 
-    /// Plans an event, after a delay from now.
+    /// Schedules an event after a delay.
     pub(crate) fn after(&mut self, delay: Time, event: E) {
-        self.planned += 1;
-        let place = match self.free.pop() {
-            Some(place) => {
-                self.events[place] = Some(event);
-                place
+        self.scheduled += 1;
+        let slot = match self.free.pop() {
+            Some(slot) => {
+                self.events[slot] = Some(event);
+                slot
             }
             None => {
                 self.events.push(Some(event));
                 self.events.len() - 1
             }
         };
-        let key = Key::new(self.now + delay, self.planned, place);
+        let key = Key::new(self.now + delay, self.scheduled, slot);
         self.order.push(Reverse(key));
     }
 
-    /// How many events are to come.
+    /// The number of future events.
     pub(crate) fn len(&self) -> usize {
         self.order.len()
     }
 
-    /// When the next event is.
+    /// The time of the next event.
     pub(crate) fn next_time(&self) -> Option<Time> {
         self.order.peek().map(|&Reverse(key)| key.time())
     }
 
-    /// Something that is not an event happens, before the next one.
+    /// Advances the clock to a time before the next event.
     pub(crate) fn advance_to(&mut self, time: Time) {
         self.now = self.now.max(time);
     }
 
-    /// The next event; it is then its time.
+    /// Removes the next event, and advances the clock to its time.
     pub(crate) fn next(&mut self) -> Option<E> {
         let Reverse(key) = self.order.pop()?;
         self.now = key.time();
-        self.free.push(key.place());
-        self.events[key.place()].take()
+        self.free.push(key.slot());
+        self.events[key.slot()].take()
     }
 }
 

@@ -1,21 +1,21 @@
-//! Draws what goes wrong, by the clock.
+//! Draws faults at random times.
 //!
-//! Each run draws some of the [`KINDS`] and leaves the others out: a run in which everything goes wrong at
-//! once hides what only one thing going wrong again and again shows.
+//! Each run uses only some of the [`KINDS`]: a run with every fault hides the bugs that need one fault again and again.
 
 use partita_protocols::{NodeId, Random};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
-use crate::membership::{self, Spans};
-use crate::queue::{MILLISECOND, Time};
+use super::membership::{self, Timing};
+use super::{ClusterView, speed_percent, split};
+use crate::event_queue::{MILLISECOND, Time};
 use crate::schedule::{Entry, Fault};
 
-/// What can be drawn.
+/// The kinds of faults to draw from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Crash,
-    /// Many, often a majority or all, at once and not for long.
+    /// Several nodes at once, often a majority or all, for a short time.
     CrashMany,
     CrashAtSync,
     TornWrite,
@@ -66,50 +66,36 @@ const KINDS: [Kind; 20] = [
     Kind::Snapshot,
 ];
 
-/// In a run in which things go wrong for so long, faults last as long as they like, which is so long,
+/// With at least this much time for faults, they last up to `LASTS_MAX_MS`.
 const ENOUGH_MS: u64 = 8_000;
 const LASTS_MAX_MS: u64 = 2_500;
-/// and in a shorter one some last for so long at least: longer than any election timeout.
+/// In shorter runs they still last up to this, which is longer than any election timeout.
 const LASTS_LEAST_MS: u64 = 1_200;
-
-/// What whoever draws can see.
-#[derive(Clone, Debug)]
-pub(crate) struct View {
-    pub(crate) now: Time,
-    /// Who leads, as the newest term has it.
-    pub(crate) leader: Option<NodeId>,
-    /// Every node that there is.
-    pub(crate) nodes: Vec<NodeId>,
-    /// Whom the leader takes for members.
-    pub(crate) members: Vec<NodeId>,
-    /// Who could become a member.
-    pub(crate) candidates: Vec<NodeId>,
-}
 
 /// Draws faults, one after another; they may overlap.
 #[derive(Debug)]
-pub(crate) struct Faults {
+pub(crate) struct TimedFaults {
     random: Random,
     kinds: Vec<Kind>,
-    /// The longest time for which nothing new is drawn.
+    /// The longest pause between two draws.
     pause_max: Time,
-    /// The longest time for which a fault lasts.
+    /// The longest duration of a fault.
     lasts_max: Time,
     /// By how many percent the fastest clock may outrun the slowest.
     clock_drift_percent: u32,
 }
 
-impl Faults {
-    /// Faults for a run in which things go wrong for so long: in a short one they follow each other sooner, and
-    /// none lasts for more than a third of it, if that is long enough for an election.
-    pub(crate) fn new(mut random: Random, clock_drift_percent: u32, faulty_ms: u64) -> Faults {
+impl TimedFaults {
+    /// For a run with `faulty_ms` of faults. In a short run they follow each other sooner, and last at most a third of it,
+    /// if that is long enough for an election.
+    pub(crate) fn new(mut random: Random, clock_drift_percent: u32, faulty_ms: u64) -> TimedFaults {
         let mut kinds: Vec<_> = KINDS.into_iter().filter(|_| random.random_bool(0.6)).collect();
         if kinds.iter().all(|&kind| kind == Kind::NewLeader) {
             kinds = KINDS.to_vec();
         }
         let pause_max = *[300, 700, 1_200].choose(&mut random).unwrap_or(&700);
         let pause_max = (pause_max * faulty_ms / ENOUGH_MS).clamp(200, pause_max);
-        Faults {
+        TimedFaults {
             random,
             kinds,
             pause_max: pause_max * MILLISECOND,
@@ -119,13 +105,13 @@ impl Faults {
         }
     }
 
-    /// How long nothing new is drawn.
+    /// Draws the pause before the next fault.
     pub(crate) fn pause(&mut self) -> Time {
         self.random.random_range(100 * MILLISECOND..self.pause_max)
     }
 
-    /// What goes wrong next: later than now.
-    pub(crate) fn draw(&mut self, view: &View) -> Vec<Entry> {
+    /// Draws the next faults, which begin after now.
+    pub(crate) fn draw(&mut self, view: &ClusterView) -> Vec<Entry> {
         let timed: Vec<_> = self
             .kinds
             .iter()
@@ -195,12 +181,12 @@ impl Faults {
             Kind::SlowDisk => entry(Fault::SlowDisk(first)),
             Kind::Rot => self.rot(first, &nodes, view),
             Kind::Members => {
-                let spans = Spans {
+                let timing = Timing {
                     apart: 300 * MILLISECOND,
                     cut_within: 30 * MILLISECOND,
                     cut_for: 200 * MILLISECOND..self.lasts_max,
                 };
-                membership::change(&mut self.random, view, spans)
+                membership::change(&mut self.random, view, timing)
             }
             Kind::Transfer => {
                 let to = view.members.choose(&mut self.random).copied();
@@ -211,19 +197,16 @@ impl Faults {
         }
     }
 
-    /// What goes wrong because somebody has just begun to lead.
-    pub(crate) fn draw_at_new_leader(&mut self, view: &View) -> Vec<Entry> {
+    /// Sometimes draws a partition that cuts off a newly elected leader.
+    pub(crate) fn draw_at_new_leader(&mut self, view: &ClusterView) -> Vec<Entry> {
         let Some(leader) = view.leader.filter(|_| self.kinds.contains(&Kind::NewLeader)) else {
             return Vec::new();
         };
         if !self.random.random_bool(0.3) {
             return Vec::new();
         }
-        let mut nodes = view.nodes.clone();
-        nodes.retain(|&node| node != leader);
-        nodes.shuffle(&mut self.random);
-        nodes.insert(0, leader);
-        // Alone, or with some that have what it sent last.
+        let nodes = view.shuffled_after(leader, &mut self.random);
+        // Alone, or with some nodes that have its last messages.
         let size = self.random.random_range(1..=nodes.len().div_ceil(2));
         vec![Entry {
             at_us: view.now + self.random.random_range(1..50 * MILLISECOND),
@@ -232,9 +215,9 @@ impl Faults {
         }]
     }
 
-    /// A disk rots; and often the leader is cut off when the node comes back with an empty one, if it does: then
-    /// those that remain need it, and what it has forgotten.
-    fn rot(&mut self, node: NodeId, nodes: &[NodeId], view: &View) -> Vec<Entry> {
+    /// Bit rot. Often the leader is cut off just as the node returns with an empty disk, so that the others depend on a
+    /// node that has forgotten everything.
+    fn rot(&mut self, node: NodeId, nodes: &[NodeId], view: &ClusterView) -> Vec<Entry> {
         let at_us = view.now + 1;
         let for_us = self.random.random_range(20 * MILLISECOND..1_000 * MILLISECOND);
         let fault = Fault::Rot(node);
@@ -252,7 +235,7 @@ impl Faults {
         entries
     }
 
-    /// The same, some times, for a short while each.
+    /// Repeats a fault a few times, briefly.
     fn repeat(&mut self, mut at_us: Time, longest_ms: Time, fault: &Fault) -> Vec<Entry> {
         let times = self.random.random_range(3..=8);
         let mut entries = Vec::new();
@@ -271,23 +254,5 @@ impl Faults {
                     .random_range(10 * MILLISECOND..longest_ms * MILLISECOND);
         }
         entries
-    }
-}
-
-/// A clock's speed, in percent of the right one: no two draws are further apart than may be.
-pub(crate) fn speed_percent(random: &mut Random, drift_percent: u32) -> u32 {
-    let slowest = 100 - drift_percent.min(90) / 2;
-    // Rounded down, so that the bound holds.
-    let fastest = slowest * (100 + drift_percent) / 100;
-    random.random_range(slowest..=fastest)
-}
-
-/// Cuts the first so many off from the rest.
-pub(crate) fn split(nodes: &[NodeId], size: usize, one_way: bool) -> Fault {
-    let (one, other) = nodes.split_at(size.min(nodes.len()));
-    Fault::Partition {
-        one: one.to_vec(),
-        other: other.to_vec(),
-        one_way,
     }
 }

@@ -1,27 +1,25 @@
-//! The operator: changes the members, has leaders hand over, and asks for snapshots.
+//! The operator, who changes members, transfers leadership and requests snapshots.
 //!
-//! A node that was removed never comes back: whoever takes its place is a new node, with an empty disk and a
-//! name of its own. Under its old name its peers could take messages from its former life, still under way,
-//! for promises of the new one, which has forgotten them.
+//! A removed node never returns; its replacement has an empty disk and a new name. Under the old name, peers could take old
+//! messages that are still in flight for promises of the new node, which knows nothing of them.
 
 use std::collections::BTreeMap;
 
 use partita_protocols::{Administration, NodeId, Random, RequestId};
 use rand::RngExt;
 
-use crate::clients::Outcome;
-use crate::queue::{MILLISECOND, Time};
+use crate::event::Outcome;
+use crate::event_queue::{MILLISECOND, Time};
 use crate::report::Counts;
 
-/// What was asked for, and what came of it.
+/// The operator's requests, and what is known of their outcomes.
 #[derive(Debug)]
 pub(crate) struct Operator {
     random: Random,
     pending: BTreeMap<RequestId, Administration>,
-    /// The removals that were asked for and may have happened. That one is turned down says nothing about another of
-    /// the same node.
+    /// Requested removals that may have happened. Each request counts by itself, even for the same node.
     leaving: BTreeMap<RequestId, NodeId>,
-    /// The additions that were asked for and may be half done.
+    /// Requested additions that may be half done.
     joining: BTreeMap<RequestId, NodeId>,
     /// How many nodes may run.
     nodes_max: usize,
@@ -41,7 +39,7 @@ impl Operator {
         }
     }
 
-    /// Who could become a member: nodes that run and are none, or one that does not run yet.
+    /// The nodes that could be added: running non-members, or else a new one.
     pub(crate) fn candidates(&self, nodes: &[NodeId], members: &[NodeId]) -> Vec<NodeId> {
         let staying = nodes.iter().filter(|&&node| !self.may_remove(&[node]));
         let idle: Vec<_> = staying.filter(|node| !members.contains(node)).copied().collect();
@@ -51,12 +49,12 @@ impl Operator {
         idle
     }
 
-    /// May any of these be removed by something that was asked for?
+    /// Whether a requested removal may affect any of these nodes.
     pub(crate) fn may_remove(&self, members: &[NodeId]) -> bool {
         self.leaving.values().any(|node| members.contains(node))
     }
 
-    /// How many of these are members for certain. While one is being added, a quorum of those before is needed, too.
+    /// How many of these nodes certainly are members. During an addition, a quorum of the old members is needed, too.
     pub(crate) fn established(&self, members: &[NodeId]) -> usize {
         let is_joining = |member| self.joining.values().any(|node| node == member);
         members.iter().filter(|&member| !is_joining(member)).count()
@@ -67,7 +65,7 @@ impl Operator {
         self.random.random_range(MILLISECOND / 2..10 * MILLISECOND)
     }
 
-    /// Something is asked for.
+    /// Records a request.
     pub(crate) fn ask(&mut self, request: RequestId, what: Administration, counts: &mut Counts) {
         counts.admin_asked += 1;
         match what {
@@ -84,8 +82,8 @@ impl Operator {
         self.pending.insert(request, what);
     }
 
-    /// A request has ended. Gives a node that was removed, and when it is to be stopped: its peers may have
-    /// to bear it for a while.
+    /// Records an outcome. After a removal, returns the node and the delay before it is stopped: its peers must tolerate it
+    /// until then.
     pub(crate) fn settle(
         &mut self,
         request: RequestId,

@@ -1,4 +1,4 @@
-//! The shortest way to test a protocol of one's own.
+//! Tests a protocol of your own in one call: runs seeds until one fails, and minimizes it.
 
 use std::convert::Infallible;
 use std::fmt::{self, Display, Formatter};
@@ -6,14 +6,16 @@ use std::ops::Range;
 
 use partita_protocols::Protocol;
 
-use crate::minimize::{Scenario, minimize};
-use crate::report::{Options, Violation};
-use crate::simulation::{Extras, simulate_with};
+use crate::minimize::minimize;
+use crate::options::Options;
+use crate::report::Violation;
+use crate::scenario::Scenario;
+use crate::simulation::{Overrides, simulate_with};
 
-/// How many runs the search for a smaller one may take.
+/// The budget of runs for minimizing.
 const SMALLER_RUNS_MAX: u64 = 1_000;
 
-/// A run in which something was violated, made smaller. As text, the faults and the violation.
+/// A minimized failing run. It displays as its faults and its violation.
 #[derive(Clone, Debug)]
 pub struct Failure {
     /// How to run it again.
@@ -22,37 +24,34 @@ pub struct Failure {
     pub violation: Violation,
 }
 
-/// Runs a protocol with one seed after another, until something is violated.
+/// Runs one seed after another, and returns the first failure, minimized.
 ///
-/// A test of a protocol is one line: `assert!(hunt::<MyRaft>(0..1_000, &Options::default()).is_none())`.
-pub fn hunt<P: Protocol>(seeds: Range<u64>, options: &Options) -> Option<Failure> {
+/// A test of a protocol is one line: `assert!(find_failure::<MyRaft>(0..1_000, &Options::default()).is_none())`.
+///
+/// A test of a protocol is one line: `assert!(find_failure::<MyRaft>(0..1_000, &Options::default()).is_none())`.
+pub fn find_failure<P: Protocol>(seeds: Range<u64>, options: &Options) -> Option<Failure> {
     first_failure::<P>(seeds.map(|seed| (seed, options.clone())))
 }
 
-/// The same with [guided](Options::guided) runs, which find most bugs sooner.
+/// Like [`find_failure`], with [guided](Options::guided) runs, which find most bugs sooner.
 ///
 /// The protocol must take its timeouts from its [`Config`](partita_protocols::Config), or it gains little.
-pub fn hunt_guided<P: Protocol>(seeds: Range<u64>, options: &Options) -> Option<Failure> {
+///
+/// The protocol must take its timeouts from its [`Config`](partita_protocols::Config), or it gains little.
+pub fn find_failure_guided<P: Protocol>(seeds: Range<u64>, options: &Options) -> Option<Failure> {
     first_failure::<P>(seeds.map(|seed| (seed, options.guided(seed))))
 }
 
 fn first_failure<P: Protocol>(runs: impl Iterator<Item = (u64, Options)>) -> Option<Failure> {
-    let run =
-        |seed, options: &Options, extras| Ok::<_, Infallible>(simulate_with::<P>(seed, options, extras));
+    let run = |seed, options: &Options, overrides| {
+        Ok::<_, Infallible>(simulate_with::<P>(seed, options, overrides))
+    };
     for (seed, options) in runs {
-        let Ok(recorded) = run(seed, &options, Extras::default());
+        let Ok(recorded) = run(seed, &options, Overrides::default());
         let Some(violation) = recorded.report.violation else {
             continue;
         };
-        let scenario = Scenario {
-            protocol: P::NAME.to_owned(),
-            seed,
-            workload: None,
-            options,
-            schedule: recorded.schedule,
-            turns: None,
-            independent_turns: false,
-        };
+        let scenario = Scenario::new(P::NAME, seed, options, recorded.schedule);
         let Ok(smaller) = minimize(&scenario, SMALLER_RUNS_MAX, &run);
         let (scenario, violation) = smaller.unwrap_or((scenario, violation));
         return Some(Failure { scenario, violation });

@@ -1,27 +1,27 @@
-//! Single-writer lists: a load whose judgement costs nearly nothing.
+//! Single-writer lists: a load that is nearly free to check.
 //!
-//! Every other client owns a list, to which it alone appends 1, 2, 3 and so on, trying each again until it is
-//! acknowledged; all read all lists. (Those that only read matter: a client whose append hangs at a leader
-//! that was cut off sees nothing of what that leader serves meanwhile.) So a read must give a list `1..=k`:
-//! nothing lost in the middle, nothing twice. And it is linearizable if and only if k is at least what was
-//! acknowledged to the owner, or seen by anyone, before the read began, and no more than what the owner had
-//! begun by its end. For one writer that is all there is to check.
+//! Every second client owns a list, to which it appends 1, 2, 3 and so on, retrying each until it is acknowledged. All
+//! clients read all lists. The read-only clients matter: one whose append hangs at an isolated leader does not see what
+//! that leader serves meanwhile.
+//!
+//! A read must return `1..=k`. With one writer, it is linearizable if and only if k is at least what was acknowledged or
+//! read before the read began, and at most what the owner had begun to append when it ended.
 
 use partita_protocols::store::{Answer, Command, Operation, SessionSequence, Value};
 use partita_protocols::{Encode, Random};
 use rand::{RngExt, SeedableRng};
 
-use crate::load::{Ask, Ended, Load};
+use super::{ClientRequest, ClientResponse, Load};
 
 /// The lists, and what is known of each.
 #[derive(Debug)]
 pub struct Lists {
     random: Random,
     lists: Vec<List>,
-    doing: Vec<Option<Doing>>,
+    in_flight: Vec<Option<InFlight>>,
 }
 
-/// A client's list; of clients that only read, an empty one.
+/// A client's list. That of a read-only client stays empty.
 #[derive(Clone, Debug, Default)]
 struct List {
     /// The last value that its owner has begun to append, and the last that was acknowledged.
@@ -32,9 +32,9 @@ struct List {
 }
 
 #[derive(Clone, Debug)]
-enum Doing {
+enum InFlight {
     Append,
-    /// A read of this client's list, which must be at least so long.
+    /// A read of the list of `owner`, with the least length that it may return.
     Read {
         owner: usize,
         at_least: i64,
@@ -42,16 +42,16 @@ enum Doing {
 }
 
 impl Lists {
-    /// For so many clients.
+    /// Empty lists for this number of clients.
     pub fn new(clients: usize, random: Random) -> Lists {
         Lists {
             random,
             lists: vec![List::default(); clients],
-            doing: vec![None; clients],
+            in_flight: vec![None; clients],
         }
     }
 
-    fn judge(&mut self, owner: usize, at_least: i64, value: &Value) -> Result<(), String> {
+    fn check(&mut self, owner: usize, at_least: i64, value: &Value) -> Result<(), String> {
         let items = match value {
             Value::Null => &[][..],
             Value::List(items) => items,
@@ -87,15 +87,15 @@ impl Lists {
 }
 
 impl Load for Lists {
-    fn ask(&mut self, client: usize, _now_us: u64) -> Option<Ask> {
+    fn ask(&mut self, client: usize, _now_us: u64) -> Option<ClientRequest> {
         let owner = self.random.random_range(0..self.lists.len()) / 2 * 2;
         let mine = &mut self.lists[client];
         let unacknowledged = mine.begun > mine.acknowledged;
         let appends = client.is_multiple_of(2) && (unacknowledged || self.random.random_bool(0.7));
         if !appends {
             let at_least = self.lists[owner].acknowledged.max(self.lists[owner].seen);
-            self.doing[client] = Some(Doing::Read { owner, at_least });
-            return Some(Ask::Query(read(name(owner))));
+            self.in_flight[client] = Some(InFlight::Read { owner, at_least });
+            return Some(ClientRequest::Query(read(name(owner))));
         }
         mine.begun = mine.acknowledged + 1;
         let command = Command {
@@ -108,32 +108,32 @@ impl Load for Lists {
                 value: Value::Int(mine.begun),
             },
         };
-        self.doing[client] = Some(Doing::Append);
-        Some(Ask::Apply(command.to_bytes().into()))
+        self.in_flight[client] = Some(InFlight::Append);
+        Some(ClientRequest::Apply(command.to_bytes().into()))
     }
 
     fn reseed(&mut self, seed: u64) {
         self.random = Random::seed_from_u64(seed);
     }
 
-    fn settle(&mut self, client: usize, ended: Ended, _now_us: u64) -> Result<(), String> {
-        let Some(doing) = self.doing[client].take() else {
+    fn settle(&mut self, client: usize, ended: ClientResponse, _now_us: u64) -> Result<(), String> {
+        let Some(in_flight) = self.in_flight[client].take() else {
             return Ok(());
         };
-        match (doing, ended) {
-            (Doing::Append, Ended::Answer(Answer::Done)) => {
+        match (in_flight, ended) {
+            (InFlight::Append, ClientResponse::Answer(Answer::Done)) => {
                 let mine = &mut self.lists[client];
                 mine.acknowledged = mine.begun;
                 Ok(())
             }
-            (Doing::Read { owner, at_least }, Ended::Answer(Answer::Value(value))) => {
-                self.judge(owner, at_least, &value)
+            (InFlight::Read { owner, at_least }, ClientResponse::Answer(Answer::Value(value))) => {
+                self.check(owner, at_least, &value)
             }
-            (_, Ended::Refused | Ended::Unknown) => Ok(()),
-            (Doing::Append, Ended::Answer(answer)) => {
+            (_, ClientResponse::Refused | ClientResponse::Unknown) => Ok(()),
+            (InFlight::Append, ClientResponse::Answer(answer)) => {
                 Err(format!("{} appended and was answered: {answer}", name(client)))
             }
-            (Doing::Read { .. }, Ended::Answer(answer)) => {
+            (InFlight::Read { .. }, ClientResponse::Answer(answer)) => {
                 Err(format!("{} read a list and was answered: {answer}", name(client)))
             }
         }

@@ -1,28 +1,26 @@
-//! Draws changes of members.
+//! Draws membership changes.
 
 use std::ops::Range;
 
 use partita_protocols::Random;
 use rand::RngExt;
-use rand::seq::SliceRandom;
 
-use crate::faults::{View, split};
-use crate::queue::Time;
+use super::{ClusterView, split};
+use crate::event_queue::Time;
 use crate::schedule::{Entry, Fault};
 
-/// The times of such changes.
-pub(crate) struct Spans {
-    /// How far apart two are at most.
+/// The timing of membership changes.
+pub(crate) struct Timing {
+    /// The longest time between two changes.
     pub(crate) apart: Time,
     /// How soon the leader is cut off, if it is, and for how long.
     pub(crate) cut_within: Time,
     pub(crate) cut_for: Range<Time>,
 }
 
-/// Adds and removes members, some shortly after another, so that there are never fewer than three of them
-/// for long. Often the leader is cut off just then, with a change in its log that few others have; or with
-/// so many of those who stay that they are a majority of the new members.
-pub(crate) fn change(random: &mut Random, view: &View, spans: Spans) -> Vec<Entry> {
+/// Adds and removes up to three members in quick succession, keeping at least three. Often the leader is cut off at that
+/// moment: with a change in its log that few others have, or together with a majority of the new members.
+pub(crate) fn change(random: &mut Random, view: &ClusterView, timing: Timing) -> Vec<Entry> {
     let mut members = view.members.clone();
     let mut candidates = view.candidates.clone();
     let mut at_us = view.now + 1;
@@ -30,7 +28,7 @@ pub(crate) fn change(random: &mut Random, view: &View, spans: Spans) -> Vec<Entr
     let changes = random.random_range(1..=3);
     for _ in 0..changes {
         let removable = if members.len() > 3 { members.len() } else { 0 };
-        // Of many rather fewer: two majorities that do not meet are two removals apart.
+        // Large clusters tend to shrink: it takes two removals to get two disjoint majorities.
         let add_share = if members.len() > 4 { 0.3 } else { 0.5 };
         let add = removable == 0 || random.random_bool(add_share);
         let fault = if add && !candidates.is_empty() {
@@ -46,22 +44,19 @@ pub(crate) fn change(random: &mut Random, view: &View, spans: Spans) -> Vec<Entr
             fault,
             for_us: 0,
         });
-        at_us += random.random_range(1..spans.apart);
+        at_us += random.random_range(1..timing.apart);
     }
     if let Some(leader) = view.leader.filter(|_| random.random_bool(0.5)) {
-        let mut nodes = view.nodes.clone();
-        nodes.retain(|&node| node != leader);
-        nodes.shuffle(random);
-        nodes.insert(0, leader);
+        let mut nodes = view.shuffled_after(leader, random);
         let mut size = random.random_range(1..=nodes.len().div_ceil(2));
         if random.random_bool(0.5) {
             nodes[1..].sort_by_key(|node| !members.contains(node));
             size = members.len() / 2 + 1;
         }
         entries.push(Entry {
-            at_us: view.now + random.random_range(1..spans.cut_within),
+            at_us: view.now + random.random_range(1..timing.cut_within),
             fault: split(&nodes, size, false),
-            for_us: random.random_range(spans.cut_for),
+            for_us: random.random_range(timing.cut_for),
         });
     }
     entries

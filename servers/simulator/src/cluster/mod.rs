@@ -1,26 +1,31 @@
-//! The nodes, and what befalls them.
+//! The simulated cluster: its nodes and network, and what faults can do to them. [`step`] handles the events of nodes.
+
+mod clock;
+mod disk;
+mod network;
+mod node;
+mod step;
 
 use std::collections::BTreeMap;
 
 use partita_protocols::store::Store;
 use partita_protocols::{Config, Effect, Input, NodeId, Protocol, Random, Role};
-use rand::RngExt;
-use rand::SeedableRng;
+use rand::{RngExt, SeedableRng};
 
-use crate::ahead::Ahead;
-use crate::aim::Aim;
-use crate::disk::Disk;
-use crate::faults::speed_percent;
+use self::disk::Disk;
+use self::network::Network;
+pub(crate) use self::node::{AtSync, Node};
+use crate::conditions::Unreliability;
+use crate::event::{NodeEvent, Pending};
+use crate::event_queue::{MILLISECOND, Time};
 use crate::fingerprint::Fingerprint;
 use crate::invariants::{self, Invariant};
-use crate::network::Network;
-use crate::node::{AtSync, Node, NodeEvent};
-use crate::queue::{MILLISECOND, Time};
+use crate::random_faults::{GuidedFaults, speed_percent};
 use crate::report::{Counts, Violation};
-use crate::trace::{Happened, Recorder};
+use crate::trace::{EventKind, Recorder};
 
-/// All nodes and what is between them.
-pub(crate) struct World<P: Protocol> {
+/// All nodes, and the network between them.
+pub(crate) struct Cluster<P: Protocol> {
     pub(crate) nodes: BTreeMap<NodeId, Node<P>>,
     pub(crate) now: Time,
     pub(crate) network: Network,
@@ -29,39 +34,37 @@ pub(crate) struct World<P: Protocol> {
     clock_random: Random,
     clock_drift_percent: u32,
     pub(crate) invariants: Vec<Box<dyn Invariant<P>>>,
-    /// Draws faults after steps, under stress, unless a schedule was given or all faults are over.
-    pub(crate) aim: Option<Aim>,
+    /// Draws faults after steps in a guided run, until the faults are healed.
+    pub(crate) guided_faults: Option<GuidedFaults>,
     pub(crate) counts: Counts,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) recorder: Recorder,
     /// How many messages were sent.
     pub(crate) messages: u64,
     pub(crate) last_leadership: u64,
-    /// Some node has called something committed.
+    /// Whether any node has committed anything.
     pub(crate) has_committed: bool,
-    /// Where the effects of a step are gathered; kept, so that its memory is.
+    /// A buffer for the effects of a step, which is reused.
     pub(crate) effects: Vec<Effect<P::Message>>,
 }
 
-impl<P: Protocol> World<P> {
+impl<P: Protocol> Cluster<P> {
+    /// A cluster without nodes. `stream` gives the random streams of the run, by number.
     pub(crate) fn new(
-        configs: Vec<Config>,
-        network: Network,
-        disk_random: Random,
-        node_random: Random,
-        clock_random: Random,
+        stream: impl Fn(u64) -> Random,
+        unreliability: Unreliability,
         clock_drift_percent: u32,
     ) -> Self {
-        let mut world = World {
+        Cluster {
             nodes: BTreeMap::new(),
             now: 0,
-            network,
-            disk_random,
-            node_random,
-            clock_random,
+            network: Network::new(stream(1), unreliability),
+            disk_random: stream(2),
+            node_random: stream(3),
+            clock_random: stream(8),
             clock_drift_percent,
             invariants: invariants::of(),
-            aim: None,
+            guided_faults: None,
             counts: Counts::default(),
             fingerprint: Fingerprint::default(),
             recorder: Recorder::default(),
@@ -69,18 +72,16 @@ impl<P: Protocol> World<P> {
             last_leadership: 0,
             has_committed: false,
             effects: Vec::new(),
-        };
-        configs.into_iter().for_each(|config| world.insert(config));
-        world
+        }
     }
 
-    /// A new node, with an empty disk, not yet started.
+    /// Adds a node with an empty disk, without starting it.
     pub(crate) fn insert(&mut self, config: Config) {
         let speed = speed_percent(&mut self.clock_random, self.clock_drift_percent);
         self.nodes.insert(config.me, Node::new(config, speed));
     }
 
-    /// A node stops for ever.
+    /// Removes a node for good.
     pub(crate) fn retire(&mut self, id: NodeId) {
         self.nodes.remove(&id);
     }
@@ -90,13 +91,13 @@ impl<P: Protocol> World<P> {
         self.nodes.keys().copied().collect()
     }
 
-    /// Whom this node takes for members.
+    /// The members, according to this node.
     pub(crate) fn members(&self, id: NodeId) -> Vec<NodeId> {
         let core = self.nodes.get(&id).and_then(|node| node.core.as_ref());
         core.map(Protocol::members).unwrap_or_default()
     }
 
-    /// A node that leads, as the newest term has it.
+    /// The leader with the highest term.
     pub(crate) fn leader(&self) -> Option<NodeId> {
         let leading = self
             .nodes
@@ -106,7 +107,7 @@ impl<P: Protocol> World<P> {
         leading.max_by_key(|(status, _)| status.term).map(|(_, id)| id)
     }
 
-    /// All nodes that are up and take themselves for leaders.
+    /// All running nodes that consider themselves leaders.
     pub(crate) fn leaders(&self) -> Vec<NodeId> {
         let leads =
             |node: &Node<P>| node.core.is_some() && node.status.is_some_and(|it| it.role == Role::Leader);
@@ -115,7 +116,7 @@ impl<P: Protocol> World<P> {
     }
 
     /// Starts a node from its disk, if it is down.
-    pub(crate) fn start(&mut self, id: NodeId, ahead: &mut Ahead<P>) -> Result<(), Violation> {
+    pub(crate) fn start(&mut self, id: NodeId, pending: &mut Pending<P>) -> Result<(), Violation> {
         let down = |node: &&mut Node<P>| node.core.is_none() && !node.disk.rotten;
         let Some(node) = self.nodes.get_mut(&id).filter(down) else {
             return Ok(());
@@ -126,26 +127,19 @@ impl<P: Protocol> World<P> {
         node.applied = 0;
         let mut effects = std::mem::take(&mut self.effects);
         let random = Random::from_rng(&mut self.node_random);
-        let core =
-            P::recover(node.config.clone(), node.disk.contents(), random, &mut effects).map_err(|error| {
-                Violation {
-                    time_us: 0,
-                    property: "recovery",
-                    node: Some(id),
-                    what: error.to_string(),
-                }
-            })?;
-        self.recorder.note(self.now, Some(id), || Happened::Started);
+        let core = P::recover(node.config.clone(), node.disk.contents(), random, &mut effects)
+            .map_err(|error| Violation::new("recovery", Some(id), error.to_string()))?;
+        self.recorder.note(self.now, Some(id), || EventKind::Started);
         node.core = Some(core);
         node.status = None;
         node.clock
             .start(self.now, self.clock_random.random_range(0.0..1.0));
-        self.plan_tick(id, ahead);
-        self.conclude(id, effects, ahead)
+        self.schedule_tick(id, pending);
+        self.finish_step(id, effects, pending)
     }
 
-    /// Plans when the next tick comes: now and then late.
-    pub(crate) fn plan_tick(&mut self, id: NodeId, ahead: &mut Ahead<P>) {
+    /// Schedules a node's next tick, occasionally late.
+    pub(crate) fn schedule_tick(&mut self, id: NodeId, pending: &mut Pending<P>) {
         let Some(node) = self.nodes.get(&id) else {
             return;
         };
@@ -154,25 +148,25 @@ impl<P: Protocol> World<P> {
         } else {
             0
         };
-        // One that stands still is looked at all the same: it may be set going before.
+        // A clock that stands still is polled anyway, because it may be resumed early.
         let due = node.clock.due().saturating_sub(self.now);
         let delay = due.min(node.clock.tick_us()) + late;
         let incarnation = node.incarnation;
-        ahead.at(delay, id, NodeEvent::Tick { incarnation });
+        pending.at(delay, id, NodeEvent::Tick { incarnation });
     }
 
-    /// Has a node take the ticks that are due: all, if its clock keeps time.
-    pub(crate) fn catch_up(&mut self, id: NodeId, ahead: &mut Ahead<P>) -> Result<(), Violation> {
+    /// Gives a node the ticks that are due.
+    pub(crate) fn catch_up(&mut self, id: NodeId, pending: &mut Pending<P>) -> Result<(), Violation> {
         while let Some(node) = self.nodes.get_mut(&id)
             && node.core.is_some()
             && node.clock.take(self.now)
         {
-            self.step(id, Input::Tick, ahead)?;
+            self.step(id, Input::Tick, pending)?;
         }
         Ok(())
     }
 
-    /// A node's clock goes at this speed, or again as it did at first.
+    /// Sets the speed of a node's clock; `None` restores the original one.
     pub(crate) fn set_clock(&mut self, id: NodeId, percent: Option<u32>) {
         if let Some(node) = self.nodes.get_mut(&id) {
             node.clock.set_speed(percent);
@@ -180,12 +174,12 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// A node's clock jumps, if the node is up and sees it: does it?
+    /// Makes a node's clock jump. Returns false if the node is down or paused.
     pub(crate) fn jump_clock(
         &mut self,
         id: NodeId,
         by_ms: i64,
-        ahead: &mut Ahead<P>,
+        pending: &mut Pending<P>,
     ) -> Result<bool, Violation> {
         let runs = |node: &&mut Node<P>| node.core.is_some() && node.backlog.is_none();
         let Some(node) = self.nodes.get_mut(&id).filter(runs) else {
@@ -198,19 +192,19 @@ impl<P: Protocol> World<P> {
             return Ok(true);
         }
         for _ in 0..node.clock.ticks_in(by_us) {
-            self.step(id, Input::Tick, ahead)?;
+            self.step(id, Input::Tick, pending)?;
         }
         Ok(true)
     }
 
-    /// No clock stands still any more.
-    pub(crate) fn set_clocks_going(&mut self) {
+    /// Resumes all clocks that stand still after a jump back.
+    pub(crate) fn resume_clocks(&mut self) {
         for node in self.nodes.values_mut() {
-            node.clock.go_on(self.now);
+            node.clock.resume(self.now);
         }
     }
 
-    /// A node's disk is slow, or no longer is.
+    /// Makes a node's syncs slow, or normal again.
     pub(crate) fn set_slow(&mut self, id: NodeId, slow: bool) {
         if let Some(node) = self.nodes.get_mut(&id) {
             node.disk.slow = slow;
@@ -218,25 +212,24 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// A node whose disk has a bit that rotted, or that has an empty one instead and no vote yet, if there is
-    /// one.
+    /// A node whose disk is corrupt, or was replaced and holds no durable vote yet.
     pub(crate) fn rotten(&self) -> Option<NodeId> {
         let mut nodes = self.nodes.iter();
         nodes.find(|(_, node)| node.is_rotten()).map(|(&id, _)| id)
     }
 
-    /// A node whose disk has rotted starts with an empty one.
-    pub(crate) fn replace_disk(&mut self, id: NodeId, ahead: &mut Ahead<P>) -> Result<(), Violation> {
+    /// Restarts a node with an empty disk, if its disk is corrupt.
+    pub(crate) fn replace_disk(&mut self, id: NodeId, pending: &mut Pending<P>) -> Result<(), Violation> {
         if let Some(node) = self.nodes.get_mut(&id).filter(|node| node.disk.rotten) {
             node.disk = Disk::new(node.disk.lies());
             node.disk_replaced = true;
             node.vote_unsynced = true;
-            self.start(id, ahead)?;
+            self.start(id, pending)?;
         }
         Ok(())
     }
 
-    /// A bit on the node's disk rots. It crashes, and will not start again.
+    /// Kills a node and corrupts its disk, so that it can't restart.
     pub(crate) fn rot(&mut self, id: NodeId) {
         self.crash(id);
         if let Some(node) = self.nodes.get_mut(&id) {
@@ -245,7 +238,7 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// Something befalls a node when it next syncs, if it is up; or no longer does. Is something to befall it now?
+    /// Arms a fault for a running node's next sync, or disarms it. Returns whether one is armed now.
     pub(crate) fn at_sync(&mut self, id: NodeId, what: Option<AtSync>) -> bool {
         let Some(node) = self.nodes.get_mut(&id) else {
             return false;
@@ -254,17 +247,17 @@ impl<P: Protocol> World<P> {
         node.at_sync.is_some()
     }
 
-    /// Kills a node, if it is up: was it?
+    /// Kills a node. Returns false if it was down.
     pub(crate) fn crash(&mut self, id: NodeId) -> bool {
         self.kill(id, Disk::crash)
     }
 
-    /// The same, in the midst of a write.
+    /// Kills a node in the middle of a write. Returns false if it was down.
     pub(crate) fn tear(&mut self, id: NodeId) -> bool {
         self.kill(id, Disk::tear)
     }
 
-    fn kill(&mut self, id: NodeId, befalls: fn(&mut Disk, &mut Random) -> usize) -> bool {
+    fn kill(&mut self, id: NodeId, damage: fn(&mut Disk, &mut Random) -> usize) -> bool {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.core.is_some()) else {
             return false;
         };
@@ -273,14 +266,14 @@ impl<P: Protocol> World<P> {
         node.reads.clear();
         node.at_sync = None;
         self.counts.crashes += 1;
-        let writes_lost = befalls(&mut node.disk, &mut self.disk_random);
+        let writes_lost = damage(&mut node.disk, &mut self.disk_random);
         self.counts.records_lost += writes_lost as u64;
         self.recorder
-            .note(self.now, Some(id), || Happened::Crashed { writes_lost });
+            .note(self.now, Some(id), || EventKind::Crashed { writes_lost });
         true
     }
 
-    /// Stops a node, as SIGSTOP would, if it runs: did it?
+    /// Pauses a node, like SIGSTOP. Returns false if it was down or paused.
     pub(crate) fn pause(&mut self, id: NodeId) -> bool {
         let runs = |node: &&mut Node<P>| node.core.is_some() && node.backlog.is_none();
         let Some(node) = self.nodes.get_mut(&id).filter(runs) else {
@@ -291,13 +284,13 @@ impl<P: Protocol> World<P> {
         true
     }
 
-    /// Lets a paused node go on: all that came meanwhile reaches it at once.
-    pub(crate) fn resume(&mut self, id: NodeId, ahead: &mut Ahead<P>) {
+    /// Resumes a paused node, which gets its whole backlog at once.
+    pub(crate) fn resume(&mut self, id: NodeId, pending: &mut Pending<P>) {
         let backlog = self
             .nodes
             .get_mut(&id)
             .and_then(|node| node.backlog.take())
             .unwrap_or_default();
-        backlog.into_iter().for_each(|event| ahead.at(0, id, event));
+        backlog.into_iter().for_each(|event| pending.at(0, id, event));
     }
 }

@@ -1,16 +1,17 @@
-//! A node's disk: what is synced survives a crash, and of the rest some prefix may.
+//! A node's disk: synced writes survive a crash, and so may a prefix of the others.
 //!
-//! A crash may tear the write that reached the disk last: its first bytes are there, and recovery, which finds no
-//! whole record there, cuts them off. To a core that is the same as if the write had been lost. A bit that rots is found by a checksum, and then the node does not start: nobody
-//! can say what it has promised.
+//! A crash may tear the last write that reached the disk. Recovery cuts it off, so to a core it looks lost. Bit rot is
+//! detected by a checksum, and the node then does not start, because its promises are unknown.
 
 use std::sync::Arc;
 
 use partita_protocols::{OnDisk, Random, WriteId};
 use rand::RngExt;
 
-use crate::frame::{frame, whole};
-use crate::queue::{MILLISECOND, Time};
+use crate::event_queue::{MILLISECOND, Time};
+
+/// The length and the checksum in front of a record.
+const HEADER_BYTES: usize = 8;
 
 /// What a node has on disk.
 #[derive(Debug, Default)]
@@ -18,13 +19,12 @@ pub(crate) struct Disk {
     snapshot: Option<Arc<[u8]>>,
     /// The records that are synced.
     records: Vec<Vec<u8>>,
-    /// The first bytes of the record after them, if a crash has torn it.
-    torn: Vec<u8>,
-    /// What was written and is not synced, in order.
+    /// Whether a crash has torn the record after them.
+    torn: bool,
+    /// The unsynced writes, in order.
     unsynced: Vec<(WriteId, Write)>,
     syncing: bool,
-    /// Says that writes are durable before they are (the defect `unsynced-acks`). What it says so of is in
-    /// the memory of the process, and gone with it.
+    /// Whether it reports writes as durable while they are only in the process's memory (the defect `unsynced-acks`).
     lies: bool,
     /// A bit has rotted.
     pub(crate) rotten: bool,
@@ -54,19 +54,14 @@ impl Disk {
         self.lies
     }
 
-    /// Does all that was written survive a crash?
+    /// Whether every write would survive a crash.
     pub(crate) fn is_synced(&self) -> bool {
         self.unsynced.is_empty()
     }
 
-    /// Cuts off what a crash has torn, as recovery does before anything else. Was there anything?
+    /// Cuts off a torn write, as recovery does first. Returns whether there was one.
     pub(crate) fn repair(&mut self) -> bool {
-        let torn = std::mem::take(&mut self.torn);
-        if let Some(record) = whole(&torn) {
-            self.records.push(record.to_vec());
-            return false;
-        }
-        !torn.is_empty()
+        std::mem::take(&mut self.torn)
     }
 
     /// What recovery reads.
@@ -82,7 +77,7 @@ impl Disk {
         self.unsynced.push((write, Write::Compact { snapshot, records }));
     }
 
-    fn carry_out(&mut self, write: Write) {
+    fn apply(&mut self, write: Write) {
         match write {
             Write::Record(record) => self.records.push(record),
             Write::Compact { snapshot, records } => {
@@ -92,8 +87,8 @@ impl Disk {
         }
     }
 
-    /// Begins to sync all that is written and not synced, unless a sync is under way or there is nothing to
-    /// do. Gives the last write that it covers, and how long it takes.
+    /// Begins to sync all unsynced writes, unless there are none or a sync is under way. Returns the last write that it
+    /// covers, and its duration.
     pub(crate) fn begin_sync(&mut self, random: &mut Random) -> Option<(WriteId, Time)> {
         if self.syncing {
             return None;
@@ -112,40 +107,40 @@ impl Disk {
         Some((last, duration))
     }
 
-    /// A sync is done: all up to this write survive from here on.
+    /// Ends a sync: all writes up to this one are durable.
     pub(crate) fn end_sync(&mut self, last: WriteId) {
         let covered = self.unsynced.partition_point(|(write, _)| *write <= last);
         let covered: Vec<_> = self.unsynced.drain(..covered).collect();
-        covered.into_iter().for_each(|(_, write)| self.carry_out(write));
+        covered.into_iter().for_each(|(_, write)| self.apply(write));
         self.syncing = false;
     }
 
-    /// Of what is not synced some prefix reaches the disk, the last write of it only in part; or nothing, if nothing
-    /// was to be written. Gives the number of writes lost.
+    /// A crash in which a prefix of the unsynced writes reaches the disk, the last one only in part. Returns the number of
+    /// lost writes.
     pub(crate) fn tear(&mut self, random: &mut Random) -> usize {
         if self.lies || self.unsynced.is_empty() {
             return self.crash(random);
         }
-        let whole_ones = random.random_range(0..self.unsynced.len());
-        let mut rest = self.unsynced.split_off(whole_ones);
+        let intact = random.random_range(0..self.unsynced.len());
+        let mut rest = self.unsynced.split_off(intact);
         let lost = rest.len();
         for (_, write) in std::mem::take(&mut self.unsynced) {
-            self.carry_out(write);
+            self.apply(write);
         }
-        // A snapshot that was torn never got its name: what it was to replace is still there.
+        // A torn snapshot is never renamed into place, so the old state is still there.
         if let (_, Write::Record(record)) = rest.swap_remove(0) {
-            self.torn = frame(&record);
-            let end = random.random_range(1..self.torn.len());
-            self.torn.truncate(end);
+            // Recovery drops the record wherever it is cut, but stored scenarios depend on this draw.
+            let _cut_at = random.random_range(1..HEADER_BYTES + record.len());
+            self.torn = true;
         }
         self.syncing = false;
         lost
     }
 
-    /// What is not synced is lost, but for some prefix of it, which may have reached the disk. Of a snapshot
-    /// that was lost, the records that come with it may have. Gives the number of writes lost.
+    /// A crash: a random prefix of the unsynced writes survives. The records that come with a snapshot may survive without
+    /// it. Returns the number of lost writes.
     pub(crate) fn crash(&mut self, random: &mut Random) -> usize {
-        let lucky = if self.lies {
+        let surviving = if self.lies {
             0
         } else {
             random.random_range(0..=self.unsynced.len())
@@ -155,8 +150,8 @@ impl Disk {
             .map(|(_, write)| write);
         writes
             .by_ref()
-            .take(lucky)
-            .for_each(|write| self.carry_out(write));
+            .take(surviving)
+            .for_each(|write| self.apply(write));
         let lost = writes.len();
         if let Some(Write::Compact { records, .. }) = writes.next()
             && !self.lies
@@ -230,7 +225,7 @@ mod tests {
             disk.append(WriteId(2), vec![2]);
             disk.append(WriteId(3), vec![3]);
             let lost = disk.tear(&mut random);
-            assert!(!disk.torn.is_empty(), "seed {seed}");
+            assert!(disk.torn, "seed {seed}");
             assert!(disk.repair(), "seed {seed}");
             assert!(!disk.repair(), "seed {seed}: it is cut off once");
             left.insert((lost, disk.records.concat()));

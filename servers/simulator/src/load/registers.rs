@@ -1,8 +1,8 @@
-//! Registers that are written once: what clients ask of them, and what they may be answered.
+//! Write-once registers: the load for single-decree consensus.
 //!
-//! Several clients propose values for a register at about the same time, each value once; others read it. What
-//! must hold: *validity* (what is decided was proposed), *agreement* (all are told the same) and *integrity*
-//! (for ever); and once anybody was told what is decided, nobody who asks later is told that nothing is.
+//! Several clients propose unique values for a register at about the same time, and others read it. The checks are
+//! *validity* (the decided value was proposed), *agreement* and *integrity* (all clients see the same value, for ever), and
+//! that no read finds the register empty after a client has seen its value.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,16 +10,16 @@ use partita_protocols::store::{Answer, Command, Operation, Value};
 use partita_protocols::{Encode as _, Random};
 use rand::{RngExt, SeedableRng};
 
-use crate::load::{Ask, Ended, Load};
+use super::{ClientRequest, ClientResponse, Load};
 
-/// What is asked for.
+/// The distribution of requests.
 #[derive(Clone, Copy, Debug)]
 struct Mix {
-    /// After how many requests there is a new register.
+    /// The number of requests from one new register to the next.
     requests_a_register: u64,
-    /// Most requests are about one of so many that are the newest, about which clients compete;
+    /// Most requests go to this many newest registers, for which clients compete.
     newest: u64,
-    /// some about one of so many, with which something may have gone wrong; and a few about any.
+    /// Some go to this many recent ones, which a fault may have hit. A few go to any.
     recent: u64,
     /// The share of reads.
     reads: f64,
@@ -33,14 +33,14 @@ pub struct Registers {
     requests: u64,
     registers: BTreeMap<u64, Register>,
     /// What each client waits for.
-    doing: BTreeMap<usize, Asked>,
+    in_flight: BTreeMap<usize, Asked>,
 }
 
 #[derive(Debug, Default)]
 struct Register {
     /// The values that anybody proposed.
     proposed: BTreeSet<i64>,
-    /// What somebody was told that is decided.
+    /// The decided value, once a client has seen it.
     decided: Option<i64>,
 }
 
@@ -52,13 +52,13 @@ enum Asked {
     },
     Read {
         register: u64,
-        /// Somebody had been told what is decided before.
+        /// Whether a client had seen the decided value before the read began.
         was_decided: bool,
     },
 }
 
 impl Load for Registers {
-    fn ask(&mut self, client: usize, _now_us: u64) -> Option<Ask> {
+    fn ask(&mut self, client: usize, _now_us: u64) -> Option<ClientRequest> {
         self.requests += 1;
         let newest = self.requests / self.mix.requests_a_register;
         let age = match self.random.random_range(0..10) {
@@ -85,13 +85,13 @@ impl Load for Registers {
             let value = Value::Int(value);
             (Asked::Propose { register }, Operation::Propose { key, value })
         };
-        self.doing.insert(client, asked);
+        self.in_flight.insert(client, asked);
         let session = None;
         let command = Command { session, operation }.to_bytes().into();
         Some(if reads {
-            Ask::Query(command)
+            ClientRequest::Query(command)
         } else {
-            Ask::Apply(command)
+            ClientRequest::Apply(command)
         })
     }
 
@@ -99,17 +99,17 @@ impl Load for Registers {
         self.random = Random::seed_from_u64(seed);
     }
 
-    fn settle(&mut self, client: usize, ended: Ended, _now_us: u64) -> Result<(), String> {
-        match (self.doing.remove(&client), ended) {
-            (Some(asked), Ended::Answer(Answer::Value(value))) => self.judge(&asked, &value),
-            (_, Ended::Answer(answer)) => Err(format!("a register answered: {answer}")),
-            (_, Ended::Refused | Ended::Unknown) => Ok(()),
+    fn settle(&mut self, client: usize, ended: ClientResponse, _now_us: u64) -> Result<(), String> {
+        match (self.in_flight.remove(&client), ended) {
+            (Some(asked), ClientResponse::Answer(Answer::Value(value))) => self.check(&asked, &value),
+            (_, ClientResponse::Answer(answer)) => Err(format!("a register answered: {answer}")),
+            (_, ClientResponse::Refused | ClientResponse::Unknown) => Ok(()),
         }
     }
 }
 
 impl Registers {
-    /// Of any number of clients.
+    /// For any number of clients.
     pub fn new(random: Random) -> Registers {
         Registers {
             random,
@@ -121,7 +121,7 @@ impl Registers {
             },
             requests: 0,
             registers: BTreeMap::new(),
-            doing: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
         }
     }
 
@@ -138,8 +138,8 @@ impl Registers {
         }
     }
 
-    /// Says what is wrong with an answer.
-    fn judge(&mut self, asked: &Asked, value: &Value) -> Result<(), String> {
+    /// Checks an answer.
+    fn check(&mut self, asked: &Asked, value: &Value) -> Result<(), String> {
         let (Asked::Propose { register } | Asked::Read { register, .. }) = *asked;
         let name = name(register);
         let Register { proposed, decided } = self.registers.entry(register).or_default();
@@ -195,7 +195,7 @@ mod tests {
             register: 1,
             was_decided,
         };
-        let mut judge = |asked: &Asked, value| match registers.judge(asked, &value) {
+        let mut check = |asked: &Asked, value| match registers.check(asked, &value) {
             Ok(()) => "fine".to_owned(),
             Err(what) => what.split(':').next().unwrap_or_default().to_owned(),
         };
@@ -203,7 +203,7 @@ mod tests {
         assert_eq!(judge(&propose, Value::Int(9)), "validity");
         assert_eq!(judge(&propose, Value::Int(8)), "fine");
         assert_eq!(
-            judge(&read(false), Value::Null),
+            check(&read(false), Value::Null),
             "fine",
             "it may have come before"
         );

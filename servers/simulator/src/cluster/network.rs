@@ -1,12 +1,12 @@
-//! The network: delays, losses, doubles, reordering, cuts.
+//! The network between nodes: delay, loss, duplication, reordering and partitions.
 
 use std::collections::BTreeMap;
 
 use partita_protocols::{NodeId, Random};
 use rand::RngExt;
 
-use crate::conditions::{Conditions, Weather};
-use crate::queue::{MILLISECOND, Time};
+use crate::conditions::{Conditions, Unreliability};
+use crate::event_queue::{MILLISECOND, Time};
 
 /// The network between nodes. Messages overtake each other, as each has a delay of its own.
 #[derive(Debug)]
@@ -14,9 +14,9 @@ pub(crate) struct Network {
     random: Random,
     /// Directed links that let nothing through, and how often each was cut: partitions overlap.
     cut: BTreeMap<(NodeId, NodeId), u32>,
-    /// What befalls messages outside a storm.
-    weather: Weather,
-    /// Is it a bad time: losses, doubles, and long delays?
+    /// The unreliability outside a storm.
+    unreliability: Unreliability,
+    /// Whether a storm loses, duplicates and delays many messages.
     pub(crate) stormy: bool,
 }
 
@@ -29,11 +29,11 @@ pub(crate) enum Deliveries {
 }
 
 impl Network {
-    pub(crate) fn new(random: Random, weather: Weather) -> Network {
+    pub(crate) fn new(random: Random, unreliability: Unreliability) -> Network {
         Network {
             random,
             cut: BTreeMap::new(),
-            weather,
+            unreliability,
             stormy: false,
         }
     }
@@ -43,7 +43,11 @@ impl Network {
         let (loss, double, slow) = if self.stormy {
             (0.2, 0.1, 0.2)
         } else {
-            (self.weather.loss, self.weather.double, self.weather.slow)
+            (
+                self.unreliability.loss,
+                self.unreliability.double,
+                self.unreliability.slow,
+            )
         };
         if self.is_cut(from, to) || self.random.random_bool(loss) {
             return Deliveries::None;
@@ -58,14 +62,14 @@ impl Network {
 
     fn delay(&mut self, slow: f64) -> Time {
         let longest = if self.random.random_bool(slow) {
-            self.weather.slowest
+            self.unreliability.slowest
         } else {
             2 * MILLISECOND
         };
         self.random.random_range(MILLISECOND / 10..longest)
     }
 
-    /// Is what was sent, and is to arrive now, cut off on its way?
+    /// Whether this link is cut.
     pub(crate) fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
         !self.cut.is_empty() && self.cut.contains_key(&(from, to))
     }
@@ -77,8 +81,8 @@ impl Network {
         }
     }
 
-    /// Mends them, but for those that were cut once more.
-    pub(crate) fn mend(&mut self, from: &[NodeId], to: &[NodeId]) {
+    /// Undoes one cut of these links. Those that another partition also cuts stay cut.
+    pub(crate) fn restore(&mut self, from: &[NodeId], to: &[NodeId]) {
         for link in links(from, to) {
             if let Some(times) = self.cut.get_mut(&link) {
                 *times -= 1;
@@ -89,10 +93,10 @@ impl Network {
         }
     }
 
-    /// Mends all links, ends a storm, and loses no more messages than usual.
+    /// Restores all links, ends a storm, and returns to the default rate of loss.
     pub(crate) fn heal(&mut self) {
         self.stormy = false;
-        self.weather.loss = Conditions::USUAL.weather.loss;
+        self.unreliability.loss = Conditions::USUAL.unreliability.loss;
         self.cut.clear();
     }
 }

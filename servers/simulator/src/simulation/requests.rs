@@ -1,22 +1,22 @@
-//! Requests on their way: those of clients, and those of the operator.
+//! Carries the requests of clients and of the operator to nodes, and the answers back.
 
 use partita_protocols::{Administration, NodeId, Protocol, RequestId};
 
-use crate::clients::{Outcome, Patience, Request};
-use crate::node::NodeEvent;
-use crate::queue::{MILLISECOND, Time};
+use super::Simulation;
+use super::clients::Timeout;
+use crate::event::{Event, NodeEvent, Outcome, Request};
+use crate::event_queue::{MILLISECOND, Time};
 use crate::report::Violation;
 use crate::schedule::Turn;
-use crate::simulation::{Event, Simulation};
-use crate::trace::{Happened, shortened};
+use crate::trace::{EventKind, shortened};
 
-/// How long a client waits that has nothing to do.
+/// How long an idle client waits before it tries again.
 const IDLE: Time = 5 * MILLISECOND;
 
-/// An odd number with many digits: it makes different moments different seeds.
+/// Spreads times over seeds. It is odd, so different times give different seeds.
 const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// Who asked for something.
+/// The sender of a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Requester {
     Client(usize),
@@ -32,51 +32,45 @@ impl<P: Protocol> Simulation<P> {
     pub(crate) fn ask(&mut self, client: usize) {
         if self.clients.is_busy(client) {
             // Its turn comes when it is free.
-            self.ahead.events.after(IDLE, Event::ClientNext(client));
+            self.pending.events.after(IDLE, Event::ClientNext(client));
             return;
         }
         if self.independent_turns {
-            let (now, client) = (self.ahead.events.now(), client as u64 + 1);
+            let (now, client) = (self.pending.events.now(), client as u64 + 1);
             self.clients
                 .reseed(self.seed ^ now.wrapping_mul(SPREAD).wrapping_mul(client));
         }
-        self.clients.find_leader(client, || self.world.leaders());
+        self.clients.find_leader(client, || self.cluster.leaders());
         let request = self.new_request(Requester::Client(client));
-        let Some((node, asked)) = self.clients.next(client, request, self.ahead.events.now()) else {
-            self.ahead.events.after(IDLE, Event::ClientNext(client));
+        let Some((node, asked)) = self.clients.next(client, request, self.pending.events.now()) else {
+            self.pending.events.after(IDLE, Event::ClientNext(client));
             return;
         };
         self.turns.push(Turn {
-            at_us: self.ahead.events.now(),
+            at_us: self.pending.events.now(),
             client,
         });
-        self.note(Some(node), || Happened::Asked {
+        self.note(Some(node), || EventKind::Asked {
             request: request.0,
             by: format!("c{client}"),
             text: asked.text(),
         });
         let delay = self.clients.delay();
-        self.ahead.events.after(
-            delay,
-            Event::Node {
-                node,
-                event: NodeEvent::Request(asked),
-            },
-        );
-        if let Some(patience) = self.clients.begin_to_wait(client) {
-            self.ahead.events.after(patience, Event::Impatience(client));
+        self.pending.at(delay, node, NodeEvent::Request(asked));
+        if let Some(timeout) = self.clients.start_timer(client) {
+            self.pending.events.after(timeout, Event::ClientTimeout(client));
         }
     }
 
-    /// A client has waited: for long enough, or it looks again when that will be.
-    pub(crate) fn lose_patience(&mut self, client: usize) -> Result<(), Violation> {
-        match self.clients.patience(client, self.ahead.events.now()) {
-            Patience::Over(request) => self.settle(client, request, Outcome::Unknown),
-            Patience::Left(patience) => {
-                self.ahead.events.after(patience, Event::Impatience(client));
+    /// A client's timer fires: its request times out, or the timer is set again.
+    pub(crate) fn check_timeout(&mut self, client: usize) -> Result<(), Violation> {
+        match self.clients.timeout(client, self.pending.events.now()) {
+            Timeout::Over(request) => self.settle(client, request, Outcome::Unknown),
+            Timeout::Left(timeout) => {
+                self.pending.events.after(timeout, Event::ClientTimeout(client));
                 Ok(())
             }
-            Patience::NotNeeded => Ok(()),
+            Timeout::NotNeeded => Ok(()),
         }
     }
 
@@ -89,26 +83,21 @@ impl<P: Protocol> Simulation<P> {
         if !self.clients.waits_for(client, request) {
             return Ok(());
         }
-        let now = self.ahead.events.now();
+        let now = self.pending.events.now();
         self.clients
             .settle(client, outcome, now)
-            .map_err(|what| Violation {
-                time_us: 0,
-                property: "linearizability",
-                node: None,
-                what,
-            })?;
-        let delay = self.clients.thought(now);
+            .map_err(|what| Violation::new("linearizability", None, what))?;
+        let delay = self.clients.think_time(now);
         if self.script.is_none() {
-            self.ahead.events.after(delay, Event::ClientNext(client));
+            self.pending.events.after(delay, Event::ClientNext(client));
         }
         Ok(())
     }
 
-    /// Gives why that is not possible, if so.
+    /// Sends an operator's request to the leader. Returns the reason if that is not possible.
     pub(crate) fn ask_leader(&mut self, what: Administration) -> Option<&'static str> {
-        let Some(leader) = self.world.leader() else {
-            return Some("nobody leads");
+        let Some(leader) = self.cluster.leader() else {
+            return Some("there is no leader");
         };
         self.administer(leader, what);
         None
@@ -116,39 +105,37 @@ impl<P: Protocol> Simulation<P> {
 
     pub(crate) fn administer(&mut self, node: NodeId, what: Administration) {
         let request = self.new_request(Requester::Operator);
-        self.operator.ask(request, what, &mut self.world.counts);
+        self.operator.ask(request, what, &mut self.cluster.counts);
         let asked = Request::Administer { request, what };
-        self.note(Some(node), || Happened::Asked {
+        self.note(Some(node), || EventKind::Asked {
             request: request.0,
             by: "operator".to_owned(),
             text: asked.text(),
         });
-        let event = NodeEvent::Request(asked);
-        self.ahead
-            .events
-            .after(self.operator.delay(), Event::Node { node, event });
+        self.pending
+            .at(self.operator.delay(), node, NodeEvent::Request(asked));
     }
 
-    /// Plans the answers to what the last event has ended.
+    /// Schedules the answers to the requests that the last event ended.
     pub(crate) fn answer_all(&mut self) {
-        let mut outcomes = std::mem::take(&mut self.ahead.outcomes);
+        let mut outcomes = std::mem::take(&mut self.pending.outcomes);
         for (request, outcome) in outcomes.drain(..) {
             self.answer(request, outcome);
         }
-        // Its memory is kept.
-        self.ahead.outcomes = outcomes;
+        // The buffer is reused.
+        self.pending.outcomes = outcomes;
     }
 
-    /// A request has ended, as far as its node knows: the answer travels.
+    /// Sends the answer to a request that has ended at its node.
     fn answer(&mut self, request: RequestId, outcome: Outcome) {
-        self.note(None, || Happened::Ended {
+        self.note(None, || EventKind::Ended {
             request: request.0,
             text: shortened(outcome.to_string()),
         });
         match self.requesters.get(request.0 as usize - 1) {
             Some(&Requester::Client(client)) => {
                 let delay = self.clients.delay();
-                self.ahead.events.after(
+                self.pending.events.after(
                     delay,
                     Event::Answer {
                         client,
@@ -158,9 +145,9 @@ impl<P: Protocol> Simulation<P> {
                 );
             }
             Some(Requester::Operator) => {
-                let counts = &mut self.world.counts;
+                let counts = &mut self.cluster.counts;
                 if let Some((delay, node)) = self.operator.settle(request, &outcome, counts) {
-                    self.ahead.events.after(delay, Event::Retire(node));
+                    self.pending.events.after(delay, Event::Retire(node));
                 }
             }
             None => {}

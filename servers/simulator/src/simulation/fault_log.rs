@@ -1,0 +1,158 @@
+//! Records when each fault really is in effect, which may differ from its schedule: a kill ends a pause, the end of one
+//! fault restarts a node that another killed, and a fault that waits for a sync may never strike.
+
+use partita_protocols::{NodeId, Protocol, Role};
+
+use crate::cluster::{Cluster, Node};
+use crate::schedule::{Fault, Timetable};
+
+/// A fault enters a phase.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FaultRecord {
+    /// When, in virtual microseconds.
+    pub time_us: u64,
+    /// The fault's index in the schedule.
+    pub number: usize,
+    /// The fault.
+    pub fault: Fault,
+    /// The phase.
+    pub phase: Phase,
+    /// The last known roles of the nodes that it hits.
+    pub roles: Vec<(NodeId, Role)>,
+}
+
+/// The phases of a fault: planned, and then either skipped, or injected and usually healed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// Its time has come.
+    Planned,
+    /// It had no effect, for this reason.
+    Skipped(&'static str),
+    /// It took effect.
+    Injected,
+    /// Its effect is over.
+    Healed,
+}
+
+/// The phases so far, and the faults that have more to come.
+#[derive(Default)]
+pub(super) struct FaultLog {
+    pub(super) records: Vec<FaultRecord>,
+    open: Vec<Open>,
+    /// The cluster's count at the last update.
+    crashes_at_sync: u64,
+}
+
+struct Open {
+    number: usize,
+    fault: Fault,
+    /// Whether it still waits for its node to sync.
+    is_armed: bool,
+    /// Those of its nodes that were up when it was planned, with their incarnations.
+    up: Vec<(NodeId, u64)>,
+}
+
+impl FaultLog {
+    /// A fault is about to begin.
+    pub(super) fn plan<P: Protocol>(&mut self, number: usize, fault: &Fault, cluster: &Cluster<P>) {
+        let up = fault.nodes().iter().filter_map(|&id| {
+            let node = cluster.nodes.get(&id).filter(|node| node.core.is_some())?;
+            Some((id, node.incarnation))
+        });
+        let open = Open {
+            number,
+            fault: fault.clone(),
+            is_armed: matches!(fault, Fault::CrashAtSync(_) | Fault::TornWrite(_)),
+            up: up.collect(),
+        };
+        self.records.push(open.record(Phase::Planned, cluster));
+        self.open.push(open);
+    }
+
+    /// The fault that was just planned has begun, or was skipped for a reason.
+    pub(super) fn begin<P: Protocol>(&mut self, skipped: Option<&'static str>, cluster: &Cluster<P>) {
+        let record = match skipped {
+            Some(why) => self
+                .open
+                .pop()
+                .map(|open| open.record(Phase::Skipped(why), cluster)),
+            None => {
+                let injected = self.open.last().filter(|open| !open.is_armed);
+                injected.map(|open| open.record(Phase::Injected, cluster))
+            }
+        };
+        self.records.extend(record);
+    }
+
+    /// Records what the last event has done to the open faults.
+    pub(super) fn update<P: Protocol>(&mut self, cluster: &Cluster<P>, timetable: &Timetable) {
+        let is_disarmed =
+            |open: &Open| open.is_armed && !open.any_node(cluster, |node| node.at_sync.is_some());
+        let before = std::mem::replace(&mut self.crashes_at_sync, cluster.counts.crashes_at_sync);
+        // If several waited for one node, the last has replaced the others.
+        if before < self.crashes_at_sync
+            && let Some(open) = self.open.iter_mut().rfind(|open| is_disarmed(open))
+        {
+            open.is_armed = false;
+            self.records.push(open.record(Phase::Injected, cluster));
+        }
+        self.open.retain(|open| {
+            let last = if is_disarmed(open) {
+                Phase::Skipped("it did not sync in that time")
+            } else if !open.is_armed && !open.is_in_effect(cluster, timetable) {
+                Phase::Healed
+            } else {
+                return true;
+            };
+            self.records.push(open.record(last, cluster));
+            false
+        });
+    }
+}
+
+impl Open {
+    fn is_in_effect<P: Protocol>(&self, cluster: &Cluster<P>, timetable: &Timetable) -> bool {
+        match self.fault {
+            Fault::Crash(_) | Fault::CrashAtSync(_) | Fault::TornWrite(_) => {
+                let has_not_restarted = |(id, incarnation): &(NodeId, u64)| {
+                    cluster
+                        .nodes
+                        .get(id)
+                        .is_some_and(|node| node.incarnation == *incarnation)
+                };
+                self.up.iter().any(has_not_restarted)
+            }
+            Fault::Partition { .. } => timetable.is_unfinished(self.number),
+            Fault::Storm => cluster.network.stormy,
+            Fault::Pause(_) => self.any_node(cluster, |node| node.backlog.is_some()),
+            Fault::Clock { .. } => self.any_node(cluster, |node| node.clock.is_skewed),
+            Fault::SlowDisk(_) => self.any_node(cluster, |node| node.disk.slow),
+            Fault::Rot(_) => self.any_node(cluster, |node| node.disk.rotten),
+            Fault::ClockJump { .. }
+            | Fault::AddMember(_)
+            | Fault::RemoveMember(_)
+            | Fault::Transfer(_)
+            | Fault::Snapshot(_) => false,
+        }
+    }
+
+    fn any_node<P: Protocol>(&self, cluster: &Cluster<P>, holds: fn(&Node<P>) -> bool) -> bool {
+        self.fault
+            .nodes()
+            .iter()
+            .filter_map(|id| cluster.nodes.get(id))
+            .any(holds)
+    }
+
+    fn record<P: Protocol>(&self, phase: Phase, cluster: &Cluster<P>) -> FaultRecord {
+        let role = |&id: &NodeId| Some((id, cluster.nodes.get(&id)?.status?.role));
+        FaultRecord {
+            time_us: cluster.now,
+            number: self.number,
+            fault: self.fault.clone(),
+            phase,
+            roles: self.fault.nodes().iter().filter_map(role).collect(),
+        }
+    }
+}
