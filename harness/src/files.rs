@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -39,6 +39,28 @@ pub(crate) fn write(directory: &Path, name: &str, contents: &str) -> anyhow::Res
     fs::write(&new, contents)
         .and_then(|()| fs::rename(&new, directory.join(name)))
         .with_context(|| format!("`{}` can't be written", directory.join(name).display()))
+}
+
+/// Creates a directory in `parent`. A number is appended if the name is taken: two runs may begin in the same second.
+pub(crate) fn create_unique(parent: &Path, name: &str) -> io::Result<PathBuf> {
+    let (mut path, mut copy) = (parent.join(name), 1);
+    loop {
+        match fs::create_dir(&path) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => copy += 1,
+            created => return created.map(|()| path),
+        }
+        path = parent.join(format!("{name}-{copy}"));
+    }
+}
+
+/// Points the link `latest` in `runs` to a directory there. The link is replaced atomically.
+pub(crate) fn point_latest(runs: &Path, directory: &Path) -> io::Result<()> {
+    let name = directory.file_name().ok_or(io::ErrorKind::InvalidInput)?;
+    // Several runs may do this at once, each in a PID namespace of its own, where all have the same pid.
+    let new = runs.join(format!(".latest-{}", name.to_string_lossy()));
+    let _ = fs::remove_file(&new);
+    std::os::unix::fs::symlink(name, &new)?;
+    fs::rename(&new, runs.join("latest"))
 }
 
 /// Removes a file, or a directory with all that nodes have left in it. Links are not followed.

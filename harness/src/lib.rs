@@ -66,6 +66,7 @@ mod replay;
 mod run;
 mod serve;
 mod shrink;
+mod simulate;
 mod statistics;
 mod testing;
 mod units;

@@ -15,8 +15,8 @@ use super::{Settings, time_to_find};
 use crate::child;
 use crate::files;
 use crate::hunt;
-use crate::hunt::search::Search;
-use crate::hunt::setting::{Hunt, VARIED};
+use crate::hunt::episodes::Search;
+use crate::hunt::{Hunt, VARIED};
 use crate::plan::{self, OnViolation, Options, Plan, missing_function};
 
 /// The faults of a trial in real processes.
@@ -191,7 +191,7 @@ impl Experiment<'_> {
             defect: defect.map(|defect| defect.name.to_owned()),
             nodes: plan::node_names(settings.nodes),
             seed,
-            ..hunt::usual_options()
+            ..hunt::default_options()
         };
         // What this machine allows has to be found out before there are threads.
         Plan::new(options(0))?;
@@ -206,7 +206,7 @@ impl Experiment<'_> {
                 time: settings.time_limit,
                 jobs: 1,
                 is_over: &|| false,
-                tell: &|_, _| {},
+                on_episode: &|_, _| {},
             };
             let found = search.run(&mut hunt)?;
             Ok(Trial {

@@ -85,7 +85,7 @@ enum Verb {
     Shrink(shrink::Arguments),
     /// Write the report of a run again
     Report(report::Arguments),
-    /// Search for a violation, by learning which faults bring new behaviour
+    /// Search for a violation with many short runs under overlapping faults
     Hunt(hunt::Arguments),
     /// Run a whole night: many runs and one verdict
     Matrix(matrix::Arguments),

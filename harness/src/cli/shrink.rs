@@ -9,7 +9,7 @@ use partita_checker::{Anomaly, Model, Verdict};
 use partita_history::jsonl;
 use partita_simulator::{Scenario, Violation};
 
-use super::simulate::{self, Runs};
+use super::simulate::smaller;
 use super::{Failure, print, print_json, say, units};
 use crate::check::input::Reading;
 use crate::console::json_result;
@@ -18,6 +18,7 @@ use crate::files;
 use crate::plan::{Plan, quoted};
 use crate::replay::Original;
 use crate::shrink::{Progress, Shrunk, Trials, history, shrink};
+use crate::simulate::{Simulation, scenario, silence_panics};
 use crate::statistics::confidence;
 
 /// Arguments of `shrink`.
@@ -73,7 +74,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     }
     // The directory of a simulated run contains a scenario. It is a single JSON object, which no history is.
     let in_run = what.join("scenario.json");
-    match simulate::scenario(if in_run.is_file() { &in_run } else { what }) {
+    match scenario::read(if in_run.is_file() { &in_run } else { what }) {
         Ok(scenario) => of_scenario(arguments, scenario),
         Err(_) => of_history(arguments).map_err(Failure::on_one_line),
     }
@@ -84,35 +85,26 @@ fn of_seed(arguments: &Arguments, seed: u64) -> Result<Verdict, Failure> {
         .what
         .to_str()
         .ok_or_else(|| usage!("that is not a protocol"))?;
-    let simulator = simulate::simulator(name)?;
-    let workload = arguments
-        .workload
-        .as_deref()
-        .map(|workload| simulate::workload(workload, name))
-        .transpose()?;
-    let options = simulate::options_with(simulator, arguments.defect.as_deref())?;
-    quiet_panics();
-    let scenario = Runs { simulator, workload }.drawn(seed, options)?;
-    of_scenario(arguments, scenario)
-}
-
-/// Failed assertions of a protocol are reported as violations, so they need no message of their own.
-fn quiet_panics() {
-    std::panic::set_hook(Box::new(|_| {}));
+    let simulation = Simulation::new(name, arguments.workload.as_deref()).map_err(Failure::Usage)?;
+    let options = simulation
+        .options(arguments.defect.as_deref())
+        .map_err(Failure::Usage)?;
+    silence_panics();
+    of_scenario(arguments, simulation.scenario(seed, options)?)
 }
 
 fn of_scenario(arguments: &Arguments, scenario: Scenario) -> Result<Verdict, Failure> {
-    quiet_panics();
-    let runs = simulate::runs_of(&scenario)?;
-    let found = runs.minimize(&scenario, simulate::MINIMIZING_RUNS)?;
+    silence_panics();
+    let simulation = Simulation::of(&scenario).map_err(Failure::Usage)?;
+    let found = simulation.minimize(&scenario)?;
     let (small, violation) =
         found.ok_or_else(|| usage!("the scenario has no violation, so there is nothing to shrink"))?;
     let file = out(arguments, "small-scenario.json");
-    simulate::save(&small, &file)?;
+    scenario::save(&small, &file)?;
     if arguments.json {
         print_json(&json_of_scenario(&scenario, &small, &violation, &file));
     } else {
-        print(&simulate::smaller(&scenario, &small, &violation, &file));
+        print(&smaller(&scenario, &small, &violation, &file));
     }
     Ok(Verdict::Invalid)
 }
@@ -316,12 +308,8 @@ mod tests {
 
     #[test]
     fn what_is_left_of_a_simulated_run_as_json() {
-        let simulator = simulate::simulator("raft").ok().unwrap();
-        let runs = Runs {
-            simulator,
-            workload: None,
-        };
-        let mut before = runs.drawn(7, partita_simulator::Options::default()).unwrap();
+        let simulation = Simulation::new("raft", None).unwrap();
+        let mut before = simulation.scenario(7, Default::default()).unwrap();
         before.schedule.0.truncate(4);
         let mut small = before.clone();
         small.schedule.0.truncate(1);

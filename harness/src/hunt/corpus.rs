@@ -1,4 +1,4 @@
-//! What a hunt has learned: `corpus.json` (docs/FORMATS.md).
+//! The stored state of a hunt, `corpus.json`: its options, its counts and its coverage.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,31 +6,29 @@ use anyhow::bail;
 use partita_generator::faults::PlannedFault;
 use serde::{Deserialize, Serialize};
 
-use super::observations::{Kind, Observation};
+use super::coverage::{Observation, ObservationKind};
 
 /// The version of `corpus.json`.
 pub(crate) const FORMAT: u32 = 1;
-/// Schedules that are kept. Each brought something new, so few systems have more.
-const KEPT_MAX: usize = 300;
-/// Of these, so many still have their run directory.
-const RUNS_MAX: usize = 30;
-/// A system that shows more has random words in its logs, and nothing is learned from more of them.
+/// How many episodes are kept, with their run directories.
+const KEPT_MAX: usize = 30;
+/// A system with more observations has random words in its logs.
 const OBSERVATIONS_MAX: usize = 20_000;
 
 /// `corpus.json`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Corpus {
     /// The version of the format.
     pub(crate) format: u32,
     /// The command line of `partita run` that all episodes have in common, the seed of the hunt included.
     pub(crate) command: Vec<String>,
-    /// The options that the hunt varies, because nobody gave them.
+    /// The options that the hunt varies, because the user did not set them.
     pub(crate) varied: BTreeSet<String>,
-    /// How many episodes came to an end.
+    /// The number of finished episodes.
     pub(crate) episodes: u64,
-    /// How many broke.
+    /// The number of episodes that ended with a harness failure.
     pub(crate) broken: u64,
-    /// In how many too few operations succeeded to test anything.
+    /// The number of episodes in which too few operations succeeded to test anything.
     #[serde(default)]
     pub(crate) starved: u64,
     /// How many operations succeeded in episodes without a violation.
@@ -38,21 +36,21 @@ pub(crate) struct Corpus {
     pub(crate) operations: u64,
     /// How long the hunt took so far.
     pub(crate) seconds: f64,
-    /// All that was ever seen.
-    pub(crate) observations: Vec<Known>,
-    /// What came of each fault in each shape, such as `kill:leader`.
-    pub(crate) faults: BTreeMap<String, Tally>,
+    /// Every observation so far.
+    pub(crate) observations: Vec<ObservationCount>,
+    /// The counts for each fault and shape, such as `kill:leader`.
+    pub(crate) faults: BTreeMap<String, FaultCounts>,
     /// The roles that nodes had, and how many nodes were hit by a fault while they had them.
     pub(crate) roles: BTreeMap<String, u64>,
-    /// The schedules that brought something new.
-    pub(crate) kept: Vec<Kept>,
+    /// The latest episodes that showed something new.
+    pub(crate) kept: Vec<KeptEpisode>,
     /// The violations that were found, and the clusters that did not recover in time.
-    pub(crate) found: Vec<Found>,
+    pub(crate) found: Vec<StoredViolation>,
 }
 
 /// A violation that was found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Found {
+pub(crate) struct StoredViolation {
     /// The name of its run directory.
     pub(crate) run: String,
     /// What was found, by name.
@@ -61,8 +59,8 @@ pub(crate) struct Found {
 
 /// An observation, and how rare it is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Known {
-    pub(crate) kind: Kind,
+pub(crate) struct ObservationCount {
+    pub(crate) kind: ObservationKind,
     pub(crate) name: String,
     /// The number of the first episode that showed it.
     pub(crate) first: u64,
@@ -72,13 +70,14 @@ pub(crate) struct Known {
 
 /// In how many episodes a fault was planned, took effect, and took effect while something new was seen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Tally {
+pub(crate) struct FaultCounts {
     pub(crate) planned: u64,
     pub(crate) took: u64,
-    pub(crate) paid: u64,
+    #[serde(rename = "paid")]
+    pub(crate) found_new: u64,
 }
 
-/// What an episode is, apart from what all have in common.
+/// What distinguishes an episode from the others.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Schedule {
     /// How many nodes.
@@ -96,39 +95,39 @@ pub(crate) struct Schedule {
     pub(crate) faults: Vec<PlannedFault>,
 }
 
-/// A schedule that brought something new.
+/// An episode that showed something new.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Kept {
+pub(crate) struct KeptEpisode {
     /// The number of its episode.
     pub(crate) episode: u64,
     /// The name of its run directory, while that is there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) run: Option<String>,
-    /// What it was the first to show: places in `observations`.
+    /// The observations that it showed first, as indexes into `observations`.
     pub(crate) new: Vec<usize>,
-    /// How many schedules were made from it, by hunts of older versions.
+    /// Only older versions, which mutated schedules, set this.
     pub(crate) changed: u64,
-    /// For which share of the time clients had answers, from 0 to 1.
+    /// The share of the time in which clients got answers, from 0 to 1.
     pub(crate) answered: f64,
     pub(crate) schedule: Schedule,
 }
 
-/// What came of an episode.
+/// The result of an episode.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Lesson {
+pub(crate) struct EpisodeResult {
     pub(crate) observations: BTreeSet<Observation>,
     /// How many operations succeeded, and whether that is too few for the workload.
     pub(crate) operations: u64,
     pub(crate) is_starved: bool,
     /// The ids of the faults that took effect.
     pub(crate) took: BTreeSet<u64>,
-    /// For which share of the time clients had answers, from 0 to 1.
+    /// The share of the time in which clients got answers, from 0 to 1.
     pub(crate) answered: f64,
     /// The roles that nodes had, and how many nodes were hit while they had them.
     pub(crate) roles: BTreeMap<String, u64>,
 }
 
-/// What a fault in a shape is called.
+/// The name of a fault in a shape.
 pub(crate) fn named(fault: &str, shape: &str) -> String {
     format!("{fault}:{shape}")
 }
@@ -139,23 +138,14 @@ impl Corpus {
             format: FORMAT,
             command,
             varied,
-            episodes: 0,
-            broken: 0,
-            starved: 0,
-            operations: 0,
-            seconds: 0.0,
-            observations: Vec::new(),
-            faults: BTreeMap::new(),
-            roles: BTreeMap::new(),
-            kept: Vec::new(),
-            found: Vec::new(),
+            ..Corpus::default()
         }
     }
 
     /// Reads a `corpus.json`.
     ///
     /// # Errors
-    /// When it is none (with the line), or one of another format.
+    /// When it is malformed, or of another format.
     pub(crate) fn parse(text: &str) -> anyhow::Result<Corpus> {
         #[derive(Deserialize)]
         struct Head {
@@ -165,18 +155,10 @@ impl Corpus {
         if head.format != FORMAT {
             bail!("is of format {}, and this program reads {FORMAT}", head.format);
         }
-        let corpus: Corpus = serde_json::from_str(text)?;
-        let places = corpus.kept.iter().flat_map(|kept| &kept.new);
-        if let Some(place) = places.max().filter(|place| **place >= corpus.observations.len()) {
-            bail!(
-                "names observation {place}, and has only {}",
-                corpus.observations.len()
-            );
-        }
-        Ok(corpus)
+        Ok(serde_json::from_str(text)?)
     }
 
-    /// The names of the run directories that are to stay.
+    /// The names of the run directories to keep.
     pub(crate) fn runs(&self) -> impl Iterator<Item = &str> {
         let found = self.found.iter().map(|found| found.run.as_str());
         self.kept
@@ -185,13 +167,13 @@ impl Corpus {
             .chain(found)
     }
 
-    /// Learns from an episode, and keeps its schedule if it brought something new. Returns how much was new.
-    pub(crate) fn learn(&mut self, schedule: Schedule, run: &str, lesson: Lesson) -> usize {
+    /// Adds the result of an episode. Returns the number of new observations.
+    pub(crate) fn record(&mut self, schedule: Schedule, run: &str, result: EpisodeResult) -> usize {
         let episode = self.episodes;
         self.episodes += 1;
-        self.starved += u64::from(lesson.is_starved);
-        self.operations += lesson.operations;
-        let mut unseen = lesson.observations;
+        self.starved += u64::from(result.is_starved);
+        self.operations += result.operations;
+        let mut unseen = result.observations;
         for known in &mut self.observations {
             let it = Observation {
                 kind: known.kind,
@@ -203,73 +185,51 @@ impl Corpus {
             unseen.clear();
         }
         let new: Vec<usize> = (self.observations.len()..).take(unseen.len()).collect();
-        let unseen = unseen.into_iter().map(|Observation { kind, name }| Known {
-            kind,
-            name,
-            first: episode,
-            episodes: 1,
-        });
+        let unseen = unseen
+            .into_iter()
+            .map(|Observation { kind, name }| ObservationCount {
+                kind,
+                name,
+                first: episode,
+                episodes: 1,
+            });
         self.observations.extend(unseen);
-        for (role, hit) in lesson.roles {
+        for (role, hit) in result.roles {
             *self.roles.entry(role).or_default() += hit;
         }
-        // Each once, however often it is in the schedule.
-        let planned: BTreeSet<_> = schedule.faults.iter().map(|it| (&it.fault, &it.shape)).collect();
-        for (fault, shape) in planned {
-            let of_it = |it: &&PlannedFault| (&it.fault, &it.shape) == (fault, shape);
-            let took = schedule
-                .faults
-                .iter()
-                .filter(of_it)
-                .any(|it| lesson.took.contains(&it.id));
-            let tally = self.faults.entry(named(fault, shape)).or_default();
+        // Each counts once, however often it is in the schedule.
+        let mut planned: BTreeMap<String, bool> = BTreeMap::new();
+        for fault in &schedule.faults {
+            *planned.entry(named(&fault.fault, &fault.shape)).or_default() |= result.took.contains(&fault.id);
+        }
+        for (name, took) in planned {
+            let tally = self.faults.entry(name).or_default();
             tally.planned += 1;
             tally.took += u64::from(took);
-            tally.paid += u64::from(took && !new.is_empty());
+            tally.found_new += u64::from(took && !new.is_empty());
         }
         let count = new.len();
         if count > 0 {
-            self.kept.push(Kept {
+            self.kept.push(KeptEpisode {
                 episode,
                 run: Some(run.to_owned()),
                 new,
                 changed: 0,
-                answered: lesson.answered,
+                answered: result.answered,
                 schedule,
             });
-            self.shed();
+            self.kept.drain(..self.kept.len().saturating_sub(KEPT_MAX));
         }
         count
     }
 
-    /// How much an episode is worth a look: the rarer what it was the first to show, and the more answers clients had, the more.
-    fn interest(&self, kept: &Kept) -> f64 {
-        let rarity = |&place: &usize| 1.0 / self.observations[place].episodes as f64;
-        kept.answered * kept.new.iter().map(rarity).sum::<f64>()
-    }
-
-    /// Gives up the schedules of least interest, and the run directories of some more.
-    fn shed(&mut self) {
-        let interests: Vec<f64> = self.kept.iter().map(|kept| self.interest(kept)).collect();
-        let mut order: Vec<usize> = (0..self.kept.len()).collect();
-        order.sort_by(|&a, &b| interests[b].total_cmp(&interests[a]));
-        for &at in order.iter().skip(RUNS_MAX) {
-            self.kept[at].run = None;
-        }
-        let mut gone: Vec<usize> = order.into_iter().skip(KEPT_MAX).collect();
-        gone.sort_unstable();
-        for at in gone.into_iter().rev() {
-            self.kept.remove(at);
-        }
-    }
-
-    /// How many episodes were begun, and not broken off.
+    /// The number of episodes that finished or broke.
     pub(crate) fn begun(&self) -> u64 {
         self.episodes + self.broken
     }
 
     /// How many observations of this kind there are.
-    pub(crate) fn count(&self, kind: Kind) -> usize {
+    pub(crate) fn count(&self, kind: ObservationKind) -> usize {
         self.observations
             .iter()
             .filter(|known| known.kind == kind)
@@ -304,13 +264,13 @@ pub(crate) mod tests {
         }
     }
 
-    /// What an episode teaches in which all of these faults took effect.
-    pub(crate) fn lesson(seen: &[&str], took: std::ops::Range<u64>) -> Lesson {
+    /// The result of an episode in which these faults took effect.
+    pub(crate) fn result(seen: &[&str], took: std::ops::Range<u64>) -> EpisodeResult {
         let observations = seen.iter().map(|name| Observation {
-            kind: Kind::LogLine,
+            kind: ObservationKind::LogLine,
             name: (*name).into(),
         });
-        Lesson {
+        EpisodeResult {
             observations: observations.collect(),
             took: took.collect(),
             answered: 1.0,
@@ -325,23 +285,24 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn only_what_is_new_is_kept_and_rare_things_count_most() {
+    fn only_what_is_new_is_kept() {
         let mut corpus = corpus();
         let kill = schedule(&[("kill", "leader"), ("kill", "leader"), ("pause", "one")]);
         assert_eq!(
-            corpus.learn(kill.clone(), "a", lesson(&["starts", "votes"], 1..2)),
+            corpus.record(kill.clone(), "a", result(&["starts", "votes"], 1..2)),
             2
         );
-        assert_eq!(corpus.learn(kill.clone(), "b", lesson(&["starts"], 0..3)), 0);
-        assert_eq!(corpus.learn(kill, "c", lesson(&["starts", "splits"], 0..3)), 1);
+        assert_eq!(corpus.record(kill.clone(), "b", result(&["starts"], 0..3)), 0);
+        assert_eq!(corpus.record(kill, "c", result(&["starts", "splits"], 0..3)), 1);
         assert_eq!(corpus.runs().collect::<Vec<_>>(), ["a", "c"]);
-        let tally = |planned, took, paid| Tally { planned, took, paid };
+        let tally = |planned, took, found_new| FaultCounts {
+            planned,
+            took,
+            found_new,
+        };
         assert_eq!(corpus.faults["kill:leader"], tally(3, 3, 2));
         assert_eq!(corpus.faults["pause:one"], tally(3, 2, 1));
         assert_eq!((corpus.roles["leader"], corpus.roles["follower"]), (3, 0));
-        // One of two that three episodes and one showed; one that one did.
-        let interests = [0, 1].map(|at| corpus.interest(&corpus.kept[at]));
-        assert_eq!(interests, [1.0 / 3.0 + 1.0, 1.0]);
     }
 
     #[test]
@@ -349,18 +310,21 @@ pub(crate) mod tests {
         let mut corpus = corpus();
         for episode in 0..KEPT_MAX + 5 {
             let seen = format!("line {episode}");
-            corpus.learn(schedule(&[]), &episode.to_string(), lesson(&[&seen], 0..0));
+            corpus.record(schedule(&[]), &episode.to_string(), result(&[&seen], 0..0));
         }
         assert_eq!(corpus.kept.len(), KEPT_MAX);
-        assert!((1..=RUNS_MAX).contains(&corpus.runs().count()));
+        assert_eq!(
+            (corpus.runs().count(), corpus.runs().next()),
+            (KEPT_MAX, Some("5"))
+        );
         assert_eq!(corpus.observations.len(), KEPT_MAX + 5);
     }
 
     #[test]
     fn what_is_stored_is_documented_and_read_back() {
         let mut corpus = corpus();
-        corpus.learn(schedule(&[("kill", "leader")]), "a", lesson(&["starts"], 0..1));
-        corpus.found.push(Found {
+        corpus.record(schedule(&[("kill", "leader")]), "a", result(&["starts"], 0..1));
+        corpus.found.push(StoredViolation {
             run: "b".into(),
             findings: vec!["stale read".into()],
         });
@@ -369,13 +333,12 @@ pub(crate) mod tests {
         assert_eq!(Corpus::parse(&text).unwrap(), corpus);
         let refused = |text: &str| Corpus::parse(text).unwrap_err().to_string();
         assert!(refused(&text.replace("\"format\":1", "\"format\":7")).contains("is of format 7"));
-        assert!(refused(&text.replace("\"new\":[0]", "\"new\":[5]")).contains("names observation 5"));
         assert!(refused(&text[..text.len() / 2]).contains("line 1"));
     }
 
     /// A file that version 0.1.0 wrote.
     #[test]
-    fn stored_hunts_can_be_taken_up() {
+    fn stored_hunts_can_be_resumed() {
         let stored = Corpus::parse(include_str!("stored/corpus.json")).unwrap();
         assert!(stored.episodes > 0 && !stored.kept.is_empty());
     }

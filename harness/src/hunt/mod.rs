@@ -1,36 +1,223 @@
-//! Searches for a violation in real processes, by learning which faults bring new behaviour.
+//! Searches for a violation in real processes with a series of episodes: short runs under overlapping random faults.
 //!
-//! A hunt is a series of episodes: short runs, each a `partita run` of its own. What an episode showed that no other did is a
-//! reason to try its faults again.
-//!
-//! - [`templates`], [`observations`]: what an episode showed, from its run directory.
-//! - [`corpus`]: what the hunt has learned; [`place`]: its directory.
-//! - [`choice`]: which schedule comes next; [`opening`]: the first; [`tracks`]: when faults come in the others.
-//! - [`estimate`]: what more of the same would bring.
-//! - [`setting`]: what all episodes have in common, and what they may differ in.
-//! - [`search`]: the episodes, until one finds a violation; [`confirm`]: how often it comes again, and the least that it needs.
+//! - [`Hunt`]: what all episodes have in common. [`search_space`]: how they may differ.
+//! - [`schedule`]: draws an episode, with [`fault_timing`]. [`first_schedule`] is fixed.
+//! - [`episodes`]: runs them until one finds a violation. [`reproduce`] repeats and shrinks that.
+//! - [`coverage`], [`coverage_estimate`]: what the system did, and how much more a longer hunt would see. This is only
+//!   reported: steering by it found bugs no sooner.
+//! - [`corpus`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 
-pub(crate) mod choice;
-pub(crate) mod confirm;
 pub(crate) mod corpus;
-pub(crate) mod estimate;
-pub(crate) mod observations;
-mod opening;
-pub(crate) mod place;
-pub(crate) mod search;
-pub(crate) mod setting;
-mod templates;
-mod tracks;
+pub(crate) mod coverage;
+pub(crate) mod coverage_estimate;
+pub(crate) mod directory;
+pub(crate) mod episodes;
+mod fault_timing;
+mod first_schedule;
+pub(crate) mod reproduce;
+mod schedule;
+mod search_space;
+pub(crate) mod summary;
 
-use crate::plan::Options;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
-/// The faults to choose from: those that a correct server survives.
+use anyhow::{Context, bail, ensure};
+use rand::RngExt;
+
+use self::corpus::{Corpus, Schedule};
+use self::directory::HuntDir;
+pub(crate) use self::search_space::VARIED;
+use self::search_space::{SearchSpace, search_space};
+use crate::plan::{OnViolation, Options, Plan, command, node_names, words};
+use crate::run::deployment;
+use crate::units::stamp;
+
+/// The default faults: those that a correct server survives.
 pub(crate) const FAULTS: &str = "hard";
-/// How long the load of an episode is.
+/// The default length of an episode's load.
 pub(crate) const EPISODE: &str = "10s";
+/// Clusters of our own servers for each core. Even an unoptimised build keeps up with that.
+const OURS_PER_CORE: usize = 4;
 
-/// The options that a hunt has if nobody gives any.
-pub(crate) fn usual_options() -> Options {
-    let words = ["run", "--nemesis", FAULTS, "--time-limit", EPISODE];
-    Options::parse(words).unwrap_or_default()
+/// The default options of a hunt.
+pub(crate) fn default_options() -> Options {
+    Options::parse(["run", "--nemesis", FAULTS, "--time-limit", EPISODE]).unwrap_or_default()
+}
+
+/// How many clusters run at a time. One that gets too little of the machine only times out.
+///
+/// # Errors
+/// When several are requested of a cluster that is attached.
+pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usize> {
+    if deployment::of(plan).is_shared() {
+        ensure!(
+            requested <= Some(1),
+            "there is only one attached cluster: leave out --jobs"
+        );
+        return Ok(1);
+    }
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let default = match plan.target.is_ours() {
+        true => OURS_PER_CORE * cores,
+        false => cores / 2,
+    };
+    Ok(requested.unwrap_or(default).max(1))
+}
+
+/// A new or resumed hunt.
+pub(crate) struct Hunt {
+    pub(crate) dir: HuntDir,
+    /// What all episodes have in common. Its own faults are never injected.
+    pub(crate) plan: Plan,
+    space: SearchSpace,
+    /// Episodes without a verdict since the hunt was started or resumed: the checker gave up, or the cluster was late to
+    /// recover once.
+    undecided: u64,
+}
+
+/// The options that all episodes have in common.
+fn common(options: Options) -> Options {
+    Options {
+        on_violation: OnViolation::Stop,
+        ..options
+    }
+}
+
+impl Hunt {
+    /// Resumes the hunt in this directory if there is one, and begins a new one otherwise. `given` names the options on the
+    /// command line.
+    ///
+    /// # Errors
+    /// When the hunt there has other options, or as [`Hunt::begin`] and [`Hunt::resume`].
+    pub(crate) fn open(directory: &Path, options: Options, given: &BTreeSet<String>) -> anyhow::Result<Hunt> {
+        let (directory, mut varied) = (stamped(directory), varied(&options, given));
+        if !HuntDir::exists(&directory) {
+            return Hunt::begin(&directory, options, varied);
+        }
+        let hunt = Hunt::resume(&directory)?;
+        let corpus = &hunt.dir.corpus;
+        let (mut now, mut before) = (words(&common(options), Path::new(""))?, corpus.command.clone());
+        if !given.contains("seed") {
+            remove_seed(&mut now);
+            remove_seed(&mut before);
+        }
+        // Hunts of older versions never varied the workload, and are resumed that way.
+        varied.retain(|name| name != "workload" || corpus.varied.contains(name));
+        if (now, &varied) != (before, &corpus.varied) {
+            bail!(
+                "the hunt in `{}` has other options (`{}`): name another --dir, or use --resume",
+                directory.display(),
+                command(&corpus.command)
+            );
+        }
+        Ok(hunt)
+    }
+
+    /// Begins a hunt in a new directory.
+    ///
+    /// # Errors
+    /// When the directory can't be made, or as [`Hunt::new`].
+    pub(crate) fn begin(
+        directory: &Path,
+        options: Options,
+        varied: BTreeSet<String>,
+    ) -> anyhow::Result<Hunt> {
+        let options = common(options);
+        let command = words(&options, Path::new(""))?;
+        let dir = HuntDir::create(directory, Corpus::new(command, varied))?;
+        Hunt::new(dir, options)
+    }
+
+    /// Resumes the hunt in a directory.
+    ///
+    /// # Errors
+    /// When there is none, or it can't run here.
+    pub(crate) fn resume(directory: &Path) -> anyhow::Result<Hunt> {
+        let dir = HuntDir::resume(directory)?;
+        let options = Options::parse(&dir.corpus.command);
+        let options =
+            options.with_context(|| format!("the command of the hunt in `{}`", directory.display()))?;
+        Hunt::new(dir, options)
+    }
+
+    /// # Errors
+    /// When the options make no sense, or ask for something impossible.
+    fn new(dir: HuntDir, options: Options) -> anyhow::Result<Hunt> {
+        let plan = Plan::new(options)?;
+        let space = search_space(&plan, &dir.corpus.varied)?;
+        Ok(Hunt {
+            dir,
+            plan,
+            space,
+            undecided: 0,
+        })
+    }
+
+    /// The options of the episode with this number.
+    fn options(&self, schedule: &Schedule, number: u64) -> Options {
+        let purpose = format!("run {number}");
+        let mut rng = partita_generator::random(self.plan.seed, &purpose);
+        let mut options = Options {
+            concurrency: schedule.concurrency,
+            rate: schedule.rate,
+            snapshot_entries: schedule.snapshot_entries,
+            faults: schedule.faults.clone(),
+            invariants: self.plan.target.is_ours() && !self.plan.names_other_programs(),
+            // Short enough to type.
+            seed: rng.random::<u32>().into(),
+            ..Options::clone(&self.plan)
+        };
+        if schedule.workload.is_some() {
+            options.workload.clone_from(&schedule.workload);
+        }
+        if options.nodes.len() != schedule.nodes {
+            options.nodes = node_names(schedule.nodes);
+        }
+        options.name_faults();
+        options
+    }
+
+    /// The possible faults that never took effect.
+    fn never_took(&self) -> Vec<&str> {
+        let kinds = self.space.clusters.iter().flat_map(|(_, kinds)| kinds);
+        let names: BTreeSet<&str> = kinds.map(|kind| kind.name.as_str()).collect();
+        let took = |name: &str| {
+            let mut faults = self.dir.corpus.faults.iter();
+            faults.any(|(fault, tally)| tally.took > 0 && fault.split(':').next() == Some(name))
+        };
+        names.into_iter().filter(|name| !took(name)).collect()
+    }
+}
+
+/// The options that a hunt varies: those that neither the command line nor `partita.toml` sets.
+fn varied(options: &Options, given: &BTreeSet<String>) -> BTreeSet<String> {
+    let default = Options::default();
+    let is_set = |name: &str| match name {
+        "nodes" => !options.nodes.is_empty(),
+        "concurrency" => options.concurrency != default.concurrency,
+        "rate" => options.rate != default.rate,
+        "workload" => options.workload.is_some(),
+        _ => options.snapshot_entries.is_some(),
+    };
+    let varied = VARIED
+        .into_iter()
+        .filter(|name| !given.contains(*name) && !is_set(name));
+    varied.map(str::to_owned).collect()
+}
+
+fn remove_seed(words: &mut Vec<String>) {
+    if let Some(at) = words.iter().position(|word| word == "--seed") {
+        words.drain(at..words.len().min(at + 2));
+    }
+}
+
+/// Replaces `TIME` at the end of the directory's name, as in the default one, with the time.
+fn stamped(directory: &Path) -> PathBuf {
+    let name = directory.file_name().unwrap_or_default().to_string_lossy();
+    match name.strip_suffix("TIME") {
+        Some(name) => directory.with_file_name(format!("{name}{}", stamp(SystemTime::now()))),
+        None => directory.to_owned(),
+    }
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Context;
 
-use crate::files::{DYING, remove};
+use crate::files::{DYING, create_unique, point_latest, remove};
 use crate::plan::{Options, Plan};
 use crate::units::stamp;
 
@@ -37,21 +37,7 @@ pub(crate) fn create(runs: &Path, plan: &Plan, started: SystemTime) -> anyhow::R
     };
     fs::create_dir_all(runs).with_context(cannot)?;
     let runs = runs.canonicalize().with_context(cannot)?;
-    // Two runs may begin in the same second.
-    let directory = (1..)
-        .map(|copy| {
-            if copy == 1 {
-                runs.join(&name)
-            } else {
-                runs.join(format!("{name}-{copy}"))
-            }
-        })
-        .find_map(|directory| match fs::create_dir(&directory) {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => None,
-            made => Some(made.map(|()| directory)),
-        })
-        .expect("the names never end")
-        .with_context(cannot)?;
+    let directory = create_unique(&runs, &name).with_context(cannot)?;
     for node in &plan.nodes {
         fs::create_dir_all(node_directory(&directory, node).join("data")).with_context(cannot)?;
     }
@@ -98,16 +84,6 @@ pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: Options) -> any
 /// A node's own directory.
 pub(crate) fn node_directory(run: &Path, node: &str) -> PathBuf {
     run.join("nodes").join(node)
-}
-
-/// Puts the link in place at once, so that `latest` is there at every moment.
-pub(crate) fn point_latest(runs: &Path, directory: &Path) -> io::Result<()> {
-    let name = directory.file_name().ok_or(io::ErrorKind::InvalidInput)?;
-    // Several runs may do this at once, each in a PID namespace of its own, where all have the same pid.
-    let new = runs.join(format!(".latest-{}", name.to_string_lossy()));
-    let _ = fs::remove_file(&new);
-    std::os::unix::fs::symlink(name, &new)?;
-    fs::rename(&new, runs.join("latest"))
 }
 
 /// Removes what the nodes stored, but not their logs: it is of use only to find out why a run went wrong. Nodes and the

@@ -15,7 +15,7 @@ use serde::Deserialize;
 use super::safe_open::{entries, open_directory, open_file};
 use super::url::encode;
 use crate::html::{Html, html, mark};
-use crate::hunt::place;
+use crate::hunt;
 use crate::night::store;
 use crate::statistics;
 
@@ -202,7 +202,7 @@ pub(super) fn is_night(root: &File, path: &str) -> bool {
 
 /// Is it that of a night or a hunt, which have their runs in `runs`?
 pub(super) fn has_runs(root: &File, path: &str) -> bool {
-    is_night(root, path) || has(root, path, place::FILE)
+    is_night(root, path) || has(root, path, hunt::directory::FILE)
 }
 
 fn has(root: &File, path: &str, name: &str) -> bool {

@@ -250,6 +250,7 @@ const FLOORS: &[(&str, &[&str])] = &[
             "console formats units html names program failure statistics",
             "check night",
             "serve",
+            "simulate",
             "plan",
             "child",
             "run progress",

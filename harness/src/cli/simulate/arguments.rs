@@ -1,18 +1,17 @@
-//! What `partita simulate` is asked for.
+//! The arguments of `partita simulate`.
 
 use std::num::NonZeroUsize;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
 use clap::Parser;
-use partita_simulator::{Options, Simulator};
-use partita_workloads::Workload;
+use partita_simulator::Options;
 
-use super::workload::fits;
+use super::output::replay_command;
 use crate::cli::run::first_line;
-use crate::cli::{Failure, units};
-use crate::registry;
+use crate::simulate::Simulation;
+use crate::units;
 
 /// Arguments of `simulate`.
 #[derive(clap::Args)]
@@ -53,7 +52,7 @@ pub(in crate::cli) struct Arguments {
     /// How long the cluster then has to make progress again, in virtual time
     #[arg(long, value_parser = units::duration)]
     pub(super) calm: Option<Duration>,
-    /// Workload of the clients, instead of the protocol's own; its checker judges what they saw
+    /// Workload of the clients, as in `partita run` [default: the protocol's built-in load]
     #[arg(long, conflicts_with = "scenario")]
     pub(super) workload: Option<String>,
     /// Whether reads use leases [default: each seed decides]
@@ -68,10 +67,10 @@ pub(in crate::cli) struct Arguments {
     /// Deliberate bug to switch on in all nodes (see `partita list defects`)
     #[arg(long)]
     pub(super) defect: Option<String>,
-    /// Look for a smaller run that fails like the first that failed, and write it to this file
+    /// Minimize the first failing run, and write it to this file
     #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "scenario.json")]
     pub(super) minimize: Option<PathBuf>,
-    /// Write everything that happens in one run to this file: the run of --seed, else the first that failed, else the first
+    /// Write the trace of one run to this file: that of --seed, else the first that failed, else the first
     #[arg(long, value_name = "FILE")]
     pub(super) trace: Option<PathBuf>,
     /// Draw the end of that run to this file, as a message sequence diagram
@@ -96,7 +95,41 @@ pub(in crate::cli) struct Arguments {
 }
 
 impl Arguments {
-    /// Is a trace of the run needed?
+    /// Parses a command line that begins with `simulate`.
+    pub(super) fn parse(words: &[String]) -> anyhow::Result<Arguments> {
+        #[derive(Parser)]
+        struct Command {
+            #[command(flatten)]
+            arguments: Arguments,
+        }
+        let command = Command::try_parse_from(words).map_err(|error| anyhow!("{}", first_line(&error)))?;
+        Ok(command.arguments)
+    }
+
+    /// The simulation, and the options that all its seeds have in common.
+    pub(super) fn simulation(&self) -> anyhow::Result<(Simulation, Options)> {
+        let simulation = Simulation::new(&self.protocol, self.workload.as_deref())?;
+        let default = simulation.options(self.defect.as_deref())?;
+        let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX / 2_000);
+        let options = Options {
+            nodes: self.nodes.unwrap_or(default.nodes),
+            spares: self.spares.unwrap_or(default.spares),
+            clients: self.clients.unwrap_or(default.clients),
+            faulty_ms: self.faulty.map_or(default.faulty_ms, milliseconds),
+            calm_ms: self.calm.map_or(default.calm_ms, milliseconds),
+            lease_reads: self.lease_reads,
+            jumps_under_leases: self.jumps_under_leases,
+            clock_drift_percent: self.clock_drift.unwrap_or(default.clock_drift_percent),
+            ..default
+        };
+        ensure!(
+            options.nodes > 0 && options.clients > 0,
+            "--nodes and --clients must be at least 1"
+        );
+        Ok((simulation, options))
+    }
+
+    /// Whether an output needs the trace of a run.
     pub(super) fn wants_trace(&self) -> bool {
         self.trace.is_some() || self.svg.is_some() || self.report.is_some()
     }
@@ -115,8 +148,11 @@ impl Arguments {
         }
     }
 
-    /// The command that repeats a seed.
-    pub(super) fn repeat(&self, seed: u64) -> String {
+    /// The command that repeats a run: from its scenario file if it has one, or else from its seed.
+    pub(super) fn command(&self, seed: u64, scenario: Option<&Path>) -> String {
+        if let Some(file) = scenario {
+            return replay_command(&self.protocol, file);
+        }
         let mut command = format!("partita simulate {} --seed {seed}", self.protocol);
         let mut add = |option: &str, value: Option<String>| {
             if let Some(value) = value {
@@ -143,83 +179,7 @@ impl Arguments {
     }
 }
 
-/// So that words are read as a command line.
-#[derive(Parser)]
-pub(super) struct Alone {
-    #[command(flatten)]
-    pub(super) arguments: Arguments,
-}
-
-/// Could these words of a command line, `simulate` first, be carried out?
+/// Checks a command line that begins with `simulate`, without running it.
 pub(crate) fn check(words: &[String]) -> anyhow::Result<()> {
-    let alone = Alone::try_parse_from(words).map_err(|error| anyhow!("{}", first_line(&error)))?;
-    let arguments = &alone.arguments;
-    let checked = || -> Result<(), Failure> {
-        options(arguments, simulator(&arguments.protocol)?)?;
-        let named = arguments.workload.as_deref();
-        named
-            .map(|name| workload(name, &arguments.protocol))
-            .transpose()?;
-        Ok(())
-    };
-    checked().map_err(|failure| match failure {
-        Failure::Usage(error) | Failure::Harness(error) => error,
-    })
-}
-
-/// What to run.
-///
-/// # Errors
-/// When the protocol can't be run like that.
-pub(super) fn options(arguments: &Arguments, simulator: &Simulator) -> Result<Options, Failure> {
-    let mut options = Options::default();
-    let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX / 2_000);
-    options.nodes = arguments.nodes.unwrap_or(options.nodes);
-    options.spares = arguments.spares.unwrap_or(options.spares);
-    options.clients = arguments.clients.unwrap_or(options.clients);
-    options.faulty_ms = arguments.faulty.map_or(options.faulty_ms, milliseconds);
-    options.calm_ms = arguments.calm.map_or(options.calm_ms, milliseconds);
-    options.lease_reads = arguments.lease_reads;
-    options.jumps_under_leases = arguments.jumps_under_leases;
-    options.clock_drift_percent = arguments.clock_drift.unwrap_or(options.clock_drift_percent);
-    let defect = arguments.defect.as_deref().map(registry::defect).transpose();
-    options.defect = defect.map_err(Failure::Usage)?;
-    if options.nodes == 0 || options.clients == 0 {
-        return Err(Failure::usage(anyhow!(
-            "--nodes and --clients must be at least 1"
-        )));
-    }
-    match options.defect.filter(|defect| !defect.fits(simulator.name)) {
-        Some(defect) => Err(Failure::usage(anyhow!(
-            "the defect `{defect}` is not one of {}",
-            simulator.name
-        ))),
-        None => Ok(options),
-    }
-}
-
-/// The usual options, with a defect.
-pub(in crate::cli) fn options_with(simulator: &Simulator, defect: Option<&str>) -> Result<Options, Failure> {
-    let words = ["simulate", simulator.name].into_iter();
-    let words = words.chain(defect.into_iter().flat_map(|name| ["--defect", name]));
-    let alone = Alone::try_parse_from(words).map_err(Failure::usage)?;
-    options(&alone.arguments, simulator)
-}
-
-/// The simulator of this protocol.
-pub(in crate::cli) fn simulator(name: &str) -> Result<&'static Simulator, Failure> {
-    Simulator::by_name(name).ok_or_else(|| {
-        let names = Simulator::ALL.iter().map(|simulator| simulator.name);
-        Failure::usage(anyhow!(registry::unknown("protocol", name, names)))
-    })
-}
-
-/// The workload of this name, if clients of this protocol can do it in virtual time.
-pub(in crate::cli) fn workload(name: &str, protocol: &str) -> Result<&'static dyn Workload, Failure> {
-    let fits = |workload: &&'static dyn Workload| fits(*workload, protocol);
-    partita_workloads::find(name).filter(fits).ok_or_else(|| {
-        let all = partita_workloads::ALL.iter().copied().filter(fits);
-        let kind = format!("workload for a simulation of {protocol}");
-        Failure::usage(anyhow!(registry::unknown(&kind, name, all.map(Workload::name))))
-    })
+    Arguments::parse(words)?.simulation().map(drop)
 }

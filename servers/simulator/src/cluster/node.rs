@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use partita_protocols::store::Store;
-use partita_protocols::{Command, Config, NodeId, Protocol, RequestId, Role, Status, WriteId, defect};
+use partita_protocols::{Command, Config, Protocol, RequestId, Role, Status, WriteId, defect};
 
 use super::clock::Clock;
 use super::disk::Disk;

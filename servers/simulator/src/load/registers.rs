@@ -199,16 +199,16 @@ mod tests {
             Ok(()) => "fine".to_owned(),
             Err(what) => what.split(':').next().unwrap_or_default().to_owned(),
         };
-        assert_eq!(judge(&read(false), Value::Null), "fine");
-        assert_eq!(judge(&propose, Value::Int(9)), "validity");
-        assert_eq!(judge(&propose, Value::Int(8)), "fine");
+        assert_eq!(check(&read(false), Value::Null), "fine");
+        assert_eq!(check(&propose, Value::Int(9)), "validity");
+        assert_eq!(check(&propose, Value::Int(8)), "fine");
         assert_eq!(
             check(&read(false), Value::Null),
             "fine",
             "it may have come before"
         );
-        assert_eq!(judge(&read(true), Value::Null), "stale read");
-        assert_eq!(judge(&propose, Value::Int(8)), "fine");
-        assert_eq!(judge(&read(true), Value::Int(7)), "agreement");
+        assert_eq!(check(&read(true), Value::Null), "stale read");
+        assert_eq!(check(&propose, Value::Int(8)), "fine");
+        assert_eq!(check(&read(true), Value::Int(7)), "agreement");
     }
 }

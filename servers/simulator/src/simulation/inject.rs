@@ -14,7 +14,7 @@ impl<P: Protocol> Simulation<P> {
         let Some((number, fault, edge)) = self.timetable.next() else {
             return Ok(());
         };
-        self.world.fingerprint.text(&format!("{fault:?} {edge:?}"));
+        self.cluster.fingerprint.text(&format!("{fault:?} {edge:?}"));
         if edge == Edge::Ends {
             self.note(None, || EventKind::FaultEnded {
                 number,
@@ -54,7 +54,7 @@ impl<P: Protocol> Simulation<P> {
             }
             Fault::CrashAtSync(node) => unless(self.cluster.at_sync(node, Some(AtSync::Crash)), DOWN),
             Fault::TornWrite(node) => unless(self.cluster.at_sync(node, Some(AtSync::Tear)), DOWN),
-            Fault::Pause(node) => unless(self.world.pause(node), Some("it is down or paused already")),
+            Fault::Pause(node) => unless(self.cluster.pause(node), Some("it is down or paused already")),
             Fault::Partition { one, other, one_way } => {
                 self.cluster.counts.partitions += 1;
                 self.cluster.network.cut(&one, &other);
@@ -187,7 +187,7 @@ impl<P: Protocol> Simulation<P> {
     pub(crate) fn heal(&mut self) -> Result<(), Violation> {
         self.calm_from = Some((self.clients.writes, self.clients.reads));
         self.timetable.end();
-        self.world.fingerprint.text("healed");
+        self.cluster.fingerprint.text("healed");
         self.note(None, || EventKind::Healed);
         self.cluster.network.heal();
         self.cluster.guided_faults = None;

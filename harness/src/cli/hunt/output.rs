@@ -1,0 +1,304 @@
+//! What `partita hunt` prints, as text and as JSON.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::super::shrink;
+use super::super::terminal::painted;
+use super::units::counted;
+use crate::console::json_result;
+use crate::hunt::Hunt;
+use crate::hunt::corpus::{Corpus, named};
+use crate::hunt::coverage::ObservationKind;
+use crate::hunt::coverage_estimate::Estimate;
+use crate::hunt::episodes::Episode;
+use crate::hunt::summary::{HuntSummary, minutes};
+use crate::plan::{command, quoted};
+
+/// So many of an episode's faults fit into its line.
+const FAULTS_MAX: usize = 3;
+
+/// The first lines of a hunt.
+pub(super) fn start(hunt: &Hunt, time: Duration) -> String {
+    let corpus = &hunt.dir.corpus;
+    let before = match corpus.episodes {
+        0 => String::new(),
+        episodes => format!(", after {}", counted(episodes, "episode")),
+    };
+    format!(
+        "hunting for {}{before}: {}\nin {}",
+        minutes(time.as_secs_f64()),
+        command(&corpus.command),
+        hunt.dir.path.display()
+    )
+}
+
+/// The progress line of an episode.
+pub(super) fn line(corpus: &Corpus, episode: &Episode<'_>) -> String {
+    let (number, seconds) = (corpus.begun(), corpus.seconds);
+    match episode {
+        Episode::Broke(error) => format!("{seconds:>5.0} s  episode {number} broke: {error:#}"),
+        Episode::Late(outcome) => format!(
+            "{seconds:>5.0} s  episode {number}: the cluster did not recover in time, but did when the same was tried again: {}",
+            outcome.run_dir.display()
+        ),
+        Episode::Ended(schedule, new) => {
+            let mut faults: Vec<String> = Vec::new();
+            for fault in &schedule.faults {
+                let name = named(&fault.fault, &fault.shape);
+                if !faults.contains(&name) {
+                    faults.push(name);
+                }
+            }
+            if faults.len() > FAULTS_MAX {
+                let more = faults.drain(FAULTS_MAX..).count();
+                faults.push(format!("and {more} more"));
+            }
+            format!(
+                "{seconds:>5.0} s  episode {number}: {new} new, {} in all; {} nodes, {}",
+                corpus.observations.len(),
+                schedule.nodes,
+                faults.join(", ")
+            )
+        }
+    }
+}
+
+/// The result as text.
+pub(super) fn text(summary: &HuntSummary<'_>) -> String {
+    let corpus = summary.corpus;
+    let mut text = format!(
+        "{}: {}\n",
+        painted(summary.verdict()),
+        crate::console::plain(&summary.reason())
+    );
+    if let Some((finding, reproduction)) = &summary.found {
+        text += &format!(
+            "  again: the same plan failed the same way in {} of {}\n",
+            reproduction.hits,
+            counted(reproduction.runs, "run")
+        );
+        if let Some((shrunk, file)) = &reproduction.small {
+            text += &format!("  {}", shrink::told(shrunk, &finding.plan, file));
+        } else {
+            text += &format!("  reproduce: {}\n", summary.command());
+        }
+        let report = finding.outcome.run_dir.join("report.html");
+        return text + &format!("  report: {}\n", quoted(&report.display().to_string()));
+    }
+    text += &format!("  succeeded: {}", counted(corpus.operations, "operation"));
+    text += &match corpus.starved {
+        0 => "\n".to_owned(),
+        starved => format!("; too few in {}\n", counted(starved, "episode")),
+    };
+    let kinds = ObservationKind::ALL.map(|(kind, name)| (corpus.count(kind), name));
+    let kinds = kinds.iter().filter(|(count, _)| *count > 0);
+    let kinds: Vec<_> = kinds.map(|(count, name)| format!("{count} {name}")).collect();
+    let took = corpus.faults.iter().filter(|(_, tally)| tally.took > 0);
+    let names: BTreeSet<_> = took.clone().map(|(name, _)| name.split(':').next()).collect();
+    text += &format!(
+        "  seen: {}\n  took effect: {}, in {}",
+        kinds.join(", "),
+        counted(names.len() as u64, "fault"),
+        counted(took.count() as u64, "shape")
+    );
+    text += &match summary.never_took.as_slice() {
+        [] => "\n".to_owned(),
+        never => format!("; never: {}\n", never.join(", ")),
+    };
+    text += &roles(summary);
+    if let Some(Estimate { next, hour }) = Estimate::of(corpus) {
+        text += &format!(
+            "  The next episode shows something new with a chance of about {:.0} %. Another hour would add about {} \
+             to the {} so far.\n",
+            100.0 * next,
+            counted(hour.round() as u64, "observation"),
+            corpus.observations.len()
+        );
+    }
+    text + &format!("  go on: {}\n", summary.command())
+}
+
+/// Which roles nodes had, and which of these no fault hit.
+fn roles(summary: &HuntSummary<'_>) -> String {
+    let roles = &summary.corpus.roles;
+    if roles.is_empty() {
+        return String::new();
+    }
+    let all: Vec<&str> = roles.keys().map(String::as_str).collect();
+    let missed: Vec<&str> = all.iter().copied().filter(|&role| roles[role] == 0).collect();
+    let mut text = format!("  roles: {}", all.join(", "));
+    if !missed.is_empty() {
+        text += &format!("; no fault hit: {}", missed.join(", "));
+    }
+    if summary.has_leader && !roles.contains_key("leader") {
+        text += "; never seen: leader";
+    }
+    text + "\n"
+}
+
+/// The result of `--json`.
+pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
+    let corpus = summary.corpus;
+    let estimate = Estimate::of(corpus);
+    let kinds = ObservationKind::ALL.map(|(kind, _)| (kind, corpus.count(kind)));
+    let found = summary.found.as_ref().map(|(finding, reproduction)| {
+        let small = reproduction.small.as_ref();
+        json!({
+            "episode": finding.episode,
+            "seconds": finding.seconds,
+            "findings": finding.outcome.findings(),
+            "run_dir": finding.outcome.run_dir,
+            "report": finding.outcome.run_dir.join("report.html"),
+            "again": reproduction.hits,
+            "runs": reproduction.runs,
+            "small": small.map(|(shrunk, file)| shrunk.json(&finding.plan, file)),
+        })
+    });
+    let members = json!({
+        "reason": summary.reason(),
+        "directory": summary.directory,
+        "command": summary.command(),
+        "episodes": corpus.episodes,
+        "starved": corpus.starved,
+        "operations": corpus.operations,
+        "seconds": corpus.seconds,
+        "observations": kinds.into_iter().collect::<BTreeMap<_, _>>(),
+        "faults": corpus.faults,
+        "never_took": summary.never_took,
+        "roles": corpus.roles,
+        "next_new": estimate.map(|estimate| estimate.next),
+        "hour_new": estimate.map(|estimate| estimate.hour),
+        "found": found,
+    });
+    json_result(summary.verdict(), members)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use anstream::adapter::strip_str;
+    use partita_checker::Verdict;
+
+    use super::*;
+    use crate::child::{Anomaly, Outcome};
+    use crate::cli::tests::pretty;
+    use crate::formats::assert_documented;
+    use crate::hunt::corpus::tests::{corpus, result, schedule};
+    use crate::hunt::episodes::Finding;
+    use crate::hunt::reproduce::Reproduction;
+    use crate::plan::tests::plan;
+    use crate::shrink::Shrunk;
+
+    fn three_episodes() -> Corpus {
+        let mut corpus = corpus();
+        for seen in [&["starts", "votes"][..], &["starts"], &["starts", "splits"]] {
+            let planned = schedule(&[("kill", "leader"), ("kill", "one"), ("pause", "one")]);
+            corpus.record(planned, "run", result(seen, 0..2));
+        }
+        corpus.seconds = 40.0;
+        corpus
+    }
+
+    fn ended(corpus: &Corpus) -> HuntSummary<'_> {
+        HuntSummary {
+            corpus,
+            directory: Path::new("runs/a hunt"),
+            never_took: vec!["pause"],
+            undecided: 0,
+            has_leader: true,
+            found: None,
+            is_interrupted: false,
+        }
+    }
+
+    #[test]
+    fn a_hunt_in_which_clients_had_hardly_any_answers_is_no_pass() {
+        let mut corpus = three_episodes();
+        corpus.starved = 2;
+        assert_eq!(ended(&corpus).verdict(), Verdict::Valid);
+        assert!(text(&ended(&corpus)).contains("succeeded: 300 operations; too few in 2 episodes"));
+        corpus.starved = 3;
+        assert_eq!(ended(&corpus).verdict(), Verdict::NotExercised);
+        assert!(
+            ended(&corpus)
+                .reason()
+                .ends_with("too few operations succeeded in each")
+        );
+    }
+
+    #[test]
+    fn a_hunt_that_found_nothing_says_how_far_it_got() {
+        let corpus = three_episodes();
+        let ended = ended(&corpus);
+        insta::assert_snapshot!("nothing-text", strip_str(&text(&ended)));
+        let told = json(&ended);
+        assert_documented("partita hunt --json", &told);
+        insta::assert_snapshot!("nothing-json", pretty(&told));
+        let lines = [
+            line(&corpus, &Episode::Ended(&corpus.kept[0].schedule, 2)),
+            line(&corpus, &Episode::Late(&Outcome::default())),
+            line(&corpus, &Episode::Broke(&anyhow::anyhow!("no network"))),
+        ];
+        insta::assert_snapshot!("episodes-text", lines.join("\n"));
+    }
+
+    #[test]
+    fn a_violation_is_told_with_what_repeats_it() {
+        let corpus = three_episodes();
+        let outcome = Outcome {
+            verdict: Verdict::Invalid,
+            reason: "key r1 is not linearizable".into(),
+            anomalies: vec![Anomaly {
+                name: "stale read".into(),
+            }],
+            run_dir: "runs/a hunt/runs/b".into(),
+            command: "partita run --plan plan.toml".into(),
+            ..Outcome::default()
+        };
+        let finding = Finding {
+            episode: 4,
+            seconds: 54.0,
+            outcome,
+            plan: plan("kill"),
+        };
+        let mut small = finding.plan.clone();
+        small.faults.truncate(1);
+        let shrunk = Shrunk {
+            plan: small,
+            hits: 4,
+            runs: 5,
+        };
+        let reproduction = Reproduction {
+            hits: 3,
+            runs: 5,
+            small: Some((shrunk, "small-plan.toml".into())),
+        };
+        let found = HuntSummary {
+            found: Some((finding, reproduction)),
+            ..ended(&corpus)
+        };
+        insta::assert_snapshot!("found-text", strip_str(&text(&found)));
+        let told = json(&found);
+        assert_documented("partita hunt --json", &told);
+        insta::assert_snapshot!("found-json", pretty(&told));
+    }
+
+    #[test]
+    fn the_verdict_is_no_better_than_what_was_done() {
+        let corpus = three_episodes();
+        let with = |undecided, is_interrupted| HuntSummary {
+            undecided,
+            is_interrupted,
+            ..ended(&corpus)
+        };
+        assert_eq!(with(0, false).verdict(), Verdict::Valid);
+        assert_eq!(with(0, true).verdict(), Verdict::NotExercised);
+        assert_eq!(with(1, true).verdict(), Verdict::Unknown);
+        let nothing = crate::hunt::corpus::tests::corpus();
+        assert_eq!(ended(&nothing).verdict(), Verdict::NotExercised);
+    }
+}

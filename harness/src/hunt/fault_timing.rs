@@ -1,0 +1,105 @@
+//! When the faults of an episode happen: on three parallel tracks, each with one fault after another.
+//!
+//! Many bugs need two faults at once: a leader is cut off, and killed before the others have elected a new one. On a single
+//! track, faults would hardly ever overlap, and the few that expose most bugs would wait for all the others.
+
+use std::ops::Range;
+
+use partita_generator::Random;
+use rand::RngExt;
+
+/// How long a fault lasts: too short for an election, or long enough.
+const SHORT_MS: Range<u64> = 20..400;
+const LONG_MS: Range<u64> = 1_000..2_000;
+/// The least time before a fault.
+const QUIET_MS_MIN: u64 = 200;
+/// The times here suit an episode of this length. Systems with slow elections get longer episodes, and need longer faults.
+const EPISODE_MS: u64 = 10_000;
+const STRETCH_MAX: u64 = 10;
+/// Pauses grow by up to this factor if clients starve: a system that doesn't answer can't answer wrongly.
+const STARVED_QUIET: f64 = 4.0;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Track {
+    /// Links are cut.
+    Cuts,
+    /// Nodes are killed, paused or removed.
+    Outages,
+    Others,
+}
+
+impl Track {
+    pub(super) fn of(fault: &str) -> Track {
+        match fault {
+            "partition" | "reject" => Track::Cuts,
+            "kill" | "pause" | "power-cut" | "membership" => Track::Outages,
+            _ => Track::Others,
+        }
+    }
+}
+
+/// Each track, with the longest quiet time in milliseconds and the share of short faults.
+const TRACKS: [(Track, u64, f64); 3] = [
+    (Track::Cuts, 1_200, 0.33),
+    (Track::Outages, 3_600, 0.67),
+    (Track::Others, 1_800, 0.33),
+];
+
+/// Draws the times of faults, in milliseconds. `starved` is the share of episodes so far in which too few operations succeeded.
+pub(super) fn times(rng: &mut Random, load_ms: u64, starved: f64) -> Vec<(Track, Range<u64>)> {
+    let stretch = rng.random_range(1..=(load_ms / EPISODE_MS).clamp(1, STRETCH_MAX));
+    let mut times = Vec::new();
+    for (track, quiet_ms, short) in TRACKS {
+        let quiet_ms = (quiet_ms as f64 * (1.0 + STARVED_QUIET * starved)) as u64;
+        let quiet = |rng: &mut Random| stretch * (QUIET_MS_MIN + rng.random_range(0..quiet_ms));
+        let mut at_ms = quiet(rng).min(load_ms / 2);
+        // One at the very end would meet no operation.
+        while at_ms < load_ms - load_ms / 20 {
+            let length = if rng.random_bool(short) { SHORT_MS } else { LONG_MS };
+            let end_ms = load_ms.min(at_ms + stretch * rng.random_range(length));
+            times.push((track, at_ms..end_ms));
+            at_ms = end_ms + quiet(rng);
+        }
+    }
+    times
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_generator::random;
+
+    use super::*;
+
+    fn of_many_seeds(load_ms: u64, starved: f64) -> impl Iterator<Item = Vec<(Track, Range<u64>)>> {
+        (0..100).map(move |seed| times(&mut random(seed, "tracks"), load_ms, starved))
+    }
+
+    #[test]
+    fn every_track_has_faults_one_after_another_however_short_the_episode() {
+        for load_ms in [1, 1_000, 10_000, 600_000] {
+            for times in of_many_seeds(load_ms, 1.0) {
+                for (track, ..) in TRACKS {
+                    let own: Vec<_> = times.iter().filter(|it| it.0 == track).map(|it| &it.1).collect();
+                    assert!(own.last().unwrap().end <= load_ms, "{times:?}");
+                    assert!(own.is_sorted_by(|a, b| a.end < b.start), "{times:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn starved_clients_get_fewer_faults() {
+        let count = |starved| of_many_seeds(10_000, starved).flatten().count();
+        assert!(3 * count(1.0) < 2 * count(0.0));
+    }
+
+    #[test]
+    fn long_episodes_have_faults_that_outlast_slow_elections() {
+        let has_long = |load_ms| {
+            of_many_seeds(load_ms, 0.0)
+                .flatten()
+                .any(|(_, ms)| ms.end - ms.start > 8_000)
+        };
+        assert!(has_long(60_000) && !has_long(10_000));
+    }
+}

@@ -1,0 +1,73 @@
+//! Runs the plan of a violation again to see how often it fails, and shrinks it.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context;
+
+use super::episodes::Finding;
+use crate::shrink::{Progress, Shrunk, Trials, repeat, shrink};
+
+/// How often the schedule is run again.
+const REPLAYS: u64 = 5;
+/// A smaller plan gets enough tries to fail this often on average. One that fails as often as the original is then missed
+/// about one time in seven.
+const EXPECTED_HITS: u64 = 2;
+
+/// How a violation can be repeated.
+pub(crate) struct Reproduction {
+    /// How often the same schedule failed the same way again.
+    pub(crate) hits: u64,
+    /// Out of so many runs.
+    pub(crate) runs: u64,
+    /// The smallest plan that still fails, and its file.
+    pub(crate) small: Option<(Shrunk, PathBuf)>,
+}
+
+/// Runs the plan of a finding again, and shrinks it for as long as `time`.
+///
+/// # Errors
+/// When the result can't be written.
+pub(crate) fn reproduce(
+    finding: &Finding,
+    directory: &Path,
+    time: Duration,
+    is_interrupted: Box<dyn Fn() -> bool>,
+    on_progress: &dyn Fn(Progress<'_>),
+) -> anyhow::Result<Reproduction> {
+    let mut trials = Trials {
+        seen_by_clients: !finding.outcome.anomalies.is_empty(),
+        runs_dir: directory.join("shrinking"),
+        tries: EXPECTED_HITS,
+        final_runs: REPLAYS,
+        time_budget: time,
+        is_interrupted,
+    };
+    let (hits, runs) = repeat(&finding.plan, "the same plan", REPLAYS, &trials, on_progress);
+    let shrunk = (hits > 0 && !time.is_zero()).then(|| {
+        trials.tries = (EXPECTED_HITS * runs).div_ceil(hits);
+        let shrunk = shrink(&finding.plan, &trials, on_progress).unwrap_or_else(|error| {
+            on_progress(Progress::Broke(&error));
+            None
+        });
+        // It did fail again, if only before the search.
+        shrunk.unwrap_or_else(|| Shrunk {
+            plan: finding.plan.clone(),
+            hits,
+            runs,
+        })
+    });
+    // Only the counts of these runs matter. Failing to remove them does not affect the finding.
+    let _ = crate::files::remove(&trials.runs_dir);
+    let small = shrunk.map(|shrunk| {
+        let file = directory.join("small-plan.toml");
+        let text = toml::to_string(&shrunk.plan).context("can't write the plan as TOML")?;
+        std::fs::write(&file, text).with_context(|| format!("can't write `{}`", file.display()))?;
+        anyhow::Ok((shrunk, file))
+    });
+    Ok(Reproduction {
+        hits,
+        runs,
+        small: small.transpose()?,
+    })
+}

@@ -1,0 +1,92 @@
+//! The ways in which the episodes of a hunt may differ.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use partita_generator::faults::FaultKind;
+use partita_nemesis::fault;
+
+use crate::plan::{Options, Plan, node_names};
+use crate::registry;
+use crate::run::deployment;
+
+/// Factors for the number of clients and for the rate. The default load finds the most bugs.
+const CLIENTS: [f64; 4] = [1.0, 1.0, 0.3, 3.0];
+const RATES: [f64; 4] = [1.0, 1.0, 0.2, 4.0];
+/// Cluster sizes besides the default one.
+const NODES: [usize; 2] = [3, 5];
+/// A second snapshot interval for our own servers: snapshot bugs need many snapshots.
+const SNAPSHOT_ENTRIES: u64 = 20;
+
+/// The options that a hunt varies unless they are given.
+pub(crate) const VARIED: [&str; 5] = ["nodes", "concurrency", "rate", "snapshot_entries", "workload"];
+
+/// The choices for an episode.
+pub(crate) struct SearchSpace {
+    /// The possible numbers of nodes, each with the faults and shapes that such a cluster can have.
+    pub(crate) clusters: Vec<(usize, Vec<FaultKind>)>,
+    /// Numbers of clients, and rates; the defaults first.
+    pub(crate) concurrency: Vec<u32>,
+    pub(crate) rates: Vec<f64>,
+    pub(crate) snapshot_entries: Vec<Option<u64>>,
+    /// Workloads besides the default one.
+    pub(crate) workloads: Vec<String>,
+    /// The faults that only slow things down, each with its settings in milliseconds.
+    pub(crate) slowing: BTreeMap<String, Vec<&'static str>>,
+    /// The length of an episode's load.
+    pub(crate) load_ms: u64,
+}
+
+/// The search space of a hunt with this plan, in which these options are varied.
+pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Result<SearchSpace> {
+    let is_varied = |name: &str| varied.contains(name);
+    let usual = plan.nodes.len();
+    let mut sizes = BTreeSet::from([usual]);
+    // One or two nodes are another kind of system.
+    if is_varied("nodes") && !deployment::of(plan).is_shared() && usual >= NODES[0] {
+        sizes.extend(NODES);
+    }
+    let clusters = sizes.into_iter().map(|nodes| {
+        let mut options = Options::clone(plan);
+        options.faults.clear();
+        if nodes != usual {
+            options.nodes = node_names(nodes);
+        }
+        Ok((nodes, Plan::new(options)?.kinds()?))
+    });
+    let scaled = |name: &str, by: [f64; 4]| if is_varied(name) { by.to_vec() } else { vec![1.0] };
+    let clients = scaled("concurrency", CLIENTS).into_iter();
+    let mut snapshot_entries = vec![plan.snapshot_entries];
+    if is_varied("snapshot_entries") && plan.target.is_ours() {
+        snapshot_entries.push(Some(SNAPSHOT_ENTRIES));
+    }
+    let others = registry::workloads().filter(|workload| is_varied("workload") && workload.remembers());
+    let others = others.filter(|workload| workload.name() != plan.workload.name());
+    // Planning fails for a workload that does not fit the target or the options.
+    let others = others.filter(|workload| {
+        let workload = Some(workload.name().to_owned());
+        let options = Options::clone(plan);
+        Plan::new(Options { workload, ..options }).is_ok()
+    });
+    let clusters: Vec<_> = clusters.collect::<anyhow::Result<_>>()?;
+    let kinds = clusters.iter().flat_map(|(_, kinds)| kinds);
+    let faults = kinds.filter_map(|kind| fault::find_with(plan.target.faults(), &kind.name));
+    let slowing = faults.filter(|fault| fault.slows()).map(|fault| {
+        let settings = fault.settings().iter().map(|setting| setting.name);
+        let times = settings.filter(|name| name.rsplit('_').next() == Some("ms"));
+        (fault.name().to_owned(), times.collect())
+    });
+    Ok(SearchSpace {
+        slowing: slowing.collect(),
+        workloads: others.map(|workload| workload.name().to_owned()).collect(),
+        clusters,
+        concurrency: clients
+            .map(|by| (f64::from(plan.concurrency) * by).ceil() as u32)
+            .collect(),
+        rates: scaled("rate", RATES)
+            .into_iter()
+            .map(|by| plan.rate * by)
+            .collect(),
+        snapshot_entries,
+        load_ms: plan.time_limit_ms,
+    })
+}

@@ -1,0 +1,130 @@
+//! Runs our own protocols in virtual time, with the workloads, the checker and the reports of real runs.
+//!
+//! - [`Simulation`]: a protocol and its clients. [`sweep`] runs many seeds of it; [`scenario`] stores one run.
+//! - [`workload`]: a workload as the simulator's load. [`store`] and [`bank`] translate its operations.
+//! - [`client_history`], [`fault_events`]: the history of the built-in load, and of the faults.
+//! - [`run_directory`]: one run as a run directory with a report. [`diagram`]: its messages.
+
+mod bank;
+mod client_history;
+pub(crate) mod diagram;
+mod fault_events;
+pub(crate) mod run_directory;
+pub(crate) mod scenario;
+mod store;
+pub(crate) mod sweep;
+mod workload;
+
+use anyhow::{Context, bail};
+use partita_history::OpEvent;
+use partita_protocols::ProtocolKind;
+use partita_simulator::{FaultRecord, Options, Overrides, Recorded, Scenario, Violation, simulate_kind};
+use partita_workloads::Workload;
+
+use crate::registry;
+
+/// The budget of runs for minimizing a scenario.
+const MINIMIZING_RUNS: u64 = 12_000;
+
+/// A protocol, and what its clients do.
+#[derive(Clone, Copy)]
+pub(crate) struct Simulation {
+    pub(crate) protocol: ProtocolKind,
+    /// `None` for the protocol's built-in load, which checks its answers itself.
+    pub(crate) workload: Option<&'static dyn Workload>,
+}
+
+/// The result of one seed.
+pub(crate) struct SimulatedRun {
+    pub(crate) recorded: Recorded,
+    /// Empty unless the run was traced.
+    faults: Vec<FaultRecord>,
+    /// The clients' history. For the built-in load it is empty unless the run was traced.
+    operations: Vec<OpEvent>,
+    /// Whether the checker gave up on the history.
+    is_undecided: bool,
+}
+
+/// The simulator reports a failed assertion in a protocol as a violation, so the panic needs no message.
+pub(crate) fn silence_panics() {
+    std::panic::set_hook(Box::new(|_| {}));
+}
+
+impl Simulation {
+    /// # Errors
+    /// When there is no such protocol, or no such workload for it.
+    pub(crate) fn new(protocol: &str, workload: Option<&str>) -> anyhow::Result<Simulation> {
+        let kind = registry::protocol(protocol)?;
+        let find = |name| {
+            workload::all(kind).find(|it| it.name() == name).with_context(|| {
+                let what = format!("workload for a simulation of {protocol}");
+                registry::unknown(&what, name, workload::all(kind).map(Workload::name))
+            })
+        };
+        Ok(Simulation {
+            protocol: kind,
+            workload: workload.map(find).transpose()?,
+        })
+    }
+
+    /// The simulation that a scenario names.
+    pub(crate) fn of(scenario: &Scenario) -> anyhow::Result<Simulation> {
+        Simulation::new(&scenario.protocol, scenario.workload.as_deref())
+    }
+
+    /// The default options, with a defect.
+    ///
+    /// # Errors
+    /// When the protocol has no such defect.
+    pub(crate) fn options(&self, defect: Option<&str>) -> anyhow::Result<Options> {
+        let (defect, protocol) = (defect.map(registry::defect).transpose()?, self.protocol.name());
+        if let Some(defect) = defect.filter(|defect| !defect.fits(protocol)) {
+            bail!("the defect `{defect}` is not one of {protocol}");
+        }
+        Ok(Options {
+            defect,
+            ..Options::default()
+        })
+    }
+
+    /// Runs one seed.
+    ///
+    /// # Errors
+    /// When its history can't be checked. The same goes for the methods below.
+    fn run(&self, seed: u64, options: &Options, overrides: Overrides) -> anyhow::Result<SimulatedRun> {
+        if let Some(workload) = self.workload {
+            return workload::simulate(self.protocol, workload, seed, options, overrides);
+        }
+        let (recorded, faults) = simulate_kind(self.protocol, seed, options, overrides);
+        Ok(SimulatedRun {
+            operations: client_history::history(&recorded.client_events),
+            recorded,
+            faults,
+            is_undecided: false,
+        })
+    }
+
+    /// Runs a seed, and returns it as a scenario with the faults that it drew.
+    pub(crate) fn scenario(&self, seed: u64, options: Options) -> anyhow::Result<Scenario> {
+        let run = self.run(seed, &options, Overrides::default())?;
+        Ok(Scenario {
+            workload: self.workload.map(|workload| workload.name().to_owned()),
+            ..Scenario::new(self.protocol.name(), seed, options, run.recorded.schedule)
+        })
+    }
+
+    /// Runs a scenario, with or without a trace.
+    pub(crate) fn replay(&self, scenario: &Scenario, traced: bool) -> anyhow::Result<SimulatedRun> {
+        let overrides = Overrides {
+            traced,
+            ..scenario.overrides()
+        };
+        self.run(scenario.seed, &scenario.options, overrides)
+    }
+
+    /// A smaller scenario that violates the same property; `None` if this one does not fail.
+    pub(crate) fn minimize(&self, scenario: &Scenario) -> anyhow::Result<Option<(Scenario, Violation)>> {
+        let run = |seed: u64, options: &Options, overrides| Ok(self.run(seed, options, overrides)?.recorded);
+        partita_simulator::minimize(scenario, MINIMIZING_RUNS, &run)
+    }
+}

@@ -1,0 +1,79 @@
+//! Scenario files: simulated runs as JSON.
+
+use std::path::Path;
+
+use anyhow::Context;
+use partita_simulator::Scenario;
+
+/// Reads a scenario from its file.
+pub(crate) fn read(file: &Path) -> anyhow::Result<Scenario> {
+    let text = std::fs::read_to_string(file).with_context(|| format!("can't read {}", file.display()))?;
+    serde_json::from_str(&text).with_context(|| format!("{} is not a scenario", file.display()))
+}
+
+/// Writes a scenario to a file.
+pub(crate) fn save(scenario: &Scenario, file: &Path) -> anyhow::Result<()> {
+    write(file, format!("{:#}\n", json(scenario)?))
+}
+
+/// Writes a file, and names it in the error.
+pub(crate) fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
+    std::fs::write(file, content).with_context(|| format!("can't write `{}`", file.display()))
+}
+
+fn json(scenario: &Scenario) -> anyhow::Result<serde_json::Value> {
+    let mut json = serde_json::to_value(scenario)?;
+    json["format"] = partita_reports::run::FORMAT.into();
+    // `fault` is a string or an object. These members always have one type, which is easier for other programs.
+    for (index, entry) in scenario.schedule.0.iter().enumerate() {
+        json["schedule"][index]["name"] = entry.fault.name().into();
+        json["schedule"][index]["nodes"] = serde_json::to_value(entry.fault.nodes())?;
+    }
+    Ok(json)
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use partita_simulator::Options;
+
+    use super::super::Simulation;
+    use super::*;
+    use crate::cli::tests::pretty;
+    use crate::formats::assert_documented;
+
+    /// A scenario with every fault, under the name that it had first.
+    pub(crate) fn small() -> Scenario {
+        let text = r#"{"protocol": "raft", "seed": 7, "options": {"nodes": 3, "spares": 0, "clients": 2, "faulty_ms": 2000,
+            "calm_ms": 1000, "calm_operations_min": 1, "snapshot_entries": 50, "lease_reads": null,
+            "clock_drift_percent": 10, "defect": "stale-reads"}, "schedule": [
+            {"at_us": 1, "fault": {"crash": ["n1"]}, "for_us": 2}, {"at_us": 1, "fault": {"crash-at-sync": "n1"}, "for_us": 2},
+            {"at_us": 1, "fault": {"torn-write": "n1"}, "for_us": 2}, {"at_us": 1, "fault": {"pause": "n1"}, "for_us": 2},
+            {"at_us": 1, "fault": {"partition": {"one": ["n1"], "other": ["n2", "n3"], "one_way": true}}, "for_us": 2},
+            {"at_us": 1, "fault": "storm", "for_us": 2}, {"at_us": 1, "fault": {"clock": {"node": "n1", "percent": 90}}, "for_us": 2},
+            {"at_us": 1, "fault": {"clock-jump": {"node": "n1", "by_ms": -5}}, "for_us": 0},
+            {"at_us": 1, "fault": {"slow-disk": "n1"}, "for_us": 2}, {"at_us": 1, "fault": {"rot": "n1"}, "for_us": 2},
+            {"at_us": 1, "fault": {"add-member": "n4"}, "for_us": 0}, {"at_us": 1, "fault": {"remove-member": "n1"}, "for_us": 0},
+            {"at_us": 1, "fault": {"transfer": null}, "for_us": 0}, {"at_us": 1, "fault": {"snapshot": "n1"}, "for_us": 0}],
+            "turns": [{"at_us": 5, "client": 1}], "independent_turns": true}"#;
+        serde_json::from_str(text).unwrap()
+    }
+
+    #[test]
+    fn scenarios_as_json() {
+        let drawn = Simulation::new("raft", None)
+            .unwrap()
+            .scenario(7, Options::default())
+            .unwrap();
+        assert_documented("scenario", &json(&drawn).unwrap());
+        let guided = Scenario {
+            options: drawn.options.guided(7),
+            ..drawn.clone()
+        };
+        assert_documented("scenario", &json(&guided).unwrap());
+        let small = small();
+        let told = json(&small).unwrap();
+        assert_documented("scenario", &told);
+        assert_eq!(serde_json::from_value::<Scenario>(told.clone()).unwrap(), small);
+        insta::assert_snapshot!("scenario-json", pretty(&told));
+    }
+}
