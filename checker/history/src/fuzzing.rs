@@ -4,7 +4,8 @@
 //! them.
 
 use crate::format::{self, Options, edn, jsonl};
-use crate::{Event, EventType, History, OpEvent, Operation, Outcome, Value};
+use crate::history::rewrite::push_events;
+use crate::{Event, History, OpEvent, Value};
 
 /// The deepest values that every format takes.
 const DEPTH_MAX: usize = 90;
@@ -82,46 +83,16 @@ fn is_common(event: &OpEvent) -> bool {
 
 /// The clients' events that a history came from, numbered anew.
 fn events(history: &History) -> Vec<OpEvent> {
-    let mut events: Vec<(u32, OpEvent)> = Vec::new();
+    let mut events = Vec::new();
     for operation in history.operations() {
-        let Operation {
-            invoked, completed, ..
-        } = operation;
-        events.push((invoked.position, event(operation, EventType::Invoke)));
-        if let Some(completed) = completed {
-            let kind = match operation.outcome {
-                Outcome::Ok => EventType::Ok,
-                Outcome::Fail => EventType::Fail,
-                Outcome::Info => EventType::Info,
-            };
-            events.push((completed.position, event(operation, kind)));
-        }
+        let end = (operation.outcome.into(), operation.output.clone());
+        push_events(&mut events, operation, operation.f, operation.process, end);
     }
     events.sort_by_key(|&(position, _)| position);
     let numbered = (0..).zip(events);
     numbered
         .map(|(index, (_, event))| OpEvent { index, ..event })
         .collect()
-}
-
-fn event(operation: Operation<'_>, kind: EventType) -> OpEvent {
-    let begins = kind == EventType::Invoke;
-    let moment = operation
-        .completed
-        .filter(|_| !begins)
-        .unwrap_or(operation.invoked);
-    OpEvent {
-        index: 0,
-        time: moment.time,
-        process: operation.process,
-        kind,
-        f: operation.f.to_owned(),
-        key: operation.key.cloned(),
-        value: if begins { operation.input } else { operation.output }.clone(),
-        observed: operation.observed.filter(|_| !begins).cloned(),
-        node: operation.node.map(str::to_owned),
-        error: operation.error.filter(|_| !begins).map(str::to_owned),
-    }
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ mod independent_keys;
 mod interner;
 mod operation;
 mod pairing_error;
-mod rewrite;
+pub(crate) mod rewrite;
 
 use std::collections::BTreeMap;
 use std::fmt;

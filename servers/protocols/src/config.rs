@@ -3,7 +3,9 @@
 use std::cmp::Ordering;
 use std::fmt;
 
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_optional};
+use crate::codec::formats::Word;
+use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes};
+use crate::coded;
 use crate::defect::Defect;
 
 /// How many entries are applied after a snapshot before the next, if nothing else is said.
@@ -138,43 +140,10 @@ pub struct Config {
     pub defect: Option<&'static Defect>,
 }
 
-impl Encode for Config {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.me.encode(out);
-        self.members.encode(out);
-        u64::from(self.heartbeat_ticks).encode(out);
-        u64::from(self.election_ticks).encode(out);
-        self.snapshot_entries.encode(out);
-        self.snapshot_log_bytes.encode(out);
-        out.push(self.lease_reads.into());
-        self.window.encode(out);
-        put_optional(out, self.defect, |out, defect| {
-            put_bytes(out, defect.name.as_bytes())
-        });
-    }
-}
-
-impl Decode for Config {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let ticks = |input: &mut Reader<'_>| {
-            u32::try_from(input.word("ticks")?).map_err(|_| DecodeError::Impossible("too many ticks"))
-        };
-        Ok(Config {
-            me: Decode::decode(input)?,
-            members: Decode::decode(input)?,
-            heartbeat_ticks: ticks(input)?,
-            election_ticks: ticks(input)?,
-            snapshot_entries: input.word("entries")?,
-            snapshot_log_bytes: input.word("bytes")?,
-            lease_reads: input.boolean("leases")?,
-            window: input.word("a window")?,
-            defect: input.optional("a defect", |input| {
-                let name = input.string("a defect", usize::MAX)?;
-                Defect::by_name(name).map_err(|_| DecodeError::Impossible("no defect has this name"))
-            })?,
-        })
-    }
-}
+coded!(Config {
+    me, members, heartbeat_ticks, election_ticks, snapshot_entries as Word, snapshot_log_bytes as Word, lease_reads,
+    window as Word, defect,
+});
 
 /// Why a configuration can not be.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

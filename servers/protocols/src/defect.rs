@@ -6,6 +6,7 @@
 
 use std::fmt;
 
+use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes};
 use crate::facts::Serves;
 use crate::registry::ProtocolKind;
 use crate::store;
@@ -66,6 +67,31 @@ pub const UNSYNCED_ACKS: Defect = Defect {
     invariant: None,
 };
 
+/// Defines a constant for each deliberate bug of a protocol, and `DEFECTS`, which lists them in the same order.
+macro_rules! defects {
+    (protocol: $protocol:ty, workload: $workload:literal; $(
+        $(#[$doc:meta])*
+        $constant:ident {
+            name: $name:literal, summary: $summary:literal, breaks: $breaks:literal, seen: $seen:literal,
+            faults: $faults:expr, anomalies: $anomalies:expr, $(invariant: $invariant:literal,)?
+        }
+    )+) => {
+        /// The protocol's deliberate bugs, in the order in which they are listed.
+        pub const DEFECTS: &[&$crate::Defect] = &[$(&$constant),+];
+
+        $($(#[$doc])*
+        pub(super) const $constant: $crate::Defect = $crate::Defect {
+            name: $name, summary: $summary, breaks: $breaks, seen: $seen, faults: $faults, anomalies: $anomalies,
+            protocol: Some(<$protocol as $crate::Protocol>::NAME),
+            workload: $workload,
+            invariant: $crate::defect::defects!(@optional $($invariant)?),
+        };)+
+    };
+    (@optional) => { None };
+    (@optional $value:literal) => { Some($value) };
+}
+pub(crate) use defects;
+
 impl Defect {
     /// Every defect, in the order they are listed.
     pub fn all() -> impl Iterator<Item = &'static Defect> {
@@ -103,6 +129,19 @@ impl Defect {
 impl fmt::Display for Defect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.name)
+    }
+}
+
+impl Encode for &'static Defect {
+    fn encode(&self, out: &mut Vec<u8>) {
+        put_bytes(out, self.name.as_bytes());
+    }
+}
+
+impl Decode for &'static Defect {
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let name = input.string("a defect", usize::MAX)?;
+        Defect::by_name(name).map_err(|_| DecodeError::Impossible("no defect has this name"))
     }
 }
 

@@ -2,7 +2,10 @@
 //!
 //! Only the build that wrote them reads them, while the run goes on. So they have no version.
 
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_optional};
+use std::sync::Arc;
+
+use crate::codec::formats::{Bytes, Format, List, Word};
+use crate::codec::{DecodeError, Encode, Reader};
 use crate::coded;
 use crate::config::{Config, NodeId};
 use crate::protocol::{Administration, Input, Proposal, Query, RequestId, WriteId};
@@ -38,139 +41,49 @@ impl Start {
     }
 }
 
-impl<M: Encode> Encode for Steps<M> {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.node.encode(out);
-        self.start.encode(out);
-        self.inputs.encode(out);
-    }
-}
-
-impl<M: Decode> Decode for Steps<M> {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (node, (start, inputs)) = Decode::decode(input)?;
-        Ok(Steps { node, start, inputs })
-    }
-}
-
-impl Encode for Start {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.config.encode(out);
-        put_bytes(out, &self.seed);
-        put_optional(out, self.snapshot.as_deref(), put_bytes);
-        (self.records.len() as u64).encode(out);
-        self.records.iter().for_each(|record| put_bytes(out, record));
-    }
-}
-
-impl Decode for Start {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let bytes = |input: &mut Reader<'_>| input.bytes("a start", usize::MAX).map(<[u8]>::to_vec);
-        Ok(Start {
-            config: Config::decode(input)?,
-            seed: bytes(input)?
-                .try_into()
-                .map_err(|_| DecodeError::Truncated("a seed"))?,
-            snapshot: input.optional("a snapshot", bytes)?,
-            records: input.list("records", usize::MAX, bytes)?,
-        })
-    }
-}
-
-impl<M: Encode> Encode for Input<M> {
-    fn encode(&self, out: &mut Vec<u8>) {
-        match self {
-            Input::Tick => tagged(out, 0, &[]),
-            Input::Receive { from, message } => tagged(out, 1, &[from, message]),
-            Input::Propose(proposals) => tagged(out, 2, &[proposals]),
-            Input::Read(queries) => tagged(out, 3, &[queries]),
-            Input::Administer { request, what } => tagged(out, 4, &[request, what]),
-            Input::Persisted(write) => tagged(out, 5, &[&write.0]),
-            // States are large, and no core looks at more than their length.
-            Input::SnapshotTaken { index, state } => tagged(out, 6, &[index, &(state.len() as u64)]),
-        }
-    }
-}
-
-impl<M: Decode> Decode for Input<M> {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let what = "an input";
-        Ok(match input.byte(what)? {
-            0 => Input::Tick,
-            1 => Input::Receive {
-                from: Decode::decode(input)?,
-                message: Decode::decode(input)?,
-            },
-            2 => Input::Propose(Decode::decode(input)?),
-            3 => Input::Read(Decode::decode(input)?),
-            4 => Input::Administer {
-                request: Decode::decode(input)?,
-                what: Decode::decode(input)?,
-            },
-            5 => Input::Persisted(WriteId(input.word("a write")?)),
-            6 => {
-                let (index, length): (u64, u64) = Decode::decode(input)?;
-                let length = u32::try_from(length)
-                    .map_err(|_| DecodeError::Impossible("a state is longer than 4 GiB"))?;
-                Input::SnapshotTaken {
-                    index,
-                    state: vec![0; length as usize].into(),
-                }
-            }
-            tag => return Err(DecodeError::UnknownTag { what, tag }),
-        })
-    }
-}
-
-impl Encode for Administration {
-    fn encode(&self, out: &mut Vec<u8>) {
-        match self {
-            Administration::AddMember(node) => tagged(out, 0, &[node]),
-            Administration::RemoveMember(node) => tagged(out, 1, &[node]),
-            Administration::Transfer { to } => tagged(out, 2, &[to]),
-            Administration::Snapshot => tagged(out, 3, &[]),
-        }
-    }
-}
-
-impl Decode for Administration {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let what = "an operator's request";
-        Ok(match input.byte(what)? {
-            0 => Administration::AddMember(Decode::decode(input)?),
-            1 => Administration::RemoveMember(Decode::decode(input)?),
-            2 => Administration::Transfer {
-                to: Decode::decode(input)?,
-            },
-            3 => Administration::Snapshot,
-            tag => return Err(DecodeError::UnknownTag { what, tag }),
-        })
-    }
-}
-
-impl Encode for RequestId {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.0.encode(out);
-    }
-}
-
-impl Decode for RequestId {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.word("a request").map(RequestId)
-    }
-}
-
+coded!(Steps<M> { node, start, inputs });
+coded!(Start { config, seed as Bytes, snapshot as Option<Bytes>, records as List<{ usize::MAX }, Bytes> });
 coded!(Proposal { request, command });
 coded!(Query { request, command });
+coded!(RequestId { 0 as Word });
+coded!(WriteId { 0 as Word });
 
-fn tagged(out: &mut Vec<u8>, tag: u8, fields: &[&dyn Encode]) {
-    out.push(tag);
-    fields.iter().for_each(|field| field.encode(out));
+coded!(enum Input<M>, "an input" {
+    0 => Tick,
+    1 => Receive { from, message },
+    2 => Propose(proposals),
+    3 => Read(queries),
+    4 => Administer { request, what },
+    5 => Persisted(write),
+    6 => SnapshotTaken { index, state as LengthOnly },
+});
+
+coded!(enum Administration, "an operator's request" {
+    0 => AddMember(node),
+    1 => RemoveMember(node),
+    2 => Transfer { to },
+    3 => Snapshot,
+});
+
+/// Stores only the length of a state: states are large, and no core looks at their contents.
+struct LengthOnly;
+
+impl Format<Arc<[u8]>> for LengthOnly {
+    fn put(state: &Arc<[u8]>, out: &mut Vec<u8>) {
+        (state.len() as u64).encode(out);
+    }
+
+    fn get(input: &mut Reader<'_>, what: &'static str) -> Result<Arc<[u8]>, DecodeError> {
+        let length = u32::try_from(input.unsigned(what)?)
+            .map_err(|_| DecodeError::Impossible("a state is longer than 4 GiB"))?;
+        Ok(vec![0; length as usize].into())
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::codec::Decode;
     use crate::defect::UNSYNCED_ACKS;
 
     #[test]

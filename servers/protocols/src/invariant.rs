@@ -19,6 +19,28 @@ pub struct Observed<'a, P: Protocol> {
     pub effects: &'a [Effect<P::Message>],
 }
 
+impl<'a, P: Protocol> Observed<'a, P> {
+    /// The messages that the step sent, each with its recipient.
+    pub fn sent(&self) -> impl Iterator<Item = (NodeId, &'a P::Message)> + use<'a, P> {
+        self.effects.iter().filter_map(|effect| match effect {
+            Effect::Send { to, message } => Some((*to, message)),
+            _ => None,
+        })
+    }
+}
+
+/// Exports a protocol's invariants, and defines `all`, which creates them in the order in which they are checked.
+macro_rules! invariants {
+    ($protocol:ty: $($module:ident::$invariant:ident),+ $(,)?) => {
+        $(pub use $module::$invariant;)+
+
+        pub(super) fn all() -> Vec<Box<dyn $crate::Invariant<$protocol>>> {
+            vec![$(Box::<$invariant>::default()),+]
+        }
+    };
+}
+pub(crate) use invariants;
+
 /// A property that must hold after every step.
 pub trait Invariant<P: Protocol> {
     /// Its name.

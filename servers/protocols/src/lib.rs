@@ -22,7 +22,7 @@
 //!   of your own.
 
 pub mod codec;
-mod compaction;
+mod common;
 pub mod config;
 pub mod defect;
 mod deprecated;

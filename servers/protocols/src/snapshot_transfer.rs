@@ -6,6 +6,9 @@
 
 use std::sync::Arc;
 
+use crate::codec::formats::Bytes;
+use crate::coded;
+
 /// The most bytes in one chunk.
 pub const CHUNK_BYTES_MAX: usize = 256 * 1024;
 
@@ -21,6 +24,8 @@ pub struct Chunk {
     /// The bytes.
     pub bytes: Vec<u8>,
 }
+
+coded!(Chunk { index, offset, total, bytes as Bytes<CHUNK_BYTES_MAX> });
 
 /// The chunk at an offset, with no bytes if there are none.
 pub fn chunk(snapshot: &[u8], index: u64, offset: u64) -> Chunk {
@@ -81,31 +86,6 @@ impl Arriving {
         Arrived::Wanted {
             index: self.index,
             offset: self.bytes.len() as u64,
-        }
-    }
-}
-
-mod encoding {
-    use super::Chunk;
-    use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
-
-    impl Encode for Chunk {
-        fn encode(&self, out: &mut Vec<u8>) {
-            put_unsigned(out, self.index);
-            put_unsigned(out, self.offset);
-            put_unsigned(out, self.total);
-            put_bytes(out, &self.bytes);
-        }
-    }
-
-    impl Decode for Chunk {
-        fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-            Ok(Chunk {
-                index: input.unsigned("an index")?,
-                offset: input.unsigned("an offset")?,
-                total: input.unsigned("a length")?,
-                bytes: input.bytes("a chunk", super::CHUNK_BYTES_MAX)?.to_vec(),
-            })
         }
     }
 }

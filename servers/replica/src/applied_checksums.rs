@@ -12,7 +12,7 @@ const REMEMBERED: usize = 32;
 
 /// The latest blocks that were applied as a whole.
 #[derive(Debug, Default)]
-pub(crate) struct Blocks {
+pub(crate) struct AppliedChecksums {
     /// The block that is being applied, unless a snapshot took the place of its beginning.
     open: Option<Hasher>,
     whole: VecDeque<Block>,
@@ -25,7 +25,7 @@ pub(crate) struct Block {
     pub(crate) checksum: u32,
 }
 
-impl Blocks {
+impl AppliedChecksums {
     /// A command was applied at a position, or there was none. Whoever applies one position twice has another sum.
     pub(crate) fn applied(&mut self, position: u64, command: &[u8]) {
         if position % POSITIONS == 1 && self.open.is_none() {
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     fn blocks(positions: impl Iterator<Item = u64>, command: impl Fn(u64) -> &'static [u8]) -> Vec<Block> {
-        let mut blocks = Blocks::default();
+        let mut blocks = AppliedChecksums::default();
         for position in positions {
             blocks.applied(position, command(position));
         }
@@ -85,7 +85,7 @@ mod tests {
             assert_eq!((changed[0], changed[2]), (all[0], all[2]));
             assert_ne!(changed[1], all[1]);
         }
-        let mut restored = Blocks::default();
+        let mut restored = AppliedChecksums::default();
         for position in (1..=10).chain(100..=200) {
             if position == 100 {
                 restored.restored();

@@ -15,10 +15,10 @@ use partita_protocols::{
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tracing::info;
 
-use crate::applied_checksums::Blocks;
-use crate::event::{ClientRequest, Event, Outcome, Request, SharedView, Standing, View};
+use crate::applied_checksums::AppliedChecksums;
+use crate::event::{ClientRequest, Event, Outcome, Request, RoleChange, SharedView, StatusView};
 use crate::input_log;
-use crate::leader_silence::Silence;
+use crate::leader_silence::LeaderSilence;
 use crate::ticks::Ticks;
 use crate::transport::Link;
 use crate::wal::{Wal, Write};
@@ -33,7 +33,7 @@ const BATCH_COMMAND_BYTES_MAX: usize = 1024 * 1024;
 struct Waiting {
     query: Option<Command>,
     outcome: oneshot::Sender<Outcome>,
-    _permit: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
 }
 
 /// Owns the core and the store.
@@ -43,13 +43,13 @@ pub(crate) struct Driver<P: Protocol> {
     store: Store,
     /// The last index applied to the store.
     applied: u64,
-    blocks: Blocks,
+    blocks: AppliedChecksums,
     wal: Wal,
     /// By which a snapshot that was taken beside the driver comes back.
     events: mpsc::WeakSender<Event<P::Message>>,
     messages_sent: u64,
     snapshots_installed: u64,
-    silence: Silence,
+    silence: LeaderSilence,
     links: BTreeMap<NodeId, Link>,
     waiting: BTreeMap<RequestId, Waiting>,
     requests: u64,
@@ -73,7 +73,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
         links: BTreeMap<NodeId, Link>,
         events: &mpsc::Sender<Event<P::Message>>,
     ) -> Driver<P> {
-        let view = View {
+        let view = StatusView {
             status: core.status(),
             members: core.members(),
             log: wal.counters(),
@@ -86,12 +86,12 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
             core,
             store,
             applied: 0,
-            blocks: Blocks::default(),
+            blocks: AppliedChecksums::default(),
             wal,
             events: events.downgrade(),
             messages_sent: 0,
             snapshots_installed: 0,
-            silence: Silence::default(),
+            silence: LeaderSilence::default(),
             links,
             waiting: BTreeMap::new(),
             requests: 0,
@@ -185,43 +185,37 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
         } = request;
         self.requests += 1;
         let request = RequestId(self.requests);
-        if let Request::ReadLocal(query) = &what {
-            let answer = self.store.query_bytes(query).context("failed to read")?;
-            let _ = outcome.send(Outcome::Answer(answer));
-            return Ok(());
-        }
-        if let Request::Checksum = what {
-            self.sum_up(outcome, permit);
-            return Ok(());
-        }
-        if let Request::Applied = what {
-            let _ = outcome.send(Outcome::Applied(self.blocks.latest()));
-            return Ok(());
-        }
-        let query = match &what {
-            Request::Read(query) => Some(Arc::clone(query)),
-            _ => None,
+        let mut waiting = Waiting {
+            query: None,
+            outcome,
+            permit,
         };
-        self.waiting.insert(
-            request,
-            Waiting {
-                query,
-                outcome,
-                _permit: permit,
-            },
-        );
         match what {
-            Request::Read(command) => self.reads.push(Query { request, command }),
+            Request::ReadLocal(query) => {
+                let answer = self.store.query_bytes(&query).context("failed to read")?;
+                let _ = waiting.outcome.send(Outcome::Answer(answer));
+            }
+            Request::Checksum => self.sum_up(waiting.outcome, waiting.permit),
+            Request::Applied => {
+                let _ = waiting.outcome.send(Outcome::Applied(self.blocks.latest()));
+            }
+            Request::Read(command) => {
+                waiting.query = Some(Arc::clone(&command));
+                self.waiting.insert(request, waiting);
+                self.reads.push(Query { request, command });
+            }
             Request::Apply(command) => {
+                self.waiting.insert(request, waiting);
                 self.proposed_bytes += command.len();
                 self.proposals.push(Proposal { request, command });
                 if self.proposed_bytes > BATCH_COMMAND_BYTES_MAX {
                     self.step_clients();
                 }
             }
-            Request::Administer(what) => self.administer(request, what),
-            // Answered above.
-            Request::ReadLocal(_) | Request::Checksum | Request::Applied => {}
+            Request::Administer(what) => {
+                self.waiting.insert(request, waiting);
+                self.administer(request, what);
+            }
         }
         Ok(())
     }
@@ -375,7 +369,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
     /// Shows the status, and logs what changed of it.
     fn show(&mut self) {
         let status = self.core.status();
-        let now = View {
+        let now = StatusView {
             status,
             leader_silence: self.silence.longest(Instant::now()),
             members: self.core.members(),
@@ -392,7 +386,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
             self.silence.forget();
         }
         if (before.role, before.term, before.leader) != (now.role, now.term, now.leader) {
-            info!("{}", Standing::from(&now));
+            info!("{}", RoleChange::from(&now));
         }
         if before.snapshot_index != now.snapshot_index {
             info!(index = now.snapshot_index, "has a snapshot");

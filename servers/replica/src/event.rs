@@ -81,16 +81,16 @@ pub(crate) enum Outcome {
 /// What a node logs when its role, its term or its leader changes: a JSON object, which reports read from the log to know to the
 /// microsecond who led.
 #[derive(Serialize)]
-pub(crate) struct Standing<'a> {
+pub(crate) struct RoleChange<'a> {
     last_index: u64,
     leader: Option<&'a str>,
     role: &'a str,
     term: u64,
 }
 
-impl<'a> From<&'a Status> for Standing<'a> {
-    fn from(status: &'a Status) -> Standing<'a> {
-        Standing {
+impl<'a> From<&'a Status> for RoleChange<'a> {
+    fn from(status: &'a Status) -> RoleChange<'a> {
+        RoleChange {
             last_index: status.last_index,
             leader: status.leader.as_ref().map(NodeId::as_str),
             role: status.role.name(),
@@ -99,7 +99,7 @@ impl<'a> From<&'a Status> for Standing<'a> {
     }
 }
 
-impl fmt::Display for Standing<'_> {
+impl fmt::Display for RoleChange<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let record = serde_json::to_string(self).map_err(|_| fmt::Error)?;
         write!(f, "now {record}")
@@ -108,7 +108,7 @@ impl fmt::Display for Standing<'_> {
 
 /// What the status page shows.
 #[derive(Clone, Debug)]
-pub(crate) struct View {
+pub(crate) struct StatusView {
     pub(crate) status: Status,
     pub(crate) members: Vec<NodeId>,
     pub(crate) log: Counters,
@@ -121,7 +121,7 @@ pub(crate) struct View {
 }
 
 /// The last view, for the status page to read.
-pub(crate) type SharedView = Arc<Mutex<View>>;
+pub(crate) type SharedView = Arc<Mutex<StatusView>>;
 
 #[cfg(test)]
 mod tests {
@@ -141,9 +141,9 @@ mod tests {
             snapshot_index: 0,
         };
         let line = r#"now {"last_index":1,"leader":"n4","role":"leader","term":2}"#;
-        assert_eq!(Standing::from(&status).to_string(), line);
+        assert_eq!(RoleChange::from(&status).to_string(), line);
         (status.role, status.leader) = (Role::Follower, None);
         let line = r#"now {"last_index":1,"leader":null,"role":"follower","term":2}"#;
-        assert_eq!(Standing::from(&status).to_string(), line);
+        assert_eq!(RoleChange::from(&status).to_string(), line);
     }
 }

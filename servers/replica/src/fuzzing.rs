@@ -7,10 +7,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use partita_protocols::codec::Reader;
+use partita_protocols::codec::formats::{Bytes, List};
 use partita_protocols::store::Store;
 use partita_protocols::{
-    Config, Decode as _, Effect, Encode as _, NodeId, OnDisk, Protocol, ProtocolKind, ProtocolVisitor, Random,
+    Config, Decode as _, Effect, Encode as _, NodeId, OnDisk, Protocol, ProtocolKind, ProtocolVisitor,
+    Random, coded,
 };
 use rand::SeedableRng as _;
 
@@ -117,12 +118,7 @@ fn config() -> Option<Config> {
 
 struct Parts(Vec<Vec<u8>>);
 
-impl partita_protocols::Decode for Parts {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, partita_protocols::DecodeError> {
-        let part = |input: &mut Reader<'_>| input.bytes("a part", usize::MAX).map(<[u8]>::to_vec);
-        input.list("parts", usize::MAX, part).map(Parts)
-    }
-}
+coded!(Parts { 0 as List<{ usize::MAX }, Bytes> });
 
 impl ProtocolVisitor for Parts {
     type Output = ();

@@ -7,7 +7,7 @@ const WINDOW: Duration = Duration::from_millis(500);
 
 /// Silences between the messages of a leader.
 #[derive(Debug, Default)]
-pub(crate) struct Silence {
+pub(crate) struct LeaderSilence {
     /// When it was last heard.
     heard: Option<Instant>,
     /// Of the window before, and of this one, which began then.
@@ -15,7 +15,7 @@ pub(crate) struct Silence {
     began: Option<Instant>,
 }
 
-impl Silence {
+impl LeaderSilence {
     /// A message of the leader came.
     pub(crate) fn heard(&mut self, now: Instant) {
         if let Some(before) = self.heard.replace(now) {
@@ -26,7 +26,7 @@ impl Silence {
 
     /// There is another leader, or none.
     pub(crate) fn forget(&mut self) {
-        *self = Silence::default();
+        *self = LeaderSilence::default();
     }
 
     /// The longest silence of late, that which goes on among them; nothing before the leader was heard.
@@ -55,12 +55,12 @@ mod tests {
     fn the_longest_silence_of_late_is_told() {
         let start = Instant::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
-        let mut silence = Silence::default();
+        let mut silence = LeaderSilence::default();
         assert_eq!(silence.longest(at(0)), None, "nobody was heard");
         for ms in [10, 60, 110, 250, 300] {
             silence.heard(at(ms));
         }
-        let told = |silence: &mut Silence, ms| silence.longest(at(ms)).map(|it| it.as_millis());
+        let told = |silence: &mut LeaderSilence, ms| silence.longest(at(ms)).map(|it| it.as_millis());
         assert_eq!(told(&mut silence, 310), Some(140));
         assert_eq!(told(&mut silence, 480), Some(180), "it goes on");
         silence.heard(at(500));

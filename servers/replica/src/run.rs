@@ -35,17 +35,8 @@ pub async fn run(options: NodeOptions) -> anyhow::Result<()> {
     };
     let peers = bind(options.listen_peer).await?;
     let clients = bind(options.listen_client).await?;
-    run_on(options, peers, clients).await
-}
-
-/// The same, on sockets that are listened on already.
-pub(crate) async fn run_on(
-    options: NodeOptions,
-    peers: TcpListener,
-    clients: TcpListener,
-) -> anyhow::Result<()> {
-    let protocol = options.protocol;
-    protocol
+    options
+        .protocol
         .visit(Serve {
             options,
             peers,

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use super::missing_key::is_no_such_key;
-use super::records::function_names::usual;
+use super::records::function_names::canonical;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Columns, Functions, Options, ReadError};
 use crate::history::Record;
@@ -104,11 +104,14 @@ impl Builder {
     }
 
     /// Takes note of the members of the next event that are none of ours, each with its value as text.
-    pub(super) fn pass_over(&mut self, record: &Record<'_>, members: &[(String, String)]) {
+    pub(super) fn note_unknown_fields(&mut self, record: &Record<'_>, members: &[(String, String)]) {
         if members.is_empty() {
             return;
         }
-        let f = self.functions.get(record.f).unwrap_or_else(|| usual(record.f));
+        let f = self
+            .functions
+            .get(record.f)
+            .unwrap_or_else(|| canonical(record.f));
         let is_failed = matches!(record.kind, EventType::Fail | EventType::Info);
         let open = self.open_operation(record.process);
         let beside = RecordContext {

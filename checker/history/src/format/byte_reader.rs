@@ -1,6 +1,6 @@
 //! Bytes with the line and column of each.
 
-use std::io::Read;
+use std::io::{BufRead, Read};
 
 use super::{LINE_BYTES_MAX, ReadError};
 
@@ -38,6 +38,17 @@ impl Location {
             column: mistake.column.map(|column| column + shift),
             message: mistake.message,
         }
+    }
+}
+
+/// Replaces `line` by the next line, with its line end; empty at the end of the input.
+pub(super) fn read_line(input: impl BufRead, line: &mut Vec<u8>) -> Result<(), String> {
+    line.clear();
+    // The extra byte distinguishes a line that is too long from one that just fits.
+    let read = input.take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', line);
+    match read.map_err(|error| format!("can't be read: {error}"))? {
+        ..=LINE_BYTES_MAX => Ok(()),
+        _ => Err(format!("is longer than {LINE_BYTES_MAX} bytes")),
     }
 }
 

@@ -13,6 +13,17 @@ pub struct ReadError {
     pub message: String,
 }
 
+impl ReadError {
+    /// An error about a whole line.
+    pub(super) fn at(line: u64, message: impl Into<String>) -> ReadError {
+        ReadError {
+            line,
+            column: None,
+            message: message.into(),
+        }
+    }
+}
+
 impl fmt::Display for ReadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.column {

@@ -13,10 +13,10 @@
 use std::io::BufRead;
 
 use super::builder::{Builder, event_type};
-use super::byte_reader::{ByteReader, Location};
+use super::byte_reader::{ByteReader, Location, read_line};
 use super::edn::{self, Read, Reader};
 use super::jepsen_log::{self, word};
-use super::{Format, LINE_BYTES_MAX, Options, ReadError};
+use super::{Format, Options, ReadError};
 use crate::history::Record;
 use crate::{EventType, History, OpEvent, Value};
 
@@ -83,14 +83,7 @@ fn read(input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<Hist
     let mut log = logged.then(Log::default);
     loop {
         place.line += 1;
-        line.clear();
-        // One byte more than allowed tells a line that is too long from one that just fits.
-        std::io::Read::take(&mut *input, LINE_BYTES_MAX as u64 + 1)
-            .read_until(b'\n', &mut line)
-            .map_err(|error| place.error(format!("can't be read: {error}")))?;
-        if line.len() > LINE_BYTES_MAX {
-            return Err(place.error(format!("is longer than {LINE_BYTES_MAX} bytes")));
-        }
+        read_line(&mut *input, &mut line).map_err(|message| place.error(message))?;
         if line.is_empty() {
             if log.is_some_and(|log| log.has_begun && !log.has_operation) {
                 let all = Location { line: 1, column: 1 };
@@ -205,16 +198,10 @@ fn parse(
         });
     }
     Ok(Line::Op(Box::new(OpEvent {
-        index: 0,
         time,
-        process,
-        kind,
-        f: f.to_owned(),
         key,
-        value,
-        observed: None,
-        node: None,
         error,
+        ..OpEvent::new(process, kind, f, value)
     })))
 }
 

@@ -58,7 +58,7 @@ impl Parsed<'_> {
             } => {
                 let process = name.map_or(record.process, |name| builder.process(name));
                 let record = Record { process, ..record };
-                builder.pass_over(&record, others);
+                builder.note_unknown_fields(&record, others);
                 builder.add_op(index, record)
             }
             Parsed::Remark { name, kind } => builder.add_remark(name, kind),

@@ -6,7 +6,7 @@ use std::io::{BufRead, Read};
 use super::byte_reader::Location;
 use super::json::mistake;
 use super::records::json::{Members, first_members, is_operation};
-use super::{Options, ReadError, fail, read_plain, unreadable};
+use super::{Options, ReadError, read_plain, unreadable};
 use crate::History;
 
 /// Such an object is held as a whole, and may be so long.
@@ -38,7 +38,7 @@ pub(super) fn read(input: &mut dyn BufRead, options: &Options) -> Result<History
     if text.len() as u64 > BYTES_MAX {
         let message =
             format!("an object around the operations may have {BYTES_MAX} bytes: give the list by itself");
-        return Err(fail(message));
+        return Err(ReadError::at(1, message));
     }
     let begin = Location { line: 1, column: 1 };
     let Members(members) = serde_json::from_slice(&text).map_err(|error| begin.plus(mistake(error)))?;
@@ -51,10 +51,10 @@ pub(super) fn read(input: &mut dyn BufRead, options: &Options) -> Result<History
         names.join(", ")
     };
     let [(_, list)] = &lists[..] else {
-        return Err(fail(format!(
-            "there are operations in {}: give them as one list",
-            names(&lists)
-        )));
+        return Err(ReadError::at(
+            1,
+            format!("there are operations in {}: give them as one list", names(&lists)),
+        ));
     };
     // Mistakes are told by their lines in the file.
     let offset = list.get().as_ptr().addr() - text.as_ptr().addr();

@@ -14,7 +14,7 @@ use std::io::{self, BufRead, Write};
 use serde::Serialize;
 
 use super::builder::Builder;
-use super::byte_reader::Location;
+use super::byte_reader::{Location, read_line};
 use super::json::Reader;
 use super::json_objects::{is_comment, without_comments};
 use super::{Format, Options, jepsen_json, records};
@@ -69,19 +69,8 @@ fn read_with(mut input: impl BufRead, options: &Options) -> Result<History, Read
     let mut number = 0;
     loop {
         number += 1;
-        let fail = |message| ReadError {
-            line: number,
-            column: None,
-            message,
-        };
-        line.clear();
-        // One byte more than allowed tells a line that is too long from one that just fits.
-        io::Read::take(&mut input, LINE_BYTES_MAX as u64 + 1)
-            .read_until(b'\n', &mut line)
-            .map_err(|error| fail(format!("can't be read: {error}")))?;
-        if line.len() > LINE_BYTES_MAX {
-            return Err(fail(format!("is longer than {LINE_BYTES_MAX} bytes")));
-        }
+        let fail = |message| ReadError::at(number, message);
+        read_line(&mut input, &mut line).map_err(fail)?;
         if line.is_empty() {
             return builder.finish();
         }

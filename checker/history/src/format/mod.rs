@@ -196,8 +196,9 @@ impl<'o> Together<'o> {
             Some(name) if name == records::csv::FORMAT.name => {
                 records::csv::read(&mut text.input, self.options, &mut self.records)
             }
-            _ => Err(fail(
-                "expected operations with the times of their call and return".to_owned(),
+            _ => Err(ReadError::at(
+                1,
+                "expected operations with the times of their call and return",
             )),
         }
     }
@@ -211,16 +212,8 @@ impl<'o> Together<'o> {
     }
 }
 
-fn fail(message: String) -> ReadError {
-    ReadError {
-        line: 1,
-        column: None,
-        message,
-    }
-}
-
 fn unreadable(error: std::io::Error) -> ReadError {
-    fail(format!("can't be read: {error}"))
+    ReadError::at(1, format!("can't be read: {error}"))
 }
 
 /// A text that some reader can read: UTF-8 without what does not belong to it.
@@ -257,10 +250,13 @@ impl<'a> Text<'a> {
 
     fn unknown(&self) -> ReadError {
         let names: Vec<_> = ALL.iter().map(|format| format.name).collect();
-        fail(format!(
-            "does not look like a history in any known format; there are: {}",
-            names.join(", ")
-        ))
+        ReadError::at(
+            1,
+            format!(
+                "does not look like a history in any known format; there are: {}",
+                names.join(", ")
+            ),
+        )
     }
 }
 
@@ -268,7 +264,7 @@ impl<'a> Text<'a> {
 fn text_of<'a>(input: impl BufRead + 'a, format: Option<&Format>) -> Result<Text<'a>, ReadError> {
     let (first_bytes, input) = peek(input, SNIFFED_BYTES).map_err(unreadable)?;
     if let Some((_, why)) = FOREIGN.iter().find(|(begin, _)| first_bytes.starts_with(begin)) {
-        return Err(fail((*why).to_owned()));
+        return Err(ReadError::at(1, *why));
     }
     let mut text = Text::new(encoding::utf8(&first_bytes, input).map_err(unreadable)?)?;
     if encoding::has_lone_returns(&text.first_bytes) {

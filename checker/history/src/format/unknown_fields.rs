@@ -369,13 +369,9 @@ impl UnknownFields {
                 true => format!("--columns {ours}={name} uses it"),
                 false => "put what it says into `:type` or `:value`".to_owned(),
             };
-            return Err(ReadError {
-                line: 1,
-                column: None,
-                message: format!(
-                    "`{name}` {what}: {to_use}; --columns ignore={name} says that it means nothing"
-                ),
-            });
+            let message =
+                format!("`{name}` {what}: {to_use}; --columns ignore={name} says that it means nothing");
+            return Err(ReadError::at(1, message));
         }
         let unnoted = self
             .members
@@ -399,7 +395,7 @@ fn lacking(history: &History) -> Option<&'static str> {
     let called = |wanted: &[&str]| -> Vec<&str> {
         let names = names.iter().copied();
         names
-            .filter(|f| wanted.contains(&function_names::usual(f)))
+            .filter(|f| wanted.contains(&function_names::canonical(f)))
             .collect()
     };
     let (writes, reads) = (

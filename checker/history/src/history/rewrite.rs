@@ -139,7 +139,7 @@ impl History {
         for operation in self.operations() {
             let Some(parts) = parts(&operation) else {
                 let last = (operation.outcome.into(), operation.output.clone());
-                tell(&mut events, operation, operation.f, operation.process, last);
+                push_events(&mut events, operation, operation.f, operation.process, last);
                 continue;
             };
             for (place, (f, input, kind, result)) in parts.into_iter().enumerate() {
@@ -148,9 +148,9 @@ impl History {
                     ..operation
                 };
                 if keeps_process && place == 0 {
-                    tell(&mut events, part, f, operation.process, (kind, result));
+                    push_events(&mut events, part, f, operation.process, (kind, result));
                 } else {
-                    tell(&mut events, part, f, process, (kind, result));
+                    push_events(&mut events, part, f, process, (kind, result));
                     process += 1;
                 }
             }
@@ -166,7 +166,7 @@ impl History {
 }
 
 /// Adds the events of an operation, each with its position.
-fn tell(
+pub(crate) fn push_events(
     events: &mut Vec<(u32, OpEvent)>,
     operation: Operation<'_>,
     f: &str,
@@ -174,16 +174,10 @@ fn tell(
     (kind, output): (EventType, Value),
 ) {
     let invoked = OpEvent {
-        index: 0,
         time: operation.invoked.time,
-        process,
-        kind: EventType::Invoke,
-        f: f.to_owned(),
         key: operation.key.cloned(),
-        value: operation.input.clone(),
-        observed: None,
         node: operation.node.map(str::to_owned),
-        error: None,
+        ..OpEvent::new(process, EventType::Invoke, f, operation.input.clone())
     };
     if let Some(completed) = operation.completed {
         let last = OpEvent {

@@ -1,96 +1,120 @@
-//! The binary form of what is put together from others, so that messages need not spell theirs out.
+//! [`coded!`](crate::coded), which implements [`Encode`](super::Encode) and [`Decode`](super::Decode) from a list of fields.
 
-use std::sync::Arc;
-
-use crate::codec::{Decode, DecodeError, Encode, Reader, command, put_bytes, put_optional, put_unsigned};
-
-/// Gives a struct the binary form of its fields, one after another: `coded!(Vote { term, voted_for });`
+/// Implements [`Encode`](crate::Encode) and [`Decode`](crate::Decode) for a struct or an enum.
+///
+/// Fields are written in the order in which they are listed here, after a one-byte tag for the variant. `field as Format`
+/// chooses a [format](crate::codec::formats) other than that of the field's type, usually to set a limit. The text after an
+/// enum's name is used in errors.
+///
+/// ```
+/// use partita_protocols::codec::formats::List;
+/// use partita_protocols::{Decode, Encode, coded};
+///
+/// #[derive(Debug, PartialEq)]
+/// struct Entry { term: u64, value: i64 }
+/// coded!(Entry { term, value });
+///
+/// #[derive(Debug, PartialEq)]
+/// enum Message { Ping, Ack(u64), Append { commit: u64, entries: Vec<Entry> } }
+/// coded!(enum Message, "a message" {
+///     0 => Ping,
+///     1 => Ack(index),
+///     2 => Append { commit, entries as List<1024> },
+/// });
+///
+/// assert_eq!(Message::Ack(7).to_bytes(), [1, 7]);
+/// assert_eq!(Message::from_bytes(&[0]), Ok(Message::Ping));
+/// ```
+///
+/// A last line `_ => Variant(Inner)` gives all other tags to the coded enum `Inner`. An enum also gets the private methods
+/// `tag`, `encode_fields` and `decode_fields`, for formats that put a header between the tag and the fields.
 #[macro_export]
 macro_rules! coded {
-    ($name:ident { $($field:ident),+ $(,)? }) => {
-        impl $crate::Encode for $name {
-            fn encode(&self, out: &mut Vec<u8>) {
-                $($crate::Encode::encode(&self.$field, out);)+
+    (@put $out:ident, $value:expr) => { $crate::Encode::encode($value, $out) };
+    (@put $out:ident, $value:expr, $format:ty) => { <$format as $crate::codec::formats::Format<_>>::put($value, $out) };
+    (@get $input:ident, $owner:ident, $field:tt) => { $crate::Decode::decode($input)? };
+    (@get $input:ident, $owner:ident, $field:tt, $format:ty) => {
+        <$format as $crate::codec::formats::Format<_>>::get($input, concat!(stringify!($owner), ".", stringify!($field)))?
+    };
+
+    (enum $name:ident $(<$generic:ident>)?, $what:literal {
+        $($tag:literal => $variant:ident
+            $({ $($field:ident $(as $format:ty)?),+ })?
+            $(($item:ident $(as $item_format:ty)?))?,
+        )+
+        $(_ => $other:ident($inner:ident),)?
+    }) => {
+        impl<$($generic: $crate::Encode)?> $name<$($generic)?> {
+            fn tag(&self) -> u8 {
+                match self {
+                    $(Self::$variant { .. } => $tag,)+
+                    $(Self::$other(inner) => inner.tag(),)?
+                }
+            }
+
+            fn encode_fields(&self, _out: &mut Vec<u8>) {
+                match self {
+                    $(Self::$variant { $($($field),+)? $(0: $item)? } => {
+                        $($($crate::coded!(@put _out, $field $(, $format)?);)+)?
+                        $($crate::coded!(@put _out, $item $(, $item_format)?);)?
+                    })+
+                    $(Self::$other(inner) => inner.encode_fields(_out),)?
+                }
             }
         }
 
-        impl $crate::Decode for $name {
-            fn decode(input: &mut $crate::codec::Reader<'_>) -> Result<Self, $crate::codec::DecodeError> {
-                $(let $field = $crate::Decode::decode(input)?;)+
-                Ok($name { $($field),+ })
+        impl<$($generic: $crate::Decode)?> $name<$($generic)?> {
+            fn decode_fields(tag: u8, _input: &mut $crate::codec::Reader<'_>) -> Result<Self, $crate::DecodeError> {
+                match tag {
+                    $($tag => Ok(Self::$variant
+                        $({ $($field: $crate::coded!(@get _input, $variant, $field $(, $format)?)),+ })?
+                        $(($crate::coded!(@get _input, $variant, $item $(, $item_format)?)))?
+                    ),)+
+                    _ => $crate::coded!(@other tag, _input, $what $(, $other, $inner)?),
+                }
+            }
+        }
+
+        impl<$($generic: $crate::Encode)?> $crate::Encode for $name<$($generic)?> {
+            fn encode(&self, out: &mut Vec<u8>) {
+                out.push(self.tag());
+                self.encode_fields(out);
+            }
+        }
+
+        impl<$($generic: $crate::Decode)?> $crate::Decode for $name<$($generic)?> {
+            fn decode(input: &mut $crate::codec::Reader<'_>) -> Result<Self, $crate::DecodeError> {
+                Self::decode_fields(input.byte($what)?, input)
+            }
+        }
+    };
+    (@other $tag:ident, $input:ident, $what:literal) => {
+        Err($crate::DecodeError::UnknownTag { what: $what, tag: $tag })
+    };
+    (@other $tag:ident, $input:ident, $what:literal, $other:ident, $inner:ident) => {
+        $inner::decode_fields($tag, $input).map(Self::$other)
+    };
+
+    ($name:ident $(<$generic:ident>)? { $($field:tt $(as $format:ty)?),+ $(,)? }) => {
+        impl<$($generic: $crate::Encode)?> $crate::Encode for $name<$($generic)?> {
+            fn encode(&self, out: &mut Vec<u8>) {
+                $($crate::coded!(@put out, &self.$field $(, $format)?);)+
+            }
+        }
+
+        impl<$($generic: $crate::Decode)?> $crate::Decode for $name<$($generic)?> {
+            fn decode(input: &mut $crate::codec::Reader<'_>) -> Result<Self, $crate::DecodeError> {
+                Ok(Self { $($field: $crate::coded!(@get input, $name, $field $(, $format)?)),+ })
             }
         }
     };
 }
 
-/// A number that is counted up to: a length, an index, a term.
-impl Encode for u64 {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, *self);
-    }
-}
-
-impl Decode for u64 {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.unsigned("a number")
-    }
-}
-
-/// A client's command.
-impl Encode for Arc<[u8]> {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_bytes(out, self);
-    }
-}
-
-impl Decode for Arc<[u8]> {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        command(input)
-    }
-}
-
-impl<T: Encode> Encode for Option<T> {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_optional(out, self.as_ref(), |out, value| value.encode(out));
-    }
-}
-
-impl<T: Decode> Decode for Option<T> {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.optional("a value", T::decode)
-    }
-}
-
-impl<T: Encode> Encode for Vec<T> {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.len() as u64);
-        self.iter().for_each(|item| item.encode(out));
-    }
-}
-
-impl<T: Decode> Decode for Vec<T> {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.list("a list", usize::MAX, T::decode)
-    }
-}
-
-impl<A: Encode, B: Encode> Encode for (A, B) {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.0.encode(out);
-        self.1.encode(out);
-    }
-}
-
-impl<A: Decode, B: Decode> Decode for (A, B) {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok((A::decode(input)?, B::decode(input)?))
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::NodeId;
+    use std::sync::Arc;
+
+    use crate::{Decode, Encode, NodeId};
 
     #[derive(Debug, PartialEq)]
     struct Message {

@@ -5,9 +5,10 @@
 //! from a serde back-end, because the bytes come from outside: nothing is allocated on the word of a length
 //! that the input cannot back, and nesting is bounded, whatever a peer or a damaged disk says.
 
+pub mod formats;
+#[cfg(test)]
+pub(crate) mod golden_tests;
 mod macros;
-
-use std::sync::Arc;
 
 /// The largest number that is counted up to.
 const COUNTED_MAX: u64 = 1 << 60;
@@ -225,13 +226,18 @@ pub fn put_optional<T>(out: &mut Vec<u8>, value: Option<T>, put: impl FnOnce(&mu
     }
 }
 
+/// Appends a length-prefixed list.
+pub(crate) fn put_list<T>(
+    out: &mut Vec<u8>,
+    items: impl ExactSizeIterator<Item = T>,
+    put: impl Fn(T, &mut Vec<u8>),
+) {
+    put_unsigned(out, items.len() as u64);
+    items.for_each(|item| put(item, out));
+}
+
 /// The longest client command, in bytes. The client API refuses longer ones before they are proposed.
 pub const COMMAND_BYTES_MAX: usize = 256 * 1024;
-
-/// Reads a client command.
-pub(crate) fn command(input: &mut Reader<'_>) -> Result<Arc<[u8]>, DecodeError> {
-    input.bytes("a command", COMMAND_BYTES_MAX).map(Arc::from)
-}
 
 #[cfg(test)]
 mod tests {

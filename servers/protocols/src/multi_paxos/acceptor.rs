@@ -41,7 +41,7 @@ impl MultiPaxos {
             self.step_down(Some(ballot), effects);
             self.set_promised(ballot);
             // Give the candidate time to win before standing against it.
-            self.silence_ticks = 0;
+            self.election_elapsed = 0;
         }
         // A request may come after its leader's first heartbeat. The answer is a promise all the same.
         if is_new || self.is_only_followed {
@@ -61,12 +61,8 @@ impl MultiPaxos {
         let (told_from, omitted) = self
             .config
             .bug(&defects::CHOSEN_LEFT_OUT, told, || (self.chosen + 1, 0));
-        let votes = self
-            .log
-            .from(told_from)
-            .map(|(slot, held)| (slot, held.vote.clone()))
-            .collect();
-        self.promise_message(
+        let votes = self.log.votes_from(told_from);
+        self.send_when_durable(
             from,
             Message::Promise {
                 ballot,
@@ -98,7 +94,7 @@ impl MultiPaxos {
         }
         let last = first + values.len() as u64 - 1;
         self.accept(ballot, first, values, effects);
-        self.promise_message(from, Message::Accepted { ballot, first, last }, effects);
+        self.send_when_durable(from, Message::Accepted { ballot, first, last }, effects);
         self.hear_chosen(chosen, effects);
     }
 
@@ -143,7 +139,7 @@ impl MultiPaxos {
             chosen,
         };
         self.promise_in_force(from, reply, effects);
-        if self.told > self.chosen {
+        if self.leader_chosen > self.chosen {
             self.ask(from, effects);
         }
     }
@@ -151,7 +147,7 @@ impl MultiPaxos {
     /// Has a later ballot been promised? Whose ballot it was is then told so: a hint, on which only his
     /// progress depends (Lamport 2001, 2.5: "it is probably a good idea").
     fn is_preempted(&mut self, from: NodeId, ballot: Ballot, effects: &mut Effects) -> bool {
-        self.hear_of(ballot);
+        self.observe_ballot(ballot);
         let Some(promised) = self.promised.filter(|&promised| promised > ballot) else {
             return false;
         };
@@ -173,8 +169,8 @@ impl MultiPaxos {
         }
         if self.leader != Some(ballot.node) {
             self.leader = Some(ballot.node);
-            self.draw_patience();
+            self.reset_election_timer();
         }
-        self.silence_ticks = 0;
+        self.election_elapsed = 0;
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
+use crate::coded;
 use crate::config::NodeId;
 
 /// The number of a proposal. It ends with the node that proposes: so no two nodes ever use one number
@@ -27,18 +27,4 @@ impl fmt::Debug for Ballot {
     }
 }
 
-impl Encode for Ballot {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.round);
-        self.node.encode(out);
-    }
-}
-
-impl Decode for Ballot {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Ballot {
-            round: input.unsigned("a round")?,
-            node: NodeId::decode(input)?,
-        })
-    }
-}
+coded!(Ballot { round, node });

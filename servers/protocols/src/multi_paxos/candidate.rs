@@ -9,8 +9,9 @@ use super::defects;
 use super::leader::Leadership;
 use super::log::Vote;
 use super::message::Message;
-use super::node::{Effects, MultiPaxos, Promise, Role};
+use super::node::{Deferred, Effects, MultiPaxos, Role};
 use super::record::Record;
+use crate::common::refusal;
 use crate::config::NodeId;
 use crate::protocol::Effect;
 
@@ -43,10 +44,10 @@ impl PhaseOne {
 impl MultiPaxos {
     /// Draws how long the next silence is borne: a random time, so that rarely two nodes begin ballots at once
     /// and preempt each other (Lamport 2001, 2.4: "randomness or real time").
-    pub(super) fn draw_patience(&mut self) {
-        self.silence_ticks = 0;
+    pub(super) fn reset_election_timer(&mut self) {
+        self.election_elapsed = 0;
         let shortest = self.config.election_ticks;
-        self.patience_ticks = self.random.random_range(shortest..shortest.saturating_mul(2));
+        self.election_timeout = self.random.random_range(shortest..shortest.saturating_mul(2));
     }
 
     /// Does this node lead, or has it heard a leader within the shortest patience? With leases, it can not
@@ -56,12 +57,12 @@ impl MultiPaxos {
         match self.role {
             Role::Leader(_) => true,
             _ if self.config.lease_reads && self.ticks < u64::from(shortest) => true,
-            _ => self.leader.is_some() && self.silence_ticks < shortest,
+            _ => self.leader.is_some() && self.election_elapsed < shortest,
         }
     }
 
     /// Notes that there is this ballot: the next one here shall be later.
-    pub(super) fn hear_of(&mut self, ballot: Ballot) {
+    pub(super) fn observe_ballot(&mut self, ballot: Ballot) {
         let is_own = ballot.node == self.config.me;
         let round = ballot.round;
         let round = self.config.bug(
@@ -74,13 +75,13 @@ impl MultiPaxos {
 
     /// Asks whether it would be answered, before it makes anyone promise anything: a ballot that nobody
     /// answers would still preempt the leader at the one node that began it.
-    pub(super) fn lose_patience(&mut self, effects: &mut Effects) {
+    pub(super) fn begin_canvass(&mut self, effects: &mut Effects) {
         self.step_down(None, effects);
-        self.draw_patience();
+        self.reset_election_timer();
         if !self.is_member() {
             return;
         }
-        self.role = Role::Canvassing {
+        self.role = Role::PreCandidate {
             willing: BTreeSet::new(),
         };
         let chosen = self.chosen;
@@ -120,13 +121,13 @@ impl MultiPaxos {
         effects: &mut Effects,
     ) {
         if let Some(ballot) = promised {
-            self.hear_of(ballot);
+            self.observe_ballot(ballot);
         }
         // Who is willing will tell in phase 1. Who is not may know that this node is no member any more.
         if !is_willing && chosen > self.chosen {
             self.ask(from, effects);
         }
-        let Role::Canvassing { willing } = &mut self.role else {
+        let Role::PreCandidate { willing } = &mut self.role else {
             return;
         };
         if is_willing {
@@ -144,7 +145,7 @@ impl MultiPaxos {
     /// forgot this ballot could begin it a second time, and propose something else in it.
     pub(super) fn begin_ballot(&mut self, after: Option<Ballot>, effects: &mut Effects) {
         self.step_down(None, effects);
-        self.draw_patience();
+        self.reset_election_timer();
         let ballot = Ballot {
             round: self.round_seen + 1,
             node: self.config.me,
@@ -155,9 +156,9 @@ impl MultiPaxos {
         self.persist(&Record::Promised { ballot, chosen }, effects);
         let first = self.first_of_phase_one();
         for peer in self.others() {
-            self.promise_message(peer, Message::Prepare { ballot, first, after }, effects);
+            self.send_when_durable(peer, Message::Prepare { ballot, first, after }, effects);
         }
-        self.promise(Promise::Own(ballot), effects);
+        self.when_durable(Deferred::Own(ballot), effects);
     }
 
     /// Phase 1 is for all slots from the first that is not known to be chosen (Lamport 2001, section 3).
@@ -168,11 +169,7 @@ impl MultiPaxos {
     }
 
     pub(super) fn count_own_promise(&mut self, ballot: Ballot, effects: &mut Effects) {
-        let votes = self
-            .log
-            .from(self.chosen + 1)
-            .map(|(slot, held)| (slot, held.vote.clone()))
-            .collect();
+        let votes = self.log.votes_from(self.chosen + 1);
         self.count_promise(self.config.me, ballot, self.chosen, votes, effects);
     }
 
@@ -217,18 +214,18 @@ impl MultiPaxos {
         let mut phase_one = std::mem::take(phase_one);
         phase_one.votes = phase_one.votes.split_off(&(self.chosen + 1));
         self.leader = Some(self.config.me);
-        self.silence_ticks = 0;
+        self.election_elapsed = 0;
         self.role = Role::Leader(Box::new(Leadership::new(phase_one, self.chosen)));
         self.begin_to_lead(effects);
     }
 
     /// Somebody has promised a later ballot: this one will get nowhere.
     pub(super) fn preempted(&mut self, promised: Ballot, effects: &mut Effects) {
-        self.hear_of(promised);
+        self.observe_ballot(promised);
         let mine = matches!(self.role, Role::Candidate(_) | Role::Leader(_));
         if mine && self.promised < Some(promised) {
             self.step_down(Some(promised), effects);
-            self.draw_patience();
+            self.reset_election_timer();
         }
     }
 
@@ -237,7 +234,7 @@ impl MultiPaxos {
     pub(super) fn step_down(&mut self, by: Option<Ballot>, effects: &mut Effects) {
         self.leader = None;
         if let Role::Leader(leadership) = std::mem::replace(&mut self.role, Role::Follower) {
-            self.draw_patience();
+            self.reset_election_timer();
             let Leadership {
                 tallies,
                 queue,
@@ -250,10 +247,7 @@ impl MultiPaxos {
             effects.extend(proposed.map(Effect::Unknown));
             let queued = queue.into_iter().filter_map(|(_, request)| request);
             let unheard = queued.chain(reads.into_requests());
-            effects.extend(unheard.map(|request| Effect::Refuse {
-                request,
-                leader: None,
-            }));
+            effects.extend(unheard.map(refusal));
             effects.extend(change.map(|change| change.outcome_without_leader()));
             effects.extend(handover.map(|handover| handover.outcome(by)));
         }

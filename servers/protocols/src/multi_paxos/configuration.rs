@@ -6,8 +6,10 @@
 
 use std::collections::BTreeSet;
 
-use super::value::{members, put_members};
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
+use crate::codec::formats::Members;
+use crate::codec::{Decode, DecodeError, Encode, Reader};
+use crate::coded;
+use crate::common::quorum;
 use crate::config::NodeId;
 
 /// The most configurations in a snapshot that is decoded.
@@ -25,8 +27,7 @@ pub struct Configuration {
 impl Configuration {
     /// Are these a majority of the members?
     pub fn has_quorum(&self, is_in: impl Fn(NodeId) -> bool) -> bool {
-        let there = self.members.iter().filter(|&&member| is_in(member)).count();
-        there > self.members.len() / 2
+        quorum::is_majority(&self.members, is_in)
     }
 }
 
@@ -94,24 +95,21 @@ impl Configurations {
     }
 }
 
+coded!(Configuration { from, members as Members });
+
 impl Encode for Configurations {
     fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.list.len() as u64);
-        for Configuration { from, members } in &self.list {
-            put_unsigned(out, *from);
-            put_members(out, members);
-        }
+        self.list.encode(out);
     }
 }
 
 impl Decode for Configurations {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let list = input.list("a list of configurations", CONFIGURATIONS_MAX, |input| {
-            Ok(Configuration {
-                from: input.unsigned("a slot")?,
-                members: members(input)?,
-            })
-        })?;
+        let list = input.list(
+            "a list of configurations",
+            CONFIGURATIONS_MAX,
+            Configuration::decode,
+        )?;
         if list.is_empty() {
             return Err(DecodeError::Impossible("a snapshot names no members"));
         }

@@ -8,11 +8,13 @@ use super::defects;
 use super::leader_transfer::Handover;
 use super::learner::{BATCH_BYTES_MAX, BATCH_SLOTS_MAX};
 use super::log::Vote;
-use super::membership_change::Change;
+use super::membership_change::MembershipChange;
 use super::message::Message;
-use super::node::{Effects, MultiPaxos, Promise, Role};
-use super::read::Reads;
+use super::node::{Deferred, Effects, MultiPaxos, Role};
+use super::read::LeaseClock;
 use super::value::Value;
+use crate::common::read_rounds::ReadRounds;
+use crate::common::refuse;
 use crate::config::NodeId;
 use crate::protocol::{Effect, Proposal, RequestId};
 
@@ -35,8 +37,9 @@ pub(super) struct Leadership {
     /// What waits for the window.
     pub(super) queue: VecDeque<(Value, Option<RequestId>)>,
     pub(super) peers: BTreeMap<NodeId, Peer>,
-    pub(super) reads: Reads,
-    pub(super) change: Option<Change>,
+    pub(super) reads: ReadRounds,
+    pub(super) lease: LeaseClock,
+    pub(super) change: Option<MembershipChange>,
     pub(super) handover: Option<Handover>,
     ticks_to_heartbeat: u32,
 }
@@ -69,7 +72,8 @@ impl Leadership {
             tallies: VecDeque::new(),
             queue: VecDeque::new(),
             peers: BTreeMap::new(),
-            reads: Reads::default(),
+            reads: ReadRounds::new(),
+            lease: LeaseClock::default(),
             change: None,
             handover: None,
             ticks_to_heartbeat: 0,
@@ -105,17 +109,12 @@ impl MultiPaxos {
     }
 
     pub(super) fn propose(&mut self, proposals: Vec<Proposal>, effects: &mut Effects) {
-        let leader = self.leader;
-        let refuse = |request| Effect::Refuse { request, leader };
         let requests = proposals.iter().map(|proposal| proposal.request);
         let Role::Leader(leadership) = &mut self.role else {
-            effects.extend(requests.map(refuse));
-            return;
+            return refuse(requests, self.leader, effects);
         };
         if leadership.handover.is_some() {
-            let leader = None;
-            effects.extend(requests.map(|request| Effect::Refuse { request, leader }));
-            return;
+            return refuse(requests, None, effects);
         }
         for Proposal { request, command } in proposals {
             if leadership.queue.len() < QUEUE_MAX {
@@ -123,7 +122,7 @@ impl MultiPaxos {
                     .queue
                     .push_back((Value::Command(command), Some(request)));
             } else {
-                effects.push(refuse(request));
+                refuse([request], self.leader, effects);
             }
         }
         self.fill(effects);
@@ -182,7 +181,7 @@ impl MultiPaxos {
             effects.push(Effect::Send { to, message });
         }
         self.accept(ballot, first, values, effects);
-        self.promise(Promise::OwnAccepted { ballot, first, last }, effects);
+        self.when_durable(Deferred::OwnAccepted { ballot, first, last }, effects);
         true
     }
 
@@ -345,7 +344,8 @@ impl MultiPaxos {
         let (Role::Leader(leadership), Some(ballot)) = (&mut self.role, self.promised) else {
             return;
         };
-        let round = leadership.reads.next_round(self.ticks);
+        let round = leadership.reads.next_round();
+        leadership.lease.sent.note(round, self.ticks);
         let chosen = self.chosen;
         for &to in leadership.peers.keys() {
             Self::send(
@@ -392,10 +392,10 @@ impl MultiPaxos {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        if self.silence_ticks < self.config.election_ticks {
+        if self.election_elapsed < self.config.election_ticks {
             return;
         }
-        self.silence_ticks = 0;
+        self.election_elapsed = 0;
         let me = self.config.me;
         let heard = |member| member == me || leadership.peers.get(&member).is_some_and(|peer| peer.heard);
         let connected = self.configurations.current().has_quorum(heard);

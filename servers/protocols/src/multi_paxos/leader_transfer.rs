@@ -80,7 +80,7 @@ impl MultiPaxos {
             return;
         };
         handover.told = true;
-        leadership.reads.lease_waived = true;
+        leadership.lease.given_up = true;
         let to = handover.to;
         self.send_heartbeats(effects);
         Self::send(to, Message::HandOver { ballot }, effects);

@@ -30,7 +30,7 @@ pub(super) struct CatchUp {
 impl MultiPaxos {
     /// The leader knows the slots up to here to be chosen.
     pub(super) fn hear_chosen(&mut self, chosen: u64, effects: &mut Effects) {
-        self.told = self.told.max(chosen);
+        self.leader_chosen = self.leader_chosen.max(chosen);
         self.advance(effects);
     }
 
@@ -59,7 +59,7 @@ impl MultiPaxos {
                 }
             }
             // It is no member any more, and has learned so from the answers.
-            Role::Canvassing { .. } if !self.is_member() => self.role = Role::Follower,
+            Role::PreCandidate { .. } if !self.is_member() => self.role = Role::Follower,
             _ => {}
         }
     }
@@ -67,16 +67,16 @@ impl MultiPaxos {
     /// What the next slot holds, if that is known to be chosen. What the leader says to be chosen is what he
     /// proposed: if something was accepted here in another ballot, it may be something else.
     fn next_known(&self) -> Option<Value> {
-        let told = self.told > self.chosen;
+        let leader_chosen = self.leader_chosen > self.chosen;
         let Some(slot) = self.log.get(self.chosen + 1) else {
-            let skipped = || told.then_some(Value::Noop);
+            let skipped = || leader_chosen.then_some(Value::Noop);
             return self.config.bug(&defects::GAPS_SKIPPED, None, skipped);
         };
         let in_his_ballot = Some(slot.vote.ballot) == self.promised;
         let in_his_ballot = self
             .config
             .bug(&defects::CHOSEN_MARK_TRUSTED, in_his_ballot, || true);
-        let known = slot.chosen || (told && in_his_ballot);
+        let known = slot.chosen || (leader_chosen && in_his_ballot);
         known.then(|| slot.vote.value.clone())
     }
 
@@ -121,7 +121,7 @@ impl MultiPaxos {
     }
 
     /// Tells a node what is chosen from this slot on, as much as fits; or sends the snapshot, if that is gone.
-    pub(super) fn teach(&mut self, to: NodeId, from: u64, effects: &mut Effects) {
+    pub(super) fn send_chosen(&mut self, to: NodeId, from: u64, effects: &mut Effects) {
         if from <= self.log.base() {
             self.send_chunk(to, 0, 0, effects);
             return;
@@ -131,17 +131,12 @@ impl MultiPaxos {
             .log
             .run_from(from, BATCH_SLOTS_MAX, BATCH_BYTES_MAX, |slot, _| slot <= known);
         if !votes.is_empty() {
-            let first = from;
-            let through = self.chosen;
-            Self::send(
-                to,
-                Message::Chosen {
-                    first,
-                    votes,
-                    through,
-                },
-                effects,
-            );
+            let message = Message::Chosen {
+                first: from,
+                votes,
+                through: known,
+            };
+            Self::send(to, message, effects);
         }
     }
 

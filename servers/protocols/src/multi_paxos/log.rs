@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::ballot::Ballot;
 use super::value::Value;
-use crate::codec::{Decode, DecodeError, Encode, Reader};
+use crate::coded;
 
 /// What a node last accepted for a slot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +51,13 @@ impl Log {
     /// The slots from this one on that hold something.
     pub fn from(&self, slot: u64) -> impl Iterator<Item = (u64, &Slot)> {
         self.slots.range(slot..).map(|(&slot, what)| (slot, what))
+    }
+
+    /// The votes from this slot on, as a promise reports them.
+    pub(super) fn votes_from(&self, slot: u64) -> Vec<(u64, Vote)> {
+        self.from(slot)
+            .map(|(slot, held)| (slot, held.vote.clone()))
+            .collect()
     }
 
     /// Accepts, unless that was done in this ballot or a later one, or the slot is known to be chosen: then
@@ -121,18 +128,4 @@ impl Log {
     }
 }
 
-impl Encode for Vote {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.ballot.encode(out);
-        self.value.encode(out);
-    }
-}
-
-impl Decode for Vote {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Vote {
-            ballot: Ballot::decode(input)?,
-            value: Value::decode(input)?,
-        })
-    }
-}
+coded!(Vote { ballot, value });

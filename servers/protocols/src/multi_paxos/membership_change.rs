@@ -15,22 +15,23 @@ use super::leader::Peer;
 use super::node::{Effects, MultiPaxos, Role};
 use super::record::Record;
 use super::value::Value;
+use crate::common::refusal;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
 /// After how many of the longest patiences without progress a node is given up that was to become a member.
-const LEARNER_PATIENCE: u64 = 4;
+const CATCH_UP_TIMEOUTS: u64 = 4;
 
 /// A change of members under way.
 #[derive(Debug)]
-pub(super) struct Change {
+pub(super) struct MembershipChange {
     request: RequestId,
     members: Vec<NodeId>,
-    stage: Stage,
+    stage: ChangeStage,
 }
 
 #[derive(Debug)]
-enum Stage {
+enum ChangeStage {
     /// The new member learns what is chosen, before it counts: until it has, it could accept but not lead,
     /// and a cluster that needs it would wait for it.
     Learning {
@@ -43,12 +44,12 @@ enum Stage {
     Proposed,
 }
 
-impl Change {
+impl MembershipChange {
     /// Who is to become a member, and is not proposed as one yet.
     pub(super) fn learner(&self) -> Option<NodeId> {
         match self.stage {
-            Stage::Learning { node, .. } => Some(node),
-            Stage::Proposed => None,
+            ChangeStage::Learning { node, .. } => Some(node),
+            ChangeStage::Proposed => None,
         }
     }
 
@@ -56,11 +57,8 @@ impl Change {
     pub(super) fn outcome_without_leader<M>(self) -> Effect<M> {
         let request = self.request;
         match self.stage {
-            Stage::Learning { .. } => Effect::Refuse {
-                request,
-                leader: None,
-            },
-            Stage::Proposed => Effect::Unknown(request),
+            ChangeStage::Learning { .. } => refusal(request),
+            ChangeStage::Proposed => Effect::Unknown(request),
         }
     }
 }
@@ -75,12 +73,12 @@ impl MultiPaxos {
         } else if let Role::Leader(leadership) = &mut self.role {
             members.push(node);
             members.sort_unstable();
-            let stage = Stage::Learning {
+            let stage = ChangeStage::Learning {
                 node,
                 chosen: 0,
                 since: self.ticks,
             };
-            leadership.change = Some(Change {
+            leadership.change = Some(MembershipChange {
                 request,
                 members,
                 stage,
@@ -100,10 +98,10 @@ impl MultiPaxos {
             let why = "it is the last member";
             effects.push(Effect::Reject { request, why });
         } else if let Role::Leader(leadership) = &mut self.role {
-            leadership.change = Some(Change {
+            leadership.change = Some(MembershipChange {
                 request,
                 members: members.clone(),
-                stage: Stage::Proposed,
+                stage: ChangeStage::Proposed,
             });
             leadership.queue.push_back((Value::Members(members), None));
             self.fill(effects);
@@ -133,7 +131,7 @@ impl MultiPaxos {
         let Some(change) = &mut leadership.change else {
             return;
         };
-        let Stage::Learning { node, chosen, since } = &mut change.stage else {
+        let ChangeStage::Learning { node, chosen, since } = &mut change.stage else {
             return;
         };
         let known = leadership.peers.get(node).map_or(0, |peer| peer.chosen);
@@ -141,14 +139,14 @@ impl MultiPaxos {
             (*chosen, *since) = (known, self.ticks);
         }
         if known > 0 && known + self.config.window >= self.chosen {
-            change.stage = Stage::Proposed;
+            change.stage = ChangeStage::Proposed;
             leadership
                 .queue
                 .push_back((Value::Members(change.members.clone()), None));
             self.fill(effects);
             return;
         }
-        let patience = LEARNER_PATIENCE * 2 * u64::from(self.config.election_ticks);
+        let patience = CATCH_UP_TIMEOUTS * 2 * u64::from(self.config.election_ticks);
         if self.ticks > *since + patience {
             effects.push(Effect::Reject {
                 request: change.request,

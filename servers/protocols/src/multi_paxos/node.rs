@@ -10,12 +10,13 @@ use super::learner::CatchUp;
 use super::log::Log;
 use super::message::Message;
 use super::record::{Record, Recovered};
-use super::snapshot::Snapshots;
 use super::{defects, invariants};
 use crate::Random;
+use crate::common::refuse;
+use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
 use crate::durable::Writes;
-use crate::facts::{Facts, Serves};
+use crate::facts::Facts;
 use crate::invariant::Invariant;
 use crate::protocol::{
     self, Administration, Effect, Input, OnDisk, Protocol, RecoverError, RequestId, Status, WriteId,
@@ -35,18 +36,18 @@ pub struct MultiPaxos {
     /// Whether `promised` was only heard from its leader, so that a crash may take it back.
     pub(super) is_only_followed: bool,
     pub(super) log: Log,
-    pub(super) writes: Writes<Promise>,
+    pub(super) writes: Writes<Deferred>,
 
     // The learner's state.
     /// The slots up to here are known to be chosen, and applied.
     pub(super) chosen: u64,
     /// The slots up to here are chosen, as the leader of the ballot `promised` says.
-    pub(super) told: u64,
+    pub(super) leader_chosen: u64,
     pub(super) configurations: Configurations,
     /// The write by which it is on disk that the current configuration is in force.
     pub(super) in_force_by: WriteId,
     pub(super) catch_up: CatchUp,
-    pub(super) snapshots: Snapshots,
+    pub(super) snapshots: Snapshots<Configurations>,
 
     // The proposer's state.
     pub(super) role: Role,
@@ -58,9 +59,9 @@ pub struct MultiPaxos {
     /// Ticks since this node started.
     pub(super) ticks: u64,
     /// Ticks since the leader was last heard, or since this node last did something about its silence.
-    pub(super) silence_ticks: u32,
+    pub(super) election_elapsed: u32,
     /// How long a silence it bears this time.
-    pub(super) patience_ticks: u32,
+    pub(super) election_timeout: u32,
 }
 
 /// What the node does as a proposer.
@@ -68,7 +69,7 @@ pub struct MultiPaxos {
 pub(super) enum Role {
     Follower,
     /// Asks whether it would be answered, before it disturbs anyone.
-    Canvassing {
+    PreCandidate {
         willing: BTreeSet<NodeId>,
     },
     /// In phase 1 of the ballot `promised`, which is its own.
@@ -79,7 +80,7 @@ pub(super) enum Role {
 
 /// What may not happen before all that was written so far is durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Promise {
+pub(super) enum Deferred {
     /// The message leaves.
     Send { to: NodeId, message: Message },
     /// The candidate's promise to itself counts.
@@ -91,15 +92,13 @@ pub(super) enum Promise {
 impl Protocol for MultiPaxos {
     const NAME: &'static str = "multi-paxos";
     const FACTS: Facts = Facts {
-        summary: "our own Multi-Paxos: slots with gaps, ballots, one phase 1 for all slots, a window for changes of members",
-        serves: Serves::Store,
-        has_one_log: true,
         has_one_leader_a_term: false,
         has_leases: true,
         is_administered: true,
-        recovers_lost_disks: false,
         defects: defects::DEFECTS,
-        lease_defects: &[],
+        ..Facts::one_log(
+            "our own Multi-Paxos: slots with gaps, ballots, one phase 1 for all slots, a window for changes of members",
+        )
     };
     type Message = Message;
 
@@ -123,17 +122,17 @@ impl Protocol for MultiPaxos {
             log,
             writes: Writes::recovered(&disk),
             chosen: 0,
-            told: 0,
+            leader_chosen: 0,
             configurations,
             in_force_by: WriteId(0),
             catch_up: CatchUp::default(),
-            snapshots: Snapshots::default(),
+            snapshots: Snapshots::new(None),
             role: Role::Follower,
             leader: None,
             round_seen: 0,
             ticks: 0,
-            silence_ticks: 0,
-            patience_ticks: 0,
+            election_elapsed: 0,
+            election_timeout: 0,
         };
         if let Some(bytes) = disk.snapshot {
             node.begin_with_snapshot(bytes, effects)
@@ -143,9 +142,9 @@ impl Protocol for MultiPaxos {
             node.log.mark_chosen(slot);
         }
         if let Some(ballot) = promised {
-            node.hear_of(ballot);
+            node.observe_ballot(ballot);
         }
-        node.draw_patience();
+        node.reset_election_timer();
         node.advance(effects);
         Ok(node)
     }
@@ -168,7 +167,7 @@ impl Protocol for MultiPaxos {
         Status {
             role: match self.role {
                 Role::Leader(_) => protocol::Role::Leader,
-                Role::Canvassing { .. } | Role::Candidate(_) => protocol::Role::Candidate,
+                Role::PreCandidate { .. } | Role::Candidate(_) => protocol::Role::Candidate,
                 Role::Follower if self.is_member() => protocol::Role::Follower,
                 Role::Follower => protocol::Role::Learner,
             },
@@ -208,10 +207,10 @@ impl MultiPaxos {
 
     fn tick(&mut self, effects: &mut Effects) {
         self.ticks += 1;
-        self.silence_ticks = self.silence_ticks.saturating_add(1);
+        self.election_elapsed = self.election_elapsed.saturating_add(1);
         match self.role {
             Role::Leader(_) => self.tick_leader(effects),
-            _ if self.silence_ticks >= self.patience_ticks => self.lose_patience(effects),
+            _ if self.election_elapsed >= self.election_timeout => self.begin_canvass(effects),
             Role::Candidate(_) => self.try_to_lead(effects),
             _ => {}
         }
@@ -260,7 +259,7 @@ impl MultiPaxos {
             } => {
                 self.count_heartbeat(from, ballot, round, chosen, effects);
             }
-            Message::Learn { from: slot } => self.teach(from, slot, effects),
+            Message::Learn { from: slot } => self.send_chosen(from, slot, effects),
             Message::Chosen {
                 first,
                 votes,
@@ -276,11 +275,11 @@ impl MultiPaxos {
 
     fn administer(&mut self, request: RequestId, what: Administration, effects: &mut Effects) {
         match what {
-            Administration::Snapshot => self.snapshot_wanted(request, effects),
-            _ if !matches!(self.role, Role::Leader(_)) => effects.push(Effect::Refuse {
-                request,
-                leader: self.leader,
-            }),
+            Administration::Snapshot => {
+                self.snapshots
+                    .request(request, self.chosen, self.configurations.clone(), effects)
+            }
+            _ if !matches!(self.role, Role::Leader(_)) => refuse([request], self.leader, effects),
             Administration::AddMember(node) => self.add_member(request, node, effects),
             Administration::RemoveMember(node) => self.remove_member(request, node, effects),
             Administration::Transfer { to } => self.begin_handover(request, to, effects),
@@ -290,10 +289,10 @@ impl MultiPaxos {
     /// A later ballot than any before. What the leader of the one before told of is not to be related to
     /// what is accepted in this one.
     pub(super) fn set_promised(&mut self, ballot: Ballot) {
-        self.hear_of(ballot);
+        self.observe_ballot(ballot);
         self.promised = Some(ballot);
         self.is_only_followed = false;
-        self.told = 0;
+        self.leader_chosen = 0;
     }
 
     pub(super) fn persist(&mut self, record: &Record, effects: &mut Effects) -> WriteId {
@@ -306,37 +305,37 @@ impl MultiPaxos {
     }
 
     /// Sends when all that was written so far is durable.
-    pub(super) fn promise_message(&mut self, to: NodeId, message: Message, effects: &mut Effects) {
-        self.promise(Promise::Send { to, message }, effects);
+    pub(super) fn send_when_durable(&mut self, to: NodeId, message: Message, effects: &mut Effects) {
+        self.when_durable(Deferred::Send { to, message }, effects);
     }
 
     /// Sends when it is durable that the current configuration is in force.
     pub(super) fn promise_in_force(&mut self, to: NodeId, message: Message, effects: &mut Effects) {
-        let promise = Promise::Send { to, message };
+        let promise = Deferred::Send { to, message };
         if let Some(promise) = self.writes.promise_after(self.in_force_by, promise) {
-            self.keep(promise, effects);
+            self.perform(promise, effects);
         }
     }
 
     /// Does what is promised when all that was written so far is durable.
-    pub(super) fn promise(&mut self, promise: Promise, effects: &mut Effects) {
+    pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         if let Some(promise) = self.writes.promise(promise) {
-            self.keep(promise, effects);
+            self.perform(promise, effects);
         }
     }
 
-    fn keep(&mut self, promise: Promise, effects: &mut Effects) {
+    fn perform(&mut self, promise: Deferred, effects: &mut Effects) {
         match promise {
-            Promise::Send { to, message } => Self::send(to, message, effects),
-            Promise::Own(ballot) => self.count_own_promise(ballot, effects),
-            Promise::OwnAccepted { ballot, first, last } => {
+            Deferred::Send { to, message } => Self::send(to, message, effects),
+            Deferred::Own(ballot) => self.count_own_promise(ballot, effects),
+            Deferred::OwnAccepted { ballot, first, last } => {
                 self.count_accepted(self.config.me, ballot, first, last, effects);
             }
         }
     }
 
     fn persisted(&mut self, write: WriteId, effects: &mut Effects) {
-        let mut due: Vec<Promise> = Vec::new();
+        let mut due: Vec<Deferred> = Vec::new();
         for promise in self.writes.persisted(write) {
             // Acknowledgements that one fsync released together leave as one.
             if !due.last_mut().is_some_and(|last| joins(last, &promise)) {
@@ -344,20 +343,20 @@ impl MultiPaxos {
             }
         }
         for promise in due {
-            self.keep(promise, effects);
+            self.perform(promise, effects);
         }
-        self.snapshot_persisted(effects);
+        self.snapshots.persisted(&self.writes, effects);
     }
 }
 
 /// Makes the former acknowledge what the latter does, too, if that follows without a gap.
-fn joins(former: &mut Promise, latter: &Promise) -> bool {
+fn joins(former: &mut Deferred, latter: &Deferred) -> bool {
     let (
-        Promise::Send {
+        Deferred::Send {
             to,
             message: Message::Accepted { ballot, last, .. },
         },
-        Promise::Send {
+        Deferred::Send {
             to: next_to,
             message:
                 Message::Accepted {

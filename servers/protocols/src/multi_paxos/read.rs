@@ -13,68 +13,40 @@
 //! [`CLOCK_DRIFT_PERCENT_MAX`], and each may have counted a tick that had hardly begun. A process that was
 //! stopped must be told of its ticks before it serves anyone: its clock may not stand still.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 
+use super::configuration::Configurations;
 use super::defects;
+use super::leader::{Leadership, Peer};
 use super::node::{Effects, MultiPaxos, Role};
-use crate::config::CLOCK_DRIFT_PERCENT_MAX;
+use crate::common::read_rounds::SentRounds;
+use crate::common::refuse;
+use crate::config::{CLOCK_DRIFT_PERCENT_MAX, NodeId};
 use crate::protocol::{Effect, RequestId};
 
-/// The most rounds whose time of sending is remembered.
-const ROUNDS_MAX: usize = 64;
-
-/// The reads that a leader has not answered, and its lease.
+/// A leader's lease.
 #[derive(Debug, Default)]
-pub(super) struct Reads {
-    /// The last round that was begun.
-    round: u64,
-    /// The reads that wait for answers to a round, and which.
-    in_round: Vec<RequestId>,
-    awaited: u64,
-    /// The reads that came since.
-    waiting: Vec<RequestId>,
-    /// Rounds that no majority has answered, and when they were sent.
-    sent: VecDeque<(u64, u64)>,
-    /// When the last round was sent that a majority has answered.
+pub(super) struct LeaseClock {
+    pub(super) sent: SentRounds,
+    /// When the last round that a majority has answered was sent.
     leased_at: Option<u64>,
-    /// Has the leader allowed somebody to begin a ballot?
-    pub(super) lease_waived: bool,
-}
-
-impl Reads {
-    /// Begins a round.
-    pub(super) fn next_round(&mut self, now: u64) -> u64 {
-        self.round += 1;
-        if self.sent.len() == ROUNDS_MAX {
-            self.sent.pop_front();
-        }
-        self.sent.push_back((self.round, now));
-        self.round
-    }
-
-    pub(super) fn into_requests(self) -> impl Iterator<Item = RequestId> {
-        self.in_round.into_iter().chain(self.waiting)
-    }
+    /// The leader has allowed another node to begin a ballot.
+    pub(super) given_up: bool,
 }
 
 impl MultiPaxos {
     pub(super) fn read(&mut self, requests: Vec<RequestId>, effects: &mut Effects) {
+        let by_lease = self.has_lease() && self.is_settled();
         let Role::Leader(leadership) = &mut self.role else {
-            let leader = self.leader;
-            effects.extend(
-                requests
-                    .into_iter()
-                    .map(|request| Effect::Refuse { request, leader }),
-            );
-            return;
+            return refuse(requests, self.leader, effects);
         };
         if self.config.has(&defects::READS_UNASKED) {
             effects.extend(requests.into_iter().map(Effect::ReadReady));
             return;
         }
         leadership.reads.waiting.extend(requests);
-        if self.is_settled() && self.has_lease() {
-            self.answer_waiting(effects);
+        if by_lease {
+            effects.extend(leadership.reads.waiting.drain(..).map(Effect::ReadReady));
         } else {
             self.begin_read_round(effects);
         }
@@ -97,54 +69,31 @@ impl MultiPaxos {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        let reads = &mut leadership.reads;
-        if !settled || reads.waiting.is_empty() || !reads.in_round.is_empty() {
-            return;
+        if settled && leadership.reads.begin_batch() {
+            self.send_heartbeats(effects);
+            self.answer_reads(effects);
         }
-        reads.in_round = std::mem::take(&mut reads.waiting);
-        reads.awaited = reads.round + 1;
-        self.send_heartbeats(effects);
-        self.answer_reads(effects);
     }
 
     /// Answers the reads whose round a majority has answered.
     pub(super) fn answer_reads(&mut self, effects: &mut Effects) {
-        let Role::Leader(leadership) = &self.role else {
+        let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        if leadership.reads.in_round.is_empty() || !self.is_answered(leadership.reads.awaited) {
-            return;
+        let Leadership { peers, reads, .. } = &mut **leadership;
+        let answered = |round| is_answered(round, self.config.me, peers, &self.configurations);
+        if reads.awaited().is_some_and(answered) {
+            effects.extend(reads.take_batch().map(Effect::ReadReady));
+            self.begin_read_round(effects);
         }
-        if let Role::Leader(leadership) = &mut self.role {
-            effects.extend(leadership.reads.in_round.drain(..).map(Effect::ReadReady));
-        }
-        self.begin_read_round(effects);
     }
 
-    /// Has a majority of each configuration answered this round or a later one?
-    fn is_answered(&self, round: u64) -> bool {
-        let Role::Leader(leadership) = &self.role else {
-            return false;
-        };
-        let (me, peers) = (self.config.me, &leadership.peers);
-        let answered = |member| member == me || peers.get(&member).is_some_and(|peer| peer.round >= round);
-        self.configurations.have_quorum(answered)
-    }
-
-    /// Notes the last round that a majority has answered.
+    /// Renews the lease by the last round that a majority has answered.
     pub(super) fn extend_lease(&mut self) {
-        loop {
-            let Role::Leader(leadership) = &self.role else {
-                return;
-            };
-            let oldest = leadership.reads.sent.front().copied();
-            let Some((_, sent_at)) = oldest.filter(|&(round, _)| self.is_answered(round)) else {
-                return;
-            };
-            if let Role::Leader(leadership) = &mut self.role {
-                leadership.reads.sent.pop_front();
-                leadership.reads.leased_at = Some(sent_at);
-            }
+        if let Role::Leader(leadership) = &mut self.role {
+            let Leadership { peers, lease, .. } = &mut **leadership;
+            let answered = |round| is_answered(round, self.config.me, peers, &self.configurations);
+            lease.leased_at = lease.sent.take_answered(answered).or(lease.leased_at);
         }
     }
 
@@ -155,21 +104,20 @@ impl MultiPaxos {
         };
         let leases = self.config.lease_reads;
         let leases = self.config.bug(&defects::LEASE_NOT_HONOURED, leases, || true);
-        if leadership.reads.lease_waived || !leases {
+        if leadership.lease.given_up || !leases {
             return false;
         }
         // Both ends may have counted a tick that had hardly begun.
         let whole = u64::from(self.config.election_ticks).saturating_sub(1);
         let sure = whole * u64::from(100 - CLOCK_DRIFT_PERCENT_MAX) / 100;
         leadership
-            .reads
+            .lease
             .leased_at
             .is_some_and(|sent_at| self.ticks + 1 < sent_at + sure)
     }
+}
 
-    fn answer_waiting(&mut self, effects: &mut Effects) {
-        if let Role::Leader(leadership) = &mut self.role {
-            effects.extend(leadership.reads.waiting.drain(..).map(Effect::ReadReady));
-        }
-    }
+/// Whether a majority of each configuration has answered this round or a later one.
+fn is_answered(round: u64, me: NodeId, peers: &BTreeMap<NodeId, Peer>, members: &Configurations) -> bool {
+    members.have_quorum(|member| member == me || peers.get(&member).is_some_and(|peer| peer.round >= round))
 }

@@ -4,9 +4,9 @@
 
 use super::ballot::Ballot;
 use super::log::{Log, Vote};
-use super::message::{put_values, put_votes, values, votes};
 use super::value::Value;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
+use crate::codec::formats::Batch;
+use crate::coded;
 use crate::protocol::{Records, RecoverError};
 
 /// One change.
@@ -79,56 +79,8 @@ impl Recovered {
     }
 }
 
-impl Encode for Record {
-    fn encode(&self, out: &mut Vec<u8>) {
-        match self {
-            Record::Promised { ballot, chosen } => {
-                out.push(0);
-                ballot.encode(out);
-                put_unsigned(out, *chosen);
-            }
-            Record::Accepted {
-                ballot,
-                first,
-                values,
-                chosen,
-            } => {
-                out.push(1);
-                ballot.encode(out);
-                put_unsigned(out, *first);
-                put_unsigned(out, *chosen);
-                put_values(out, values);
-            }
-            Record::Learned { first, votes } => {
-                out.push(2);
-                put_unsigned(out, *first);
-                put_votes(out, votes);
-            }
-        }
-    }
-}
-
-impl Decode for Record {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        match input.byte("a record")? {
-            0 => Ok(Record::Promised {
-                ballot: Ballot::decode(input)?,
-                chosen: input.unsigned("a slot")?,
-            }),
-            1 => Ok(Record::Accepted {
-                ballot: Ballot::decode(input)?,
-                first: input.unsigned("a slot")?,
-                chosen: input.unsigned("a slot")?,
-                values: values(input)?,
-            }),
-            2 => Ok(Record::Learned {
-                first: input.unsigned("a slot")?,
-                votes: votes(input)?,
-            }),
-            tag => Err(DecodeError::UnknownTag {
-                what: "a record",
-                tag,
-            }),
-        }
-    }
-}
+coded!(enum Record, "a record" {
+    0 => Promised { ballot, chosen },
+    1 => Accepted { ballot, first, chosen, values as Batch },
+    2 => Learned { first, votes as Batch },
+});

@@ -3,47 +3,21 @@
 
 use std::sync::Arc;
 
-use super::ballot::Ballot;
 use super::configuration::Configurations;
 use super::defects;
 use super::message::Message;
 use super::node::{Effects, MultiPaxos, Role};
 use super::record::Record;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
-use crate::compaction::RECORD_BYTES_MAX;
+use crate::codec::formats::Bytes;
+use crate::codec::{Decode, DecodeError, Encode};
+use crate::coded;
+use crate::common::compaction::RECORD_BYTES_MAX;
 use crate::config::NodeId;
-use crate::protocol::{Effect, RequestId, WriteId};
-use crate::snapshot_transfer::{Arrived, Chunk, chunk};
+use crate::protocol::Effect;
+use crate::snapshot_transfer::{Arrived, Chunk};
 
 /// The most slots in one record of a log that was cut.
 const RECORD_SLOTS_MAX: usize = 1024;
-
-/// The newest snapshot, and the making of the next.
-#[derive(Debug, Default)]
-pub(super) struct Snapshots {
-    newest: Option<Snapshot>,
-    /// Who the members were when the driver was asked for a copy of the store, if it was.
-    under_way: Option<Configurations>,
-    /// The operators' requests that the next snapshot answers.
-    wanted_by: Vec<RequestId>,
-    /// Those that it answers once it is durable.
-    saved_for: Vec<(WriteId, RequestId)>,
-}
-
-impl Snapshots {
-    /// The last slot of the newest; 0 without one.
-    pub(super) fn index(&self) -> u64 {
-        self.newest.as_ref().map_or(0, |snapshot| snapshot.index)
-    }
-}
-
-/// A snapshot: the state of the store, and who the members are from there on.
-#[derive(Debug)]
-struct Snapshot {
-    index: u64,
-    /// [`Contents`], as they are on disk and on the wire.
-    bytes: Arc<[u8]>,
-}
 
 /// What a snapshot holds.
 #[derive(Debug, PartialEq, Eq)]
@@ -56,23 +30,7 @@ pub(super) struct Contents {
     state: Arc<[u8]>,
 }
 
-impl Encode for Contents {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.index);
-        self.configurations.encode(out);
-        put_bytes(out, &self.state);
-    }
-}
-
-impl Decode for Contents {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Contents {
-            index: input.unsigned("a slot")?,
-            configurations: Configurations::decode(input)?,
-            state: input.bytes("a state", usize::MAX)?.into(),
-        })
-    }
-}
+coded!(Contents { index, configurations, state as Bytes });
 
 impl MultiPaxos {
     /// Begins with the snapshot that the disk held. The slots before its end that the log still has, without a
@@ -98,7 +56,7 @@ impl MultiPaxos {
         effects.push(Effect::Restore { index, state });
         self.chosen = index;
         self.configurations = configurations;
-        self.snapshots.newest = Some(Snapshot { index, bytes });
+        self.snapshots.newest = Some((index, bytes));
         Ok(index)
     }
 
@@ -106,34 +64,17 @@ impl MultiPaxos {
     pub(super) fn snapshot_if_due(&mut self, effects: &mut Effects) {
         let applied = self.chosen - self.snapshots.index().min(self.chosen);
         if self.config.wants_snapshot(applied, &self.writes) {
-            self.take_snapshot(effects);
+            self.snapshots.take(|| self.configurations.clone(), effects);
         }
-    }
-
-    fn take_snapshot(&mut self, effects: &mut Effects) {
-        if self.snapshots.under_way.is_none() {
-            self.snapshots.under_way = Some(self.configurations.clone());
-            effects.push(Effect::TakeSnapshot);
-        }
-    }
-
-    /// An operator wants one.
-    pub(super) fn snapshot_wanted(&mut self, request: RequestId, effects: &mut Effects) {
-        if self.snapshots.index() == self.chosen {
-            effects.push(Effect::Done(request));
-            return;
-        }
-        self.snapshots.wanted_by.push(request);
-        self.take_snapshot(effects);
     }
 
     /// The copy of the store is there. The log is cut, but for some slots before, so that a node slightly
     /// behind needs no snapshot.
     pub(super) fn snapshot_taken(&mut self, index: u64, state: Arc<[u8]>, effects: &mut Effects) {
-        let Some(configurations) = self.snapshots.under_way.take() else {
+        let Some(configurations) = self.snapshots.taking.take() else {
             return;
         };
-        let wanted_by = std::mem::take(&mut self.snapshots.wanted_by);
+
         // Another node's may have come meanwhile.
         if index > self.snapshots.index() && index <= self.chosen {
             let contents = Contents {
@@ -142,26 +83,12 @@ impl MultiPaxos {
                 state,
             };
             let bytes: Arc<[u8]> = contents.to_bytes().into();
-            self.snapshots.newest = Some(Snapshot { index, bytes });
+            self.snapshots.newest = Some((index, bytes));
             let kept = self.config.tail_entries(self.log.sizes_upto(index));
             self.log.forget_through(index.saturating_sub(kept));
             self.compact(self.chosen, effects);
         }
-        let write = self.writes.issued();
-        let saved = wanted_by.into_iter().map(|request| (write, request));
-        self.snapshots.saved_for.extend(saved);
-        self.snapshot_persisted(effects);
-    }
-
-    /// Tells the operators whose snapshot is durable.
-    pub(super) fn snapshot_persisted(&mut self, effects: &mut Effects) {
-        let writes = &self.writes;
-        let saved = &mut self.snapshots.saved_for;
-        effects.extend(
-            saved
-                .extract_if(.., |(write, _)| writes.is_durable(*write))
-                .map(|(_, request)| Effect::Done(request)),
-        );
+        self.snapshots.answer_when_durable(&self.writes, effects);
     }
 
     /// Replaces the log on disk by the newest snapshot and what must be remembered besides: the promise, what
@@ -170,7 +97,7 @@ impl MultiPaxos {
     /// `chosen` is how far the slots are known to be chosen *by the log as it was*: should the crash come
     /// between, these records follow it.
     fn compact(&mut self, chosen: u64, effects: &mut Effects) {
-        let Some(snapshot) = &self.snapshots.newest else {
+        let Some((covered, bytes)) = &self.snapshots.newest else {
             return;
         };
         let mut records: Vec<Record> = Vec::new();
@@ -178,7 +105,7 @@ impl MultiPaxos {
         let mut record_bytes = 0;
         for (slot, held) in self.log.from(0) {
             let vote = held.vote.clone();
-            if slot > snapshot.index && self.config.has(&defects::ACCEPTS_CUT_OFF) {
+            if slot > *covered && self.config.has(&defects::ACCEPTS_CUT_OFF) {
                 continue;
             }
             let value_bytes = vote.value.size();
@@ -194,19 +121,16 @@ impl MultiPaxos {
                 }
                 _ => {
                     record_bytes = value_bytes;
-                    records.push(record_of(slot, vote.ballot, held.chosen, chosen, vote));
+                    records.push(record_of(slot, held.chosen, chosen, vote));
                 }
             }
         }
-        let bytes = Arc::clone(&snapshot.bytes);
-        self.writes.compact(bytes, &records, effects);
+        self.writes.compact(Arc::clone(bytes), &records, effects);
     }
 
     /// Sends the part of the newest snapshot that begins there; from its beginning, if another was meant.
     pub(super) fn send_chunk(&mut self, to: NodeId, index: u64, offset: u64, effects: &mut Effects) {
-        if let Some(snapshot) = &self.snapshots.newest {
-            let offset = if index == snapshot.index { offset } else { 0 };
-            let chunk = chunk(&snapshot.bytes, snapshot.index, offset);
+        if let Some(chunk) = self.snapshots.chunk(index, offset) {
             Self::send(to, Message::Chunk(chunk), effects);
         }
     }
@@ -230,7 +154,7 @@ impl MultiPaxos {
                 self.catch_up.wanted = None;
                 self.install(bytes, effects);
                 self.catch_up.again_at = 0;
-                if self.told > self.chosen {
+                if self.leader_chosen > self.chosen {
                     self.ask(from, effects);
                 }
             }
@@ -254,7 +178,7 @@ impl MultiPaxos {
 }
 
 /// One slot, as a record.
-fn record_of(slot: u64, ballot: Ballot, is_chosen: bool, chosen: u64, vote: super::log::Vote) -> Record {
+fn record_of(slot: u64, is_chosen: bool, chosen: u64, vote: super::log::Vote) -> Record {
     if is_chosen {
         return Record::Learned {
             first: slot,
@@ -262,7 +186,7 @@ fn record_of(slot: u64, ballot: Ballot, is_chosen: bool, chosen: u64, vote: supe
         };
     }
     Record::Accepted {
-        ballot,
+        ballot: vote.ballot,
         first: slot,
         values: vec![vote.value],
         chosen,

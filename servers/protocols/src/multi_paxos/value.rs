@@ -2,13 +2,11 @@
 
 use std::fmt;
 
-use crate::codec::{self, Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
+use crate::codec::formats::Members;
+use crate::coded;
 use crate::config::{NodeId, listed};
 use crate::protocol::Command;
 use crate::store;
-
-/// The most members that a decoded configuration has.
-const MEMBERS_MAX: usize = 1024;
 
 /// What is proposed for a slot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,40 +48,8 @@ impl Value {
     }
 }
 
-impl Encode for Value {
-    fn encode(&self, out: &mut Vec<u8>) {
-        match self {
-            Value::Noop => out.push(0),
-            Value::Command(command) => {
-                out.push(1);
-                put_bytes(out, command);
-            }
-            Value::Members(members) => {
-                out.push(2);
-                put_members(out, members);
-            }
-        }
-    }
-}
-
-impl Decode for Value {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        match input.byte("a value")? {
-            0 => Ok(Value::Noop),
-            1 => codec::command(input).map(Value::Command),
-            2 => members(input).map(Value::Members),
-            tag => Err(DecodeError::UnknownTag { what: "a value", tag }),
-        }
-    }
-}
-
-/// Appends a list of members.
-pub(super) fn put_members(out: &mut Vec<u8>, members: &[NodeId]) {
-    put_unsigned(out, members.len() as u64);
-    members.iter().for_each(|member| member.encode(out));
-}
-
-/// Reads a list of members.
-pub(super) fn members(input: &mut Reader<'_>) -> Result<Vec<NodeId>, DecodeError> {
-    input.list("a list of members", MEMBERS_MAX, NodeId::decode)
-}
+coded!(enum Value, "a value" {
+    0 => Noop,
+    1 => Command(command),
+    2 => Members(members as Members),
+});

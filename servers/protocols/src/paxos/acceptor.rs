@@ -81,7 +81,7 @@ impl Acceptor {
 impl Paxos {
     /// Phase 1(b): promises, and tells what was accepted; or tells that a higher ballot was promised.
     pub(super) fn answer_prepare(&mut self, from: NodeId, key: Key, ballot: Ballot) {
-        self.rounds.hear_of(ballot);
+        self.rounds.observe_ballot(ballot);
         if self.answer_decided(from, &key) {
             return;
         }
@@ -106,13 +106,13 @@ impl Paxos {
             ballot,
             accepted,
         };
-        self.say_when_durable(from, promise);
+        self.send_when_durable(from, promise);
     }
 
     /// Phase 2(b): accepts, unless a higher ballot was promised.
     pub(super) fn answer_accept(&mut self, from: NodeId, key: Key, proposal: Numbered) {
         let ballot = proposal.ballot;
-        self.rounds.hear_of(ballot);
+        self.rounds.observe_ballot(ballot);
         if self.answer_decided(from, &key) {
             return;
         }
@@ -137,15 +137,15 @@ impl Paxos {
         }
         let accepted = Body::Accepted { key, ballot };
         if self.config.has(&defects::HASTY_ACCEPTS) {
-            self.say(from, accepted);
+            self.send(from, accepted);
         } else {
-            self.say_when_durable(from, accepted);
+            self.send_when_durable(from, accepted);
         }
     }
 
     /// "A higher one was promised." True whether durable or not, and no promise by itself.
     fn preempt(&mut self, to: NodeId, key: Key, ballot: Ballot, promised: Ballot) {
-        self.say(
+        self.send(
             to,
             Body::Preempted {
                 key,
@@ -165,7 +165,7 @@ impl Paxos {
             value: Command::clone(value),
         };
         if from != self.config.me {
-            self.say(from, decided);
+            self.send(from, decided);
         }
         true
     }

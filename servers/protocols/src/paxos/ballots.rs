@@ -5,7 +5,7 @@ use std::fmt;
 use super::defects;
 use super::node::Paxos;
 use super::record::Change;
-use crate::codec::{self, Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
+use crate::coded;
 use crate::config::NodeId;
 use crate::protocol::{Command, WriteId};
 
@@ -62,7 +62,7 @@ impl Rounds {
         }
     }
 
-    pub(super) fn hear_of(&mut self, ballot: Ballot) {
+    pub(super) fn observe_ballot(&mut self, ballot: Ballot) {
         self.highest = self.highest.max(ballot.round);
     }
 }
@@ -84,7 +84,7 @@ impl Paxos {
             round,
             node: self.config.me,
         };
-        self.rounds.hear_of(ballot);
+        self.rounds.observe_ballot(ballot);
         ballot
     }
 
@@ -94,34 +94,5 @@ impl Paxos {
     }
 }
 
-impl Encode for Ballot {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.round);
-        self.node.encode(out);
-    }
-}
-
-impl Decode for Ballot {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Ballot {
-            round: input.unsigned("a round")?,
-            node: NodeId::decode(input)?,
-        })
-    }
-}
-
-impl Encode for Numbered {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.ballot.encode(out);
-        put_bytes(out, &self.value);
-    }
-}
-
-impl Decode for Numbered {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Numbered {
-            ballot: Ballot::decode(input)?,
-            value: codec::command(input)?,
-        })
-    }
-}
+coded!(Ballot { round, node });
+coded!(Numbered { ballot, value });

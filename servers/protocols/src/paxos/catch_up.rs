@@ -93,7 +93,7 @@ impl Paxos {
             count,
             digest,
         };
-        self.say(peer, compare);
+        self.send(peer, compare);
     }
 
     fn range(&self, after: Option<&Key>, upto: Option<&Key>) -> impl Iterator<Item = (&Key, &Command)> {
@@ -136,7 +136,7 @@ impl Paxos {
             Some((last, _)) if cut => Some(Key::clone(last)),
             _ => upto,
         };
-        self.say(from, Body::Differs { upto, decisions });
+        self.send(from, Body::Differs { upto, decisions });
     }
 
     /// Learns what it lacks. As long as there is something, the next range is asked about at once.

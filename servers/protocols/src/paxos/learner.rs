@@ -10,9 +10,9 @@ use crate::protocol::{Command, Effect, RequestId};
 
 impl Paxos {
     /// Tells the others what was chosen.
-    pub(super) fn tell_decision(&mut self, key: &Key, value: &Command) {
+    pub(super) fn broadcast_decision(&mut self, key: &Key, value: &Command) {
         let (key, value) = (Key::clone(key), Command::clone(value));
-        self.say_to_peers(&Body::Decided { key, value });
+        self.broadcast(&Body::Decided { key, value });
     }
 
     /// This value was chosen: it is applied, and all that waits for it ends. What the acceptor remembers of

@@ -2,8 +2,10 @@
 
 use super::ballots::{Ballot, Numbered};
 use super::node::Key;
-use crate::codec::{self, Decode, DecodeError, Encode, Reader, put_bytes, put_optional, put_unsigned};
+use crate::codec::formats::{List, Plain, Word};
+use crate::coded;
 use crate::protocol::Command;
+use crate::store::Name;
 
 /// The most bodies in one message that is decoded.
 const BODIES_MAX: usize = 1 << 16;
@@ -118,180 +120,17 @@ impl Body {
     }
 }
 
-pub(super) fn put_key(out: &mut Vec<u8>, key: &str) {
-    put_bytes(out, key.as_bytes());
-}
+coded!(Message { 0 as List<BODIES_MAX> });
 
-pub(super) fn key(input: &mut Reader<'_>) -> Result<Key, DecodeError> {
-    input.string("a key", KEY_BYTES_MAX).map(Key::from)
-}
-
-fn put_bound(out: &mut Vec<u8>, key: Option<&Key>) {
-    put_optional(out, key, |out, key| put_key(out, key));
-}
-
-fn bound(input: &mut Reader<'_>) -> Result<Option<Key>, DecodeError> {
-    input.optional("a key", key)
-}
-
-impl Encode for Message {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.0.len() as u64);
-        for body in &self.0 {
-            body.encode(out);
-        }
-    }
-}
-
-impl Decode for Message {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.list("a message", BODIES_MAX, Body::decode).map(Message)
-    }
-}
-
-impl Encode for Body {
-    fn encode(&self, out: &mut Vec<u8>) {
-        match self {
-            Body::Prepare { key, ballot } => {
-                out.push(0);
-                put_key(out, key);
-                ballot.encode(out);
-            }
-            Body::Promise {
-                key,
-                ballot,
-                accepted,
-            } => {
-                out.push(1);
-                put_key(out, key);
-                ballot.encode(out);
-                put_optional(out, accepted.as_ref(), |out, accepted| accepted.encode(out));
-            }
-            Body::Accept { key, proposal } => {
-                out.push(2);
-                put_key(out, key);
-                proposal.encode(out);
-            }
-            Body::Accepted { key, ballot } => {
-                out.push(3);
-                put_key(out, key);
-                ballot.encode(out);
-            }
-            Body::Preempted {
-                key,
-                ballot,
-                promised,
-            } => {
-                out.push(4);
-                put_key(out, key);
-                ballot.encode(out);
-                promised.encode(out);
-            }
-            Body::Decided { key, value } => {
-                out.push(5);
-                put_key(out, key);
-                put_bytes(out, value);
-            }
-            Body::Inquire { key, number } => {
-                out.push(6);
-                put_key(out, key);
-                put_unsigned(out, *number);
-            }
-            Body::Holds {
-                key,
-                number,
-                accepted,
-            } => {
-                out.push(7);
-                put_key(out, key);
-                put_unsigned(out, *number);
-                put_optional(out, accepted.as_ref(), |out, accepted| accepted.encode(out));
-            }
-            Body::Compare {
-                after,
-                upto,
-                count,
-                digest,
-            } => {
-                out.push(8);
-                put_bound(out, after.as_ref());
-                put_bound(out, upto.as_ref());
-                put_unsigned(out, *count);
-                put_unsigned(out, *digest);
-            }
-            Body::Differs { upto, decisions } => {
-                out.push(9);
-                put_bound(out, upto.as_ref());
-                put_unsigned(out, decisions.len() as u64);
-                for (key, value) in decisions {
-                    put_key(out, key);
-                    put_bytes(out, value);
-                }
-            }
-        }
-    }
-}
-
-impl Decode for Body {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let tag = input.byte("a message's body")?;
-        Ok(match tag {
-            0 => Body::Prepare {
-                key: key(input)?,
-                ballot: Ballot::decode(input)?,
-            },
-            1 => Body::Promise {
-                key: key(input)?,
-                ballot: Ballot::decode(input)?,
-                accepted: input.optional("a proposal", Numbered::decode)?,
-            },
-            2 => Body::Accept {
-                key: key(input)?,
-                proposal: Numbered::decode(input)?,
-            },
-            3 => Body::Accepted {
-                key: key(input)?,
-                ballot: Ballot::decode(input)?,
-            },
-            4 => Body::Preempted {
-                key: key(input)?,
-                ballot: Ballot::decode(input)?,
-                promised: Ballot::decode(input)?,
-            },
-            5 => Body::Decided {
-                key: key(input)?,
-                value: codec::command(input)?,
-            },
-            6 => Body::Inquire {
-                key: key(input)?,
-                number: input.unsigned("a question's number")?,
-            },
-            7 => Body::Holds {
-                key: key(input)?,
-                number: input.unsigned("a question's number")?,
-                accepted: input.optional("a proposal", Numbered::decode)?,
-            },
-            8 => Body::Compare {
-                after: bound(input)?,
-                upto: bound(input)?,
-                count: input.unsigned("a number of decisions")?,
-                digest: input.word("a digest")?,
-            },
-            9 => Body::Differs {
-                upto: bound(input)?,
-                decisions: input.list("decisions", DECISIONS_MAX, decision)?,
-            },
-            tag => {
-                return Err(DecodeError::UnknownTag {
-                    what: "a message's body",
-                    tag,
-                });
-            }
-        })
-    }
-}
-
-/// A key, and the value that was decided for it.
-pub(super) fn decision(input: &mut Reader<'_>) -> Result<(Key, Command), DecodeError> {
-    Ok((key(input)?, codec::command(input)?))
-}
+coded!(enum Body, "a message's body" {
+    0 => Prepare { key as Name, ballot },
+    1 => Promise { key as Name, ballot, accepted },
+    2 => Accept { key as Name, proposal },
+    3 => Accepted { key as Name, ballot },
+    4 => Preempted { key as Name, ballot, promised },
+    5 => Decided { key as Name, value },
+    6 => Inquire { key as Name, number },
+    7 => Holds { key as Name, number, accepted },
+    8 => Compare { after as Option<Name>, upto as Option<Name>, count, digest as Word },
+    9 => Differs { upto as Option<Name>, decisions as List<DECISIONS_MAX, (Name, Plain)> },
+});

@@ -9,7 +9,7 @@ use super::acceptor::{Acceptor, Instance};
 use super::ballots::Rounds;
 use super::catch_up::Scan;
 use super::message::{Body, Message};
-use super::outbox::{Outbox, Promise};
+use super::outbox::{Deferred, Outbox};
 use super::proposer::Attempt;
 use super::read::Inquiry;
 use super::record::Recovered;
@@ -43,7 +43,7 @@ pub struct Paxos {
     pub(super) rounds: Rounds,
     pub(super) acceptor: Acceptor,
     pub(super) decisions: BTreeMap<Key, Command>,
-    pub(super) writes: Writes<Promise>,
+    pub(super) writes: Writes<Deferred>,
     /// How many changes the log holds since it was cut.
     pub(super) log_changes: u64,
     /// How many decisions were known when it was.
@@ -153,7 +153,7 @@ impl Protocol for Paxos {
             Input::Administer { request, what } => self.administer(request, what, effects),
             Input::Persisted(write) => {
                 for promise in self.writes.persisted(write) {
-                    self.keep(promise, effects);
+                    self.perform(promise, effects);
                 }
             }
             // It is not asked for.
@@ -215,10 +215,6 @@ impl Paxos {
         self.config.peers().collect()
     }
 
-    pub(super) fn members_to_ask(&self) -> Vec<NodeId> {
-        self.config.members().to_vec()
-    }
-
     fn tick(&mut self, effects: &mut Effects) {
         self.now += 1;
         while let Some((due, _)) = self.alarms.first()
@@ -239,12 +235,12 @@ impl Paxos {
             return;
         }
         for body in message.0 {
-            self.hear(from, body, effects);
+            self.handle(from, body, effects);
         }
     }
 
     /// Takes in what a member says; this node is one of them.
-    pub(super) fn hear(&mut self, from: NodeId, body: Body, effects: &mut Effects) {
+    pub(super) fn handle(&mut self, from: NodeId, body: Body, effects: &mut Effects) {
         match body {
             Body::Prepare { key, ballot } => self.answer_prepare(from, key, ballot),
             Body::Promise {
@@ -281,7 +277,7 @@ impl Paxos {
             Administration::Snapshot => {
                 self.flush(effects);
                 self.cut_log(effects);
-                self.promise(Promise::Done(request), effects);
+                self.when_durable(Deferred::Done(request), effects);
                 return;
             }
             Administration::AddMember(_) | Administration::RemoveMember(_) => {

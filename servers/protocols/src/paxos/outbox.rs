@@ -13,7 +13,7 @@ const MESSAGE_BYTES: usize = 256 * 1024;
 
 /// What may not happen before some write is durable.
 #[derive(Debug)]
-pub(super) enum Promise {
+pub(super) enum Deferred {
     /// The message leaves; or this node, as one of the acceptors, hears it.
     Send { to: NodeId, message: Message },
     /// The log is cut, and whoever wanted that is told.
@@ -42,7 +42,7 @@ impl Paxos {
     }
 
     /// Says what promises nothing about this node's state.
-    pub(super) fn say(&mut self, to: NodeId, body: Body) {
+    pub(super) fn send(&mut self, to: NodeId, body: Body) {
         if to == self.config.me {
             self.outbox.own.push_back(body);
         } else {
@@ -51,7 +51,7 @@ impl Paxos {
     }
 
     /// Says it when all that was written so far is durable.
-    pub(super) fn say_when_durable(&mut self, to: NodeId, body: Body) {
+    pub(super) fn send_when_durable(&mut self, to: NodeId, body: Body) {
         self.outbox.when_durable.entry(to).or_default().push(body);
     }
 
@@ -60,18 +60,18 @@ impl Paxos {
     ///
     /// All of it waits for the reservation, and not for whatever else was written since: so it leaves in the
     /// order in which it was said, and no request for a promise after the proposal that followed from it.
-    pub(super) fn say_with_ballot(&mut self, to: NodeId, body: Body) {
+    pub(super) fn send_with_ballot(&mut self, to: NodeId, body: Body) {
         if to == self.config.me || self.rounds_are_durable() {
-            self.say(to, body);
+            self.send(to, body);
         } else {
             self.outbox.when_reserved.entry(to).or_default().push(body);
         }
     }
 
     /// Says it to every other member.
-    pub(super) fn say_to_peers(&mut self, body: &Body) {
+    pub(super) fn broadcast(&mut self, body: &Body) {
         for peer in self.peers() {
-            self.say(peer, body.clone());
+            self.send(peer, body.clone());
         }
     }
 
@@ -79,7 +79,7 @@ impl Paxos {
     pub(super) fn flush(&mut self, effects: &mut Effects) {
         loop {
             while let Some(body) = self.outbox.own.pop_front() {
-                self.hear(self.config.me, body, effects);
+                self.handle(self.config.me, body, effects);
             }
             let changes = std::mem::take(&mut self.outbox.changes);
             if !changes.is_empty() {
@@ -92,15 +92,15 @@ impl Paxos {
             }
             for (to, bodies) in std::mem::take(&mut self.outbox.when_reserved) {
                 for message in messages(bodies) {
-                    let promise = Promise::Send { to, message };
+                    let promise = Deferred::Send { to, message };
                     if let Some(promise) = self.writes.promise_after(self.rounds.write, promise) {
-                        self.keep(promise, effects);
+                        self.perform(promise, effects);
                     }
                 }
             }
             for (to, bodies) in std::mem::take(&mut self.outbox.when_durable) {
                 for message in messages(bodies) {
-                    self.promise(Promise::Send { to, message }, effects);
+                    self.when_durable(Deferred::Send { to, message }, effects);
                 }
             }
             if self.outbox.own.is_empty() {
@@ -110,17 +110,17 @@ impl Paxos {
     }
 
     /// Does what is promised when all that was written so far is durable.
-    pub(super) fn promise(&mut self, promise: Promise, effects: &mut Effects) {
+    pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         if let Some(promise) = self.writes.promise(promise) {
-            self.keep(promise, effects);
+            self.perform(promise, effects);
         }
     }
 
-    pub(super) fn keep(&mut self, promise: Promise, effects: &mut Effects) {
+    pub(super) fn perform(&mut self, promise: Deferred, effects: &mut Effects) {
         match promise {
-            Promise::Send { to, message } if to == self.config.me => self.outbox.own.extend(message.0),
-            Promise::Send { to, message } => effects.push(Effect::Send { to, message }),
-            Promise::Done(request) => effects.push(Effect::Done(request)),
+            Deferred::Send { to, message } if to == self.config.me => self.outbox.own.extend(message.0),
+            Deferred::Send { to, message } => effects.push(Effect::Send { to, message }),
+            Deferred::Done(request) => effects.push(Effect::Done(request)),
         }
     }
 }

@@ -20,8 +20,9 @@ use super::defects;
 use super::message::Body;
 use super::node::{Alarm, Effects, Key, Paxos, WAITING_MAX};
 use crate::codec::{Decode as _, Encode as _};
+use crate::common::refusal;
 use crate::config::NodeId;
-use crate::protocol::{Command, Effect, Proposal, RequestId};
+use crate::protocol::{Command, Effect, Proposal, Protocol as _, RequestId};
 use crate::store::{self, Operation, Value};
 
 /// How many instances a node brings to a decision at a time.
@@ -35,7 +36,7 @@ pub(super) struct Attempt {
     /// The proposals of clients, in the order they came.
     pub(super) clients: Vec<ClientProposal>,
     /// The reads that wait for the decision.
-    pub(super) reads: Vec<Reader>,
+    pub(super) reads: Vec<PendingRead>,
     /// Whether anybody waits for it or not, it goes on until this tick.
     pub(super) until: u64,
     phase: Phase,
@@ -66,7 +67,7 @@ pub(super) struct ClientProposal {
 
 /// A client's read.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reader {
+pub(super) struct PendingRead {
     pub(super) request: RequestId,
     /// When it is hopeless.
     pub(super) until: u64,
@@ -87,7 +88,7 @@ enum Phase {
 
 impl Paxos {
     /// How many ticks a request may wait before it is hopeless.
-    pub(super) fn patience(&self) -> u64 {
+    pub(super) fn request_timeout(&self) -> u64 {
         u64::from(self.config.election_ticks) * 4
     }
 
@@ -113,14 +114,11 @@ impl Paxos {
         let known = self.attempts.contains_key(&key);
         let full = self.waiting >= WAITING_MAX || (!known && self.attempts.len() >= ATTEMPTS_MAX);
         if full || !self.is_member() {
-            effects.push(Effect::Refuse {
-                request,
-                leader: None,
-            });
+            effects.push(refusal(request));
             return;
         }
         self.waiting += 1;
-        let until = self.now + self.patience();
+        let until = self.now + self.request_timeout();
         let client = ClientProposal {
             request,
             value,
@@ -143,6 +141,13 @@ impl Paxos {
 
     pub(super) fn has_room_for_attempt(&self, key: &Key) -> bool {
         self.attempts.contains_key(key) || self.attempts.len() < ATTEMPTS_MAX
+    }
+
+    /// The attempt for this key, if it is still in this ballot.
+    fn attempt_in(&mut self, key: &Key, ballot: Ballot) -> Option<&mut Attempt> {
+        self.attempts
+            .get_mut(key)
+            .filter(|its| its.ballot == Some(ballot))
     }
 
     fn wake_attempt(&mut self, key: &Key, delay: u64) {
@@ -172,9 +177,9 @@ impl Paxos {
         }
         attempt.phase = Phase::Preparing(BTreeMap::new());
         let key = Key::clone(key);
-        for to in self.members_to_ask() {
+        for to in self.members() {
             let key = Key::clone(&key);
-            self.say_with_ballot(to, Body::Prepare { key, ballot });
+            self.send_with_ballot(to, Body::Prepare { key, ballot });
         }
         self.wake_attempt(&key, self.answer_ticks());
     }
@@ -189,11 +194,8 @@ impl Paxos {
         effects: &mut Effects,
     ) {
         let quorum = self.config.quorum();
-        let Some(attempt) = self
-            .attempts
-            .get_mut(key)
-            .filter(|its| its.ballot == Some(ballot))
-        else {
+        let attempt = self.attempts.get_mut(key);
+        let Some(attempt) = attempt.filter(|its| its.ballot == Some(ballot)) else {
             return;
         };
         let Phase::Preparing(promises) = &mut attempt.phase else {
@@ -228,9 +230,9 @@ impl Paxos {
             client.issued |= client.value == proposal.value;
         }
         attempt.phase = Phase::Accepting(Command::clone(&proposal.value));
-        for to in self.members_to_ask() {
+        for to in self.members() {
             let (key, proposal) = (Key::clone(key), proposal.clone());
-            self.say_with_ballot(to, Body::Accept { key, proposal });
+            self.send_with_ballot(to, Body::Accept { key, proposal });
         }
         self.wake_attempt(key, self.answer_ticks());
     }
@@ -252,11 +254,7 @@ impl Paxos {
     /// An acceptor has accepted: when a majority has, the value is chosen.
     pub(super) fn count_accepted(&mut self, from: NodeId, key: &Key, ballot: Ballot, effects: &mut Effects) {
         let quorum = self.learning_quorum();
-        let Some(attempt) = self
-            .attempts
-            .get_mut(key)
-            .filter(|its| its.ballot == Some(ballot))
-        else {
+        let Some(attempt) = self.attempt_in(key, ballot) else {
             return;
         };
         let Phase::Accepting(value) = &attempt.phase else {
@@ -265,7 +263,7 @@ impl Paxos {
         attempt.tally.insert(from);
         if attempt.tally.len() >= quorum {
             let value = Command::clone(value);
-            self.tell_decision(key, &value);
+            self.broadcast_decision(key, &value);
             self.learn(key, value, effects);
         }
     }
@@ -280,13 +278,9 @@ impl Paxos {
     /// An acceptor has promised a higher ballot. When so many have that no majority is left, this ballot is
     /// given up.
     pub(super) fn is_preempted(&mut self, from: NodeId, key: &Key, ballot: Ballot, promised: Ballot) {
-        self.rounds.hear_of(promised);
+        self.rounds.observe_ballot(promised);
         let spare = self.config.members().len() - self.config.quorum();
-        let Some(attempt) = self
-            .attempts
-            .get_mut(key)
-            .filter(|its| its.ballot == Some(ballot))
-        else {
+        let Some(attempt) = self.attempt_in(key, ballot) else {
             return;
         };
         attempt.preempted_by = attempt.preempted_by.max(promised.round);
@@ -310,7 +304,7 @@ impl Paxos {
 
     /// Nothing has happened for a while.
     pub(super) fn attempt_is_due(&mut self, key: &Key, due: u64, effects: &mut Effects) {
-        self.end_hopeless(key, effects);
+        self.expire_requests(key, effects);
         let Some(attempt) = self.attempts.get(key).filter(|attempt| attempt.wake == due) else {
             return;
         };
@@ -327,8 +321,8 @@ impl Paxos {
 
     /// Requests or answers may have been lost: asks those that have not answered.
     fn ask_again(&mut self, key: &Key) {
-        let members = self.members_to_ask();
-        let patience = self.answer_ticks();
+        let members = self.members();
+        let ticks = self.answer_ticks();
         let Some(attempt) = self.attempts.get_mut(key) else {
             return;
         };
@@ -352,16 +346,16 @@ impl Paxos {
                 Some((to, body))
             })
             .collect();
-        let delay = (patience << attempt.failures.min(8)).min(BACKOFF_TICKS_MAX.max(patience));
+        let delay = (ticks << attempt.failures.min(8)).min(BACKOFF_TICKS_MAX.max(ticks));
         for (to, body) in again {
-            self.say_with_ballot(to, body);
+            self.send_with_ballot(to, body);
         }
         self.wake_attempt(key, delay);
     }
 
     /// Ends the requests that have waited for too long. A proposal that was never issued certainly has no
     /// effect; of one that was, nobody can say.
-    fn end_hopeless(&mut self, key: &Key, effects: &mut Effects) {
+    fn expire_requests(&mut self, key: &Key, effects: &mut Effects) {
         let now = self.now;
         let Some(attempt) = self.attempts.get_mut(key) else {
             return;
@@ -384,13 +378,6 @@ impl Paxos {
             !ended
         });
         self.waiting -= waited - attempt.clients.len() - attempt.reads.len();
-    }
-}
-
-pub(super) fn refusal<M>(request: RequestId) -> Effect<M> {
-    Effect::Refuse {
-        request,
-        leader: None,
     }
 }
 

@@ -14,17 +14,18 @@ use super::ballots::{Ballot, Numbered};
 use super::defects;
 use super::message::Body;
 use super::node::{Alarm, Effects, Key, Paxos, WAITING_MAX};
-use super::proposer::{Reader, refusal};
+use super::proposer::PendingRead;
 use crate::codec::Decode as _;
+use crate::common::refusal;
 use crate::config::NodeId;
-use crate::protocol::{Command, Effect, Query};
+use crate::protocol::{Command, Effect, Protocol as _, Query};
 use crate::store::{self, Operation};
 
 /// A question about one instance, and who asked it.
 #[derive(Debug)]
 pub(super) struct Inquiry {
     number: u64,
-    pub(super) reads: Vec<Reader>,
+    pub(super) reads: Vec<PendingRead>,
     /// Nobody reads: the instance has been open for long, and is to be brought to a decision.
     finishing: bool,
     /// What they have accepted.
@@ -35,8 +36,8 @@ impl Paxos {
     /// Clients' reads. Those of one register that come together share a question. One that comes later does
     /// not: what an acceptor answered before says nothing about what was chosen since.
     pub(super) fn read(&mut self, queries: Vec<Query>, effects: &mut Effects) {
-        let mut asked: BTreeMap<Key, Vec<Reader>> = BTreeMap::new();
-        let until = self.now + self.patience();
+        let mut asked: BTreeMap<Key, Vec<PendingRead>> = BTreeMap::new();
+        let until = self.now + self.request_timeout();
         for Query { request, command } in queries {
             let Ok(store::Command {
                 operation: Operation::Read { key },
@@ -55,7 +56,7 @@ impl Paxos {
                 effects.push(refusal(request));
             } else {
                 self.waiting += 1;
-                asked.entry(key.into()).or_default().push(Reader {
+                asked.entry(key.into()).or_default().push(PendingRead {
                     request,
                     until,
                     covered: false,
@@ -68,7 +69,7 @@ impl Paxos {
     }
 
     /// Asks all members what they have accepted.
-    pub(super) fn inquire(&mut self, key: &Key, reads: Vec<Reader>, finishing: bool) {
+    pub(super) fn inquire(&mut self, key: &Key, reads: Vec<PendingRead>, finishing: bool) {
         self.questions += 1;
         let number = self.questions;
         self.inquiries.entry(Key::clone(key)).or_default().push(Inquiry {
@@ -77,13 +78,13 @@ impl Paxos {
             finishing,
             answers: BTreeMap::new(),
         });
-        self.ask(key, number, self.members_to_ask());
+        self.ask(key, number, self.members());
     }
 
     fn ask(&mut self, key: &Key, number: u64, members: Vec<NodeId>) {
         for to in members {
             let key = Key::clone(key);
-            self.say(to, Body::Inquire { key, number });
+            self.send(to, Body::Inquire { key, number });
         }
         let due = self.now + self.answer_ticks();
         self.alarms.insert((due, Alarm::Inquiry(Key::clone(key), number)));
@@ -103,9 +104,9 @@ impl Paxos {
             accepted,
         };
         if durable {
-            self.say(from, answer);
+            self.send(from, answer);
         } else {
-            self.say_when_durable(from, answer);
+            self.send_when_durable(from, answer);
         }
     }
 
@@ -146,7 +147,7 @@ impl Paxos {
         } else if let Some(value) = chosen(inquiry.answers.values().flatten(), self.learning_quorum()) {
             // Its reads are answered with all others of the instance.
             self.inquiries.entry(Key::clone(key)).or_default().push(inquiry);
-            self.tell_decision(key, &value);
+            self.broadcast_decision(key, &value);
             self.learn(key, value, effects);
         } else {
             self.complete(key, inquiry, effects);
@@ -161,7 +162,7 @@ impl Paxos {
             effects.extend(inquiry.reads.iter().map(|read| refusal(read.request)));
             return;
         }
-        let until = self.now + self.patience();
+        let until = self.now + self.request_timeout();
         let delay = self.random.random_range(1..=3);
         self.join_attempt(key, delay, |attempt| {
             attempt.reads.extend(inquiry.reads);
@@ -173,7 +174,7 @@ impl Paxos {
 
     /// Asks those again that have not answered, or ends what is hopeless.
     pub(super) fn inquiry_is_due(&mut self, key: &Key, number: u64, effects: &mut Effects) {
-        let members = self.members_to_ask();
+        let members = self.members();
         let Some(inquiries) = self.inquiries.get_mut(key) else {
             return;
         };

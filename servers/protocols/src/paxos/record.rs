@@ -2,16 +2,15 @@
 
 use super::acceptor::Acceptor;
 use super::ballots::{Ballot, Numbered};
-use super::message::{decision, key, put_key};
 use super::node::Key;
 use super::snapshot::Snapshot;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
+use crate::codec::Decode;
+use crate::codec::formats::Batch;
+use crate::coded;
 use crate::protocol::{Command, OnDisk, RecoverError, WriteId};
+use crate::store::Name;
 
 use std::collections::BTreeMap;
-
-/// The most changes in one record that is decoded.
-const CHANGES_MAX: usize = 1 << 20;
 
 /// One change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,69 +79,11 @@ impl Recovered {
     }
 }
 
-impl Encode for Record {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.0.len() as u64);
-        for change in &self.0 {
-            change.encode(out);
-        }
-    }
-}
+coded!(Record { 0 as Batch });
 
-impl Decode for Record {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.list("a record", CHANGES_MAX, Change::decode).map(Record)
-    }
-}
-
-impl Encode for Change {
-    fn encode(&self, out: &mut Vec<u8>) {
-        match self {
-            Change::Reserved(round) => {
-                out.push(0);
-                put_unsigned(out, *round);
-            }
-            Change::Promised { key, ballot } => {
-                out.push(1);
-                put_key(out, key);
-                ballot.encode(out);
-            }
-            Change::Accepted { key, proposal } => {
-                out.push(2);
-                put_key(out, key);
-                proposal.encode(out);
-            }
-            Change::Decided { key, value } => {
-                out.push(3);
-                put_key(out, key);
-                put_bytes(out, value);
-            }
-        }
-    }
-}
-
-impl Decode for Change {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(match input.byte("a change")? {
-            0 => Change::Reserved(input.unsigned("a round")?),
-            1 => Change::Promised {
-                key: key(input)?,
-                ballot: Ballot::decode(input)?,
-            },
-            2 => Change::Accepted {
-                key: key(input)?,
-                proposal: Numbered::decode(input)?,
-            },
-            3 => {
-                let (key, value) = decision(input)?;
-                Change::Decided { key, value }
-            }
-            tag => {
-                return Err(DecodeError::UnknownTag {
-                    what: "a change",
-                    tag,
-                });
-            }
-        })
-    }
-}
+coded!(enum Change, "a change" {
+    0 => Reserved(round),
+    1 => Promised { key as Name, ballot },
+    2 => Accepted { key as Name, proposal },
+    3 => Decided { key as Name, value },
+});

@@ -7,13 +7,14 @@
 use std::collections::BTreeMap;
 
 use super::acceptor::{Acceptor, Instance};
-use super::ballots::{Ballot, Numbered};
 use super::defects;
-use super::message::{decision, key, put_key};
 use super::node::{Effects, Key, Paxos};
 use super::record::Record;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_optional, put_unsigned};
-use crate::protocol::{Command, WriteId};
+use crate::codec::Encode;
+use crate::codec::formats::{Format as _, Map, Skip};
+use crate::coded;
+use crate::protocol::Command;
+use crate::store::Name;
 
 /// All that must survive.
 #[derive(Debug, Default)]
@@ -47,50 +48,14 @@ impl Paxos {
     }
 }
 
+/// Encodes a [`Snapshot`] from borrowed parts.
 pub(super) fn encode(reserved: u64, acceptor: &Acceptor, decisions: &BTreeMap<Key, Command>) -> Vec<u8> {
-    let mut out = Vec::new();
-    put_unsigned(&mut out, reserved);
-    put_optional(&mut out, acceptor.floor, |out, floor| floor.encode(out));
-    put_unsigned(&mut out, acceptor.instances.len() as u64);
-    for (
-        key,
-        Instance {
-            promised, accepted, ..
-        },
-    ) in &acceptor.instances
-    {
-        put_key(&mut out, key);
-        promised.encode(&mut out);
-        put_optional(&mut out, accepted.as_ref(), |out, accepted| accepted.encode(out));
-    }
-    put_unsigned(&mut out, decisions.len() as u64);
-    for (key, value) in decisions {
-        put_key(&mut out, key);
-        put_bytes(&mut out, value);
-    }
+    let mut out = reserved.to_bytes();
+    acceptor.encode(&mut out);
+    Map::<Name>::put(decisions, &mut out);
     out
 }
 
-impl Decode for Snapshot {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let mut snapshot = Snapshot {
-            reserved: input.unsigned("a round")?,
-            ..Snapshot::default()
-        };
-        snapshot.acceptor.floor = input.optional("a ballot", Ballot::decode)?;
-        for _ in 0..input.unsigned("a number of instances")? {
-            let key = key(input)?;
-            let instance = Instance {
-                promised: Ballot::decode(input)?,
-                accepted: input.optional("a proposal", Numbered::decode)?,
-                write: WriteId(0),
-            };
-            snapshot.acceptor.instances.insert(key, instance);
-        }
-        for _ in 0..input.unsigned("a number of decisions")? {
-            let (key, value) = decision(input)?;
-            snapshot.decisions.insert(key, value);
-        }
-        Ok(snapshot)
-    }
-}
+coded!(Snapshot { reserved, acceptor, decisions as Map<Name> });
+coded!(Acceptor { floor, instances as Map<Name> });
+coded!(Instance { promised, accepted, write as Skip });

@@ -27,7 +27,7 @@ impl Raft {
         let of_this_term = self.config.bug(&defects::OLD_TERM_COMMITS, of_this_term, || true);
         if held > self.commit && of_this_term {
             self.learn_commit(held, effects);
-            self.go_on_with_change(effects);
+            self.advance_change(effects);
             // The first commit of a term lets waiting reads begin.
             self.begin_read_round(effects);
         }

@@ -1,17 +1,17 @@
 //! Promises that wait for the disk, and how much of the log is durable.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::message::Message;
 use super::record::Record;
+use crate::common::acknowledgements::DurableIndex;
 use crate::config::NodeId;
 use crate::durable::Writes;
 use crate::protocol::{Effect, OnDisk, WriteId};
 
 /// What may not happen before some write is durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Promise {
+pub(super) enum Deferred {
     /// The message leaves.
     Send { to: NodeId, message: Message },
     /// The candidate's vote for itself counts.
@@ -21,13 +21,10 @@ pub(super) enum Promise {
 /// The writes of this life of the process.
 #[derive(Debug, Default)]
 pub(super) struct Disk {
-    writes: Writes<Promise>,
+    pub(super) writes: Writes<Deferred>,
     /// The last write of the term and the vote.
     state_write: WriteId,
-    /// The last index of the log that is durable.
-    durable_index: u64,
-    /// Writes of entries under way, each with the last index that the log still has of it.
-    appends: VecDeque<(WriteId, u64)>,
+    durable: DurableIndex,
 }
 
 impl Disk {
@@ -35,14 +32,14 @@ impl Disk {
     pub(super) fn recovered(disk: &OnDisk<'_>, last_index: u64) -> Disk {
         Disk {
             writes: Writes::recovered(disk),
-            durable_index: last_index,
+            durable: DurableIndex::new(last_index),
             ..Disk::default()
         }
     }
 
     /// The last index of the log that is durable.
     pub(super) fn durable_index(&self) -> u64 {
-        self.durable_index
+        self.durable.get()
     }
 
     /// Starts a write.
@@ -52,8 +49,7 @@ impl Disk {
             Record::State { .. } => self.state_write = write,
             Record::Entries { first_index, entries } => {
                 let kept = first_index - 1;
-                self.cut(kept);
-                self.appends.push_back((write, kept + entries.len() as u64));
+                self.durable.writing(write, kept, kept + entries.len() as u64);
             }
         }
     }
@@ -69,31 +65,7 @@ impl Disk {
         effects: &mut Vec<Effect<Message>>,
     ) {
         let write = self.writes.compact(snapshot, records, effects);
-        self.cut(kept);
-        self.appends.push_back((write, last_index));
-    }
-
-    /// What the log no longer has can not be durable in it any more, even when its write completes.
-    fn cut(&mut self, kept: u64) {
-        self.durable_index = self.durable_index.min(kept);
-        for (_, last_index) in &mut self.appends {
-            *last_index = (*last_index).min(kept);
-        }
-    }
-
-    /// What was written.
-    pub(super) fn writes(&self) -> &Writes<Promise> {
-        &self.writes
-    }
-
-    /// The last write that was started.
-    pub(super) fn issued(&self) -> WriteId {
-        self.writes.issued()
-    }
-
-    /// Would this write survive a crash?
-    pub(super) fn is_durable(&self, write: WriteId) -> bool {
-        self.writes.is_durable(write)
+        self.durable.writing(write, kept, last_index);
     }
 
     /// Are the term and the vote as they were last written durable?
@@ -101,22 +73,9 @@ impl Disk {
         self.writes.is_durable(self.state_write)
     }
 
-    /// Gives the promise back at once if all writes so far are durable, or else when they are.
-    pub(super) fn promise(&mut self, promise: Promise) -> Option<Promise> {
-        self.writes.promise(promise)
-    }
-
     /// The write and all before it are durable: what may be promised now?
-    pub(super) fn persisted(&mut self, write: WriteId) -> Vec<Promise> {
-        while let Some(&(_, last_index)) = self.appends.front().filter(|(append, _)| *append <= write) {
-            self.durable_index = self.durable_index.max(last_index);
-            self.appends.pop_front();
-        }
+    pub(super) fn persisted(&mut self, write: WriteId) -> Vec<Deferred> {
+        self.durable.persisted(write);
         self.writes.persisted(write)
-    }
-
-    /// Promises of an earlier term are of use to nobody.
-    pub(super) fn forget_promises(&mut self) {
-        self.writes.forget_promises();
     }
 }

@@ -5,23 +5,24 @@ use std::collections::BTreeSet;
 use rand::RngExt;
 
 use super::defects;
-use super::disk::Promise;
+use super::disk::Deferred;
 use super::leader::Leadership;
 use super::leader_transfer::Handover;
 use super::log::{Payload, Position};
-use super::membership_change::Change;
+use super::membership_change::MembershipChange;
 use super::message::Body;
 use super::node::{Effects, Raft, Role};
+use crate::common::refusal;
 use crate::config::NodeId;
 use crate::protocol::Effect;
 
 impl Raft {
     /// Draws how long the next silence is borne: a random time, so that rarely two nodes lose patience at
     /// once (paper 5.2).
-    pub(super) fn draw_patience(&mut self) {
-        self.silence_ticks = 0;
+    pub(super) fn reset_election_timer(&mut self) {
+        self.election_elapsed = 0;
         let shortest = self.config.election_ticks;
-        self.patience_ticks = self.random.random_range(shortest..shortest.saturating_mul(2));
+        self.election_timeout = self.random.random_range(shortest..shortest.saturating_mul(2));
     }
 
     /// Does this node lead, or has it heard a leader within the shortest election timeout? It then will not
@@ -31,8 +32,8 @@ impl Raft {
         match self.role {
             Role::Leader(_) => true,
             _ => {
-                let heard = self.leader.is_some() && self.silence_ticks < self.config.election_ticks;
-                heard || self.bound_ticks > 0
+                let heard = self.leader.is_some() && self.election_elapsed < self.config.election_ticks;
+                heard || self.lockout_ticks > 0
             }
         }
     }
@@ -40,16 +41,16 @@ impl Raft {
     /// Binds this node, where reads rest on leases, not to help replace a leader for an election timeout: by
     /// whatever way it comes into another term meanwhile, and even if it can not know any more whether it
     /// heard one (`read.rs` says why).
-    pub(super) fn bind(&mut self) {
+    pub(super) fn begin_vote_lockout(&mut self) {
         if self.config.lease_reads {
-            self.bound_ticks = self.config.election_ticks;
+            self.lockout_ticks = self.config.election_ticks;
         }
     }
 
     /// May this node stand unasked? If it has a vote; or if it had one before a membership that is not known to
     /// be committed: it may hold the one copy of that membership, without which nobody else could win (thesis
     /// 4.2.2).
-    pub(super) fn may_stand(&self) -> bool {
+    pub(super) fn may_campaign(&self) -> bool {
         let me = self.config.me;
         let uncommitted = self.members.current_index() > self.commit;
         let had_vote = self
@@ -69,7 +70,7 @@ impl Raft {
     /// Asks whether it could win an election, before it moves anyone to a later term (thesis 9.6).
     pub(super) fn begin_pre_vote(&mut self, effects: &mut Effects) {
         self.become_follower(effects);
-        self.draw_patience();
+        self.reset_election_timer();
         self.role = Role::PreCandidate {
             supporters: BTreeSet::new(),
         };
@@ -82,13 +83,13 @@ impl Raft {
 
     pub(super) fn answer_pre_vote(&mut self, from: NodeId, last: Position, effects: &mut Effects) {
         let granted = self.is_up_to_date(last);
-        self.promise_message(from, Body::PreVoteReply { granted }, effects);
+        self.send_when_durable(from, Body::PreVoteReply { granted }, effects);
         // Whoever refuses for its better log must offer that log instead, or there may never be a leader. A voter
         // does so anyway. A learner is asked by one whose uncommitted membership gives it a vote, and so it stands
         // this once. That is safe: it needs the majority that its own log names, in which it does not count.
         // Until its log names one, that is a majority of `Config::members`: a node that joins must be told those rightly.
-        let is_in_the_way = last < self.log.last() && !self.may_stand();
-        if is_in_the_way && self.silence_ticks >= self.patience_ticks {
+        let is_in_the_way = last < self.log.last() && !self.may_campaign();
+        if is_in_the_way && self.election_elapsed >= self.election_timeout {
             self.begin_pre_vote(effects);
         }
     }
@@ -111,16 +112,16 @@ impl Raft {
     /// otherwise gather votes for what it is no more.
     pub(super) fn begin_election(&mut self, handover: bool, effects: &mut Effects) {
         self.enter_term(self.term + 1, effects);
-        self.draw_patience();
+        self.reset_election_timer();
         self.voted_for = Some(self.config.me);
         self.role = Role::Candidate {
             voters: BTreeSet::new(),
         };
         let last = self.log.last();
         for peer in self.other_voters() {
-            self.promise_message(peer, Body::RequestVote { last, handover }, effects);
+            self.send_when_durable(peer, Body::RequestVote { last, handover }, effects);
         }
-        self.promise(Promise::OwnVote, effects);
+        self.when_durable(Deferred::OwnVote, effects);
     }
 
     /// One vote a term, to whoever asks first with a log that is up-to-date (paper 5.2 and 5.4.1).
@@ -133,9 +134,9 @@ impl Raft {
         }
         if granted {
             // Give the candidate time to win before standing against it.
-            self.silence_ticks = 0;
+            self.election_elapsed = 0;
         }
-        self.promise_message(from, Body::Vote { granted }, effects);
+        self.send_when_durable(from, Body::Vote { granted }, effects);
     }
 
     pub(super) fn count_vote(&mut self, from: NodeId, granted: bool, effects: &mut Effects) {
@@ -168,12 +169,12 @@ impl Raft {
             Body::PreVote { .. } => Body::PreVoteReply { granted: false },
             _ => Body::Vote { granted: false },
         };
-        self.promise_message(from, answer, effects);
+        self.send_when_durable(from, answer, effects);
     }
 
     fn become_leader(&mut self, effects: &mut Effects) {
         self.leader = Some(self.config.me);
-        self.silence_ticks = 0;
+        self.election_elapsed = 0;
         let leadership = Leadership::new(self.other_voters(), self.log.last().index);
         self.role = Role::Leader(Box::new(leadership));
         // An entry of its own term, since only by committing one does it learn what else is committed (paper
@@ -194,10 +195,10 @@ impl Raft {
         }
         if self.leader != Some(leader) {
             self.leader = Some(leader);
-            self.draw_patience();
+            self.reset_election_timer();
         }
-        self.silence_ticks = 0;
-        self.bind();
+        self.election_elapsed = 0;
+        self.begin_vote_lockout();
     }
 
     /// Leads no more and stands no more. Clients of a leader learn it at once: what they proposed is in the
@@ -206,7 +207,7 @@ impl Raft {
     pub(super) fn become_follower(&mut self, effects: &mut Effects) {
         self.leader = None;
         if let Role::Leader(leadership) = std::mem::replace(&mut self.role, Role::Follower) {
-            self.draw_patience();
+            self.reset_election_timer();
             let Leadership {
                 proposed,
                 reads,
@@ -214,13 +215,10 @@ impl Raft {
                 handover,
                 ..
             } = *leadership;
-            effects.extend(change.map(Change::broken_off));
-            effects.extend(handover.map(Handover::broken_off));
+            effects.extend(change.map(MembershipChange::abandon));
+            effects.extend(handover.map(Handover::abandon));
             effects.extend(proposed.into_iter().map(|(_, request)| Effect::Unknown(request)));
-            effects.extend(reads.into_requests().map(|request| Effect::Refuse {
-                request,
-                leader: None,
-            }));
+            effects.extend(reads.into_requests().map(refusal));
         }
     }
 
@@ -231,10 +229,10 @@ impl Raft {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        if self.silence_ticks < self.config.election_ticks {
+        if self.election_elapsed < self.config.election_ticks {
             return;
         }
-        self.silence_ticks = 0;
+        self.election_elapsed = 0;
         let me = self.config.me;
         let heard: BTreeSet<_> = leadership
             .peers

@@ -23,14 +23,14 @@ impl Raft {
             let known = usize::try_from(gone.index - previous.index).unwrap_or(usize::MAX);
             if entries.len() < known {
                 let matched = previous.index + entries.len() as u64;
-                return self.promise_message(leader, Body::Appended { matched }, effects);
+                return self.send_when_durable(leader, Body::Appended { matched }, effects);
             }
             entries.drain(..known);
             previous = gone;
         }
         if !self.log.holds(previous) {
             let hint = self.conflict_hint(previous.index);
-            self.promise_message(
+            self.send_when_durable(
                 leader,
                 Body::Conflict {
                     previous: previous.index,
@@ -65,7 +65,7 @@ impl Raft {
         if self.config.has(&defects::HASTY_ACKS) {
             self.send(leader, Body::Appended { matched }, effects);
         } else {
-            self.promise_message(leader, Body::Appended { matched }, effects);
+            self.send_when_durable(leader, Body::Appended { matched }, effects);
         }
         // Beyond `matched` the log may hold what the leader has not: it is not known to be committed here.
         let commit = self.config.bug(&defects::EARLY_APPLY, commit, || matched);
@@ -86,7 +86,7 @@ impl Raft {
         if self.disk.state_is_durable() {
             self.send(leader, Body::HeartbeatReply { round }, effects);
         } else {
-            self.promise_message(leader, Body::HeartbeatReply { round }, effects);
+            self.send_when_durable(leader, Body::HeartbeatReply { round }, effects);
         }
     }
 
@@ -127,7 +127,7 @@ impl Raft {
         for (index, entry) in (self.log.last().index + 1..).zip(entries) {
             if let Payload::Members(members) = &entry.payload {
                 self.members.append(index, members.clone());
-                self.welcome_voters();
+                self.track_new_voters();
             }
         }
         self.log.append(entries.iter().cloned());

@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, VecDeque};
 use super::defects;
 use super::leader_transfer::Handover;
 use super::log::{Entry, Log, Payload, Position};
-use super::membership_change::Change;
+use super::membership_change::MembershipChange;
 use super::message::{Body, Message};
 use super::node::{Effects, Raft, Role};
-use super::progress::{Progress, Source};
-use super::read::Reads;
+use super::progress::{Progress, SendContext};
+use super::read::LeaseClock;
 use super::record::Record;
+use crate::common::read_rounds::ReadRounds;
+use crate::common::refuse;
 use crate::config::NodeId;
 use crate::protocol::{Effect, Proposal, RequestId};
 
@@ -22,9 +24,10 @@ pub(super) struct Leadership {
     pub(super) peers: BTreeMap<NodeId, Progress>,
     /// Clients' requests by the index of their entry, lowest first.
     pub(super) proposed: VecDeque<(u64, RequestId)>,
-    pub(super) reads: Reads,
+    pub(super) reads: ReadRounds,
+    pub(super) lease: LeaseClock,
     /// The change of members that an operator asked for.
-    pub(super) change: Option<Change>,
+    pub(super) change: Option<MembershipChange>,
     /// The handover that an operator asked for.
     pub(super) handover: Option<Handover>,
     ticks_to_heartbeat: u32,
@@ -38,7 +41,8 @@ impl Leadership {
                 .map(|peer| (peer, Progress::new(last_index)))
                 .collect(),
             proposed: VecDeque::new(),
-            reads: Reads::default(),
+            reads: ReadRounds::new(),
+            lease: LeaseClock::new(),
             change: None,
             handover: None,
             ticks_to_heartbeat: 0,
@@ -70,10 +74,11 @@ impl Raft {
             },
             _ => self.leader,
         };
-        effects.extend(proposals.into_iter().map(|proposal| Effect::Refuse {
-            request: proposal.request,
-            leader: whom_to_ask,
-        }));
+        refuse(
+            proposals.iter().map(|proposal| proposal.request),
+            whom_to_ask,
+            effects,
+        );
     }
 
     /// Makes entries of this term. They go to the leader's own disk and to the peers at the same time: it is
@@ -101,7 +106,7 @@ impl Raft {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        let source = Source {
+        let source = SendContext {
             term: self.term,
             log: &self.log,
             commit: self.commit,
@@ -119,7 +124,7 @@ impl Raft {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        leadership.reads.tick();
+        leadership.lease.ticks += 1;
         leadership.ticks_to_heartbeat = leadership.ticks_to_heartbeat.saturating_sub(1);
         if leadership.ticks_to_heartbeat > 0 {
             return;
@@ -138,7 +143,8 @@ impl Raft {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        let round = leadership.reads.begin_round();
+        let round = leadership.reads.next_round();
+        leadership.lease.note_round(round);
         for (&to, progress) in &leadership.peers {
             // No further than its log is known to be the same: beyond that it may hold something else.
             let commit = self.commit.min(progress.matched);
@@ -163,7 +169,7 @@ impl Raft {
         };
         progress.heard = true;
         change(progress, &self.log);
-        let source = Source {
+        let source = SendContext {
             term: self.term,
             log: &self.log,
             commit: self.commit,
@@ -200,12 +206,12 @@ impl Raft {
 
     pub(super) fn peer_answered_round(&mut self, from: NodeId, round: u64, effects: &mut Effects) {
         let sent_at = match &mut self.role {
-            Role::Leader(leadership) => leadership.reads.sent_at(round, &self.config),
+            Role::Leader(leadership) => leadership.lease.sent_at(round, &self.config),
             _ => return,
         };
         self.peer_heard(from, effects, |progress, _| {
             progress.round = progress.round.max(round);
-            progress.vouched_at = progress.vouched_at.max(sent_at);
+            progress.acked_at = progress.acked_at.max(sent_at);
         });
         self.answer_reads(effects);
     }

@@ -6,6 +6,7 @@
 
 use super::message::{Body, Message};
 use super::node::{Effects, Raft, Role};
+use crate::common::{refusal, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
@@ -16,7 +17,7 @@ pub(super) struct Handover {
     request: RequestId,
     ticks: u32,
     /// The other was told to stand for election.
-    told: bool,
+    timeout_now_sent: bool,
 }
 
 impl Handover {
@@ -25,15 +26,12 @@ impl Handover {
     }
 
     /// What its request is told by a leader that leads no more, for another reason than the other's candidacy.
-    pub(super) fn broken_off(self) -> Effect<Message> {
+    pub(super) fn abandon(self) -> Effect<Message> {
         let request = self.request;
-        if self.told {
+        if self.timeout_now_sent {
             Effect::Unknown(request)
         } else {
-            Effect::Refuse {
-                request,
-                leader: None,
-            }
+            refusal(request)
         }
     }
 }
@@ -45,8 +43,7 @@ impl Raft {
         let me = self.config.me;
         let members = self.members.current().clone();
         let Role::Leader(leadership) = &mut self.role else {
-            let leader = self.leader;
-            return effects.push(Effect::Refuse { request, leader });
+            return refuse([request], self.leader, effects);
         };
         let why = if leadership.handover.is_some() {
             "another handover is under way"
@@ -59,7 +56,7 @@ impl Raft {
                         to,
                         request,
                         ticks: 0,
-                        told: false,
+                        timeout_now_sent: false,
                     });
                     return self.hand_over_if_ready(effects);
                 }
@@ -80,22 +77,22 @@ impl Raft {
             return;
         };
         let to = handover.to;
-        if !handover.told
+        if !handover.timeout_now_sent
             && leadership
                 .peers
                 .get(&to)
                 .is_some_and(|peer| peer.matched == last_index)
         {
-            handover.told = true;
-            self.tell_to_stand(to, effects);
+            handover.timeout_now_sent = true;
+            self.send_timeout_now(to, effects);
         }
     }
 
-    fn tell_to_stand(&mut self, to: NodeId, effects: &mut Effects) {
+    fn send_timeout_now(&mut self, to: NodeId, effects: &mut Effects) {
         if let Role::Leader(leadership) = &mut self.role {
             // The message may be delivered at any time, and what it leads to breaks the promise on which
             // leases rest.
-            leadership.reads.give_up_lease();
+            leadership.lease.given_up = true;
         }
         self.send(to, Body::TimeoutNow, effects);
     }
@@ -111,9 +108,13 @@ impl Raft {
         if handover.ticks < self.config.election_ticks {
             return;
         }
-        let Handover { request, told, .. } = *handover;
+        let Handover {
+            request,
+            timeout_now_sent,
+            ..
+        } = *handover;
         leadership.handover = None;
-        effects.push(if told {
+        effects.push(if timeout_now_sent {
             // The message may yet arrive.
             Effect::Unknown(request)
         } else {
@@ -133,9 +134,9 @@ impl Raft {
 
     /// A leader that steps down for good names its successor, so that nobody has to wait for an election
     /// timeout.
-    pub(super) fn ask_best_to_stand(&mut self, effects: &mut Effects) {
+    pub(super) fn transfer_to_best(&mut self, effects: &mut Effects) {
         if let Some(successor) = self.best_successor() {
-            self.tell_to_stand(successor, effects);
+            self.send_timeout_now(successor, effects);
         }
     }
 
@@ -152,8 +153,8 @@ impl Raft {
     }
 
     /// The leader wants this node to take over: it stands at once, without asking whether it would win.
-    pub(super) fn stand_now(&mut self, leader: NodeId, effects: &mut Effects) {
-        if self.leader == Some(leader) && self.may_stand() {
+    pub(super) fn campaign_now(&mut self, leader: NodeId, effects: &mut Effects) {
+        if self.leader == Some(leader) && self.may_campaign() {
             self.begin_election(true, effects);
         }
     }

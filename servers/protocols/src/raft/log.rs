@@ -4,7 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::membership::Membership;
-use crate::codec::{self, Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
+use crate::coded;
+use crate::common::batch;
 use crate::protocol::Command;
 use crate::store;
 
@@ -152,17 +153,7 @@ impl Log {
 
     /// Entries from this index on: at least one if there is any, and then while they fit.
     pub(super) fn batch_from(&self, index: u64, entries_max: usize, bytes_max: usize) -> Vec<Entry> {
-        let mut bytes = 0;
-        self.from(index)
-            .iter()
-            .take(entries_max)
-            .take_while(|entry| {
-                let first = bytes == 0;
-                bytes += entry.size();
-                first || bytes <= bytes_max
-            })
-            .cloned()
-            .collect()
+        batch(self.from(index).iter().take(entries_max), bytes_max, Entry::size)
     }
 
     /// The sizes of the entries up to this index, the last first.
@@ -199,56 +190,14 @@ impl Log {
     }
 }
 
-impl Encode for Position {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.term);
-        put_unsigned(out, self.index);
-    }
-}
+coded!(Position { term, index });
+coded!(Entry { term, payload });
 
-impl Decode for Position {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Position {
-            term: input.unsigned("a term")?,
-            index: input.unsigned("an index")?,
-        })
-    }
-}
-
-impl Encode for Entry {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.term);
-        match &self.payload {
-            Payload::Noop => out.push(0),
-            Payload::Command(command) => {
-                out.push(1);
-                put_bytes(out, command);
-            }
-            Payload::Members(members) => {
-                out.push(2);
-                members.encode(out);
-            }
-        }
-    }
-}
-
-impl Decode for Entry {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let term = input.unsigned("a term")?;
-        let payload = match input.byte("an entry")? {
-            0 => Payload::Noop,
-            1 => Payload::Command(codec::command(input)?),
-            2 => Payload::Members(Arc::new(Membership::decode(input)?)),
-            tag => {
-                return Err(DecodeError::UnknownTag {
-                    what: "an entry",
-                    tag,
-                });
-            }
-        };
-        Ok(Entry { term, payload })
-    }
-}
+coded!(enum Payload, "an entry" {
+    0 => Noop,
+    1 => Command(command),
+    2 => Members(members),
+});
 
 #[cfg(test)]
 mod tests {

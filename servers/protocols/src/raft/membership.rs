@@ -11,7 +11,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::defects;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
+use crate::codec::formats::List;
+use crate::coded;
+use crate::common::quorum;
 use crate::config::{Config, NodeId, listed};
 
 /// The most members of a cluster that is decoded.
@@ -90,24 +92,15 @@ impl Membership {
 
     /// Do these make a majority, of either group?
     pub fn is_majority(&self, among: impl Fn(NodeId) -> bool) -> bool {
-        self.groups().all(|group| {
-            let count = group.iter().filter(|&&node| among(node)).count();
-            count > group.len() / 2
-        })
+        self.groups().all(|group| quorum::is_majority(group, &among))
     }
 
     /// The greatest number that a majority, of either group, has reached.
     pub(super) fn reached_by_majority(&self, reached: impl Fn(NodeId) -> u64) -> u64 {
         let of_group = |group: &[NodeId]| {
-            let mut numbers: Vec<_> = group.iter().map(|&node| reached(node)).collect();
-            numbers.sort_unstable_by(|one, other| other.cmp(one));
-            // In falling order, the q-th is what q nodes have reached.
-            numbers.get(group.len() / 2).copied()
+            quorum::reached_by_majority(group.iter().map(|&node| reached(node)), group.len()).unwrap_or(0)
         };
-        self.groups()
-            .map(|group| of_group(group).unwrap_or(0))
-            .min()
-            .unwrap_or(0)
+        self.groups().map(of_group).min().unwrap_or(0)
     }
 
     /// Roughly how many bytes it takes in a message.
@@ -181,28 +174,12 @@ impl Memberships {
     }
 }
 
-impl Encode for Membership {
-    fn encode(&self, out: &mut Vec<u8>) {
-        for group in [&self.voters, &self.outgoing] {
-            put_unsigned(out, group.len() as u64);
-            group.iter().for_each(|node| node.encode(out));
-        }
-    }
-}
-
-impl Decode for Membership {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let mut group = || input.list("members", MEMBERS_MAX, NodeId::decode);
-        Ok(Membership {
-            voters: group()?,
-            outgoing: group()?,
-        })
-    }
-}
+coded!(Membership { voters as List<MEMBERS_MAX>, outgoing as List<MEMBERS_MAX> });
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::codec::{Decode, Encode};
 
     fn nodes(numbers: &[u8]) -> Vec<NodeId> {
         let name = |number: &u8| NodeId::new(&format!("n{number}")).expect("a good name");

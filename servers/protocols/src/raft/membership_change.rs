@@ -16,6 +16,7 @@ use super::membership::Membership;
 use super::message::{Body, Message};
 use super::node::{Effects, Raft, Role};
 use super::progress::Progress;
+use crate::common::{refusal, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
@@ -27,7 +28,7 @@ const CATCH_UP_SILENCE_MAX: u32 = 4;
 
 /// A change of members that an operator asked this leader for.
 #[derive(Debug)]
-pub(super) enum Change {
+pub(super) enum MembershipChange {
     /// The node is sent the log, and has no vote yet.
     CatchingUp(CatchingUp),
     /// The joint membership is in the log.
@@ -50,16 +51,13 @@ pub(super) struct CatchingUp {
     silent_ticks: u32,
 }
 
-impl Change {
+impl MembershipChange {
     /// What its request is told by a leader that leads no more.
-    pub(super) fn broken_off(self) -> Effect<Message> {
+    pub(super) fn abandon(self) -> Effect<Message> {
         match self {
             // Nothing was put into the log.
-            Change::CatchingUp(CatchingUp { request, .. }) => Effect::Refuse {
-                request,
-                leader: None,
-            },
-            Change::InLog { request } => Effect::Unknown(request),
+            MembershipChange::CatchingUp(CatchingUp { request, .. }) => refusal(request),
+            MembershipChange::InLog { request } => Effect::Unknown(request),
         }
     }
 }
@@ -69,14 +67,14 @@ impl Raft {
     pub(super) fn add_member(&mut self, node: NodeId, request: RequestId, effects: &mut Effects) {
         let target = self.log.last().index;
         let is_voter = self.members.current().is_voter(node);
-        let Some(leadership) = self.free_for_change(request, effects) else {
+        let Some(leadership) = self.may_begin_change(request, effects) else {
             return;
         };
         if is_voter {
             let why = "it is a member already";
             return effects.push(Effect::Reject { request, why });
         }
-        leadership.change = Some(Change::CatchingUp(CatchingUp {
+        leadership.change = Some(MembershipChange::CatchingUp(CatchingUp {
             node,
             request,
             round: 1,
@@ -95,7 +93,7 @@ impl Raft {
     /// An operator wants a node to be a member no more.
     pub(super) fn remove_member(&mut self, node: NodeId, request: RequestId, effects: &mut Effects) {
         let current = self.members.current().clone();
-        let Some(leadership) = self.free_for_change(request, effects) else {
+        let Some(leadership) = self.may_begin_change(request, effects) else {
             return;
         };
         let mut voters = current.voters();
@@ -104,7 +102,7 @@ impl Raft {
         } else if voters.is_empty() {
             "it is the last member"
         } else {
-            leadership.change = Some(Change::InLog { request });
+            leadership.change = Some(MembershipChange::InLog { request });
             return self.begin_joint(&current, voters, effects);
         };
         effects.push(Effect::Reject { request, why });
@@ -112,16 +110,15 @@ impl Raft {
 
     /// What this leader knows, if it may begin a change now; otherwise the request is answered. One change at
     /// a time: the next begins when the last is committed.
-    fn free_for_change(&mut self, request: RequestId, effects: &mut Effects) -> Option<&mut Leadership> {
-        let under_way = self.members.current().is_joint() || self.members.current_index() > self.commit;
+    fn may_begin_change(&mut self, request: RequestId, effects: &mut Effects) -> Option<&mut Leadership> {
+        let in_flight = self.members.current().is_joint() || self.members.current_index() > self.commit;
         // A leader without a vote steps down with its first commit.
         let is_leaving = !self.members.current().is_voter(self.config.me);
         let Role::Leader(leadership) = &mut self.role else {
-            let leader = self.leader;
-            effects.push(Effect::Refuse { request, leader });
+            refuse([request], self.leader, effects);
             return None;
         };
-        let why = if under_way || leadership.change.is_some() {
+        let why = if in_flight || leadership.change.is_some() {
             "another change of members is under way"
         } else if is_leaving || leadership.handover.is_some() {
             "the leader is handing over"
@@ -145,7 +142,7 @@ impl Raft {
             return;
         };
         let matched = leadership.matched(from);
-        let Some(Change::CatchingUp(learner)) = &mut leadership.change else {
+        let Some(MembershipChange::CatchingUp(learner)) = &mut leadership.change else {
             return;
         };
         if learner.node != from {
@@ -161,7 +158,7 @@ impl Raft {
         let request = learner.request;
         if learner.round_ticks < self.config.election_ticks {
             // What is left takes less than an election timeout: it can be waited for.
-            leadership.change = Some(Change::InLog { request });
+            leadership.change = Some(MembershipChange::InLog { request });
             let current = self.members.current().clone();
             let mut voters = current.voters();
             voters.insert(from);
@@ -180,7 +177,7 @@ impl Raft {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        let Some(Change::CatchingUp(learner)) = &mut leadership.change else {
+        let Some(MembershipChange::CatchingUp(learner)) = &mut leadership.change else {
             return;
         };
         learner.round_ticks = learner.round_ticks.saturating_add(1);
@@ -194,7 +191,7 @@ impl Raft {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        if let Some(Change::CatchingUp(learner)) = leadership.change.take() {
+        if let Some(MembershipChange::CatchingUp(learner)) = leadership.change.take() {
             leadership.peers.remove(&learner.node);
             effects.push(Effect::Reject {
                 request: learner.request,
@@ -204,7 +201,7 @@ impl Raft {
     }
 
     /// More is committed: goes on with the change that may be in it.
-    pub(super) fn go_on_with_change(&mut self, effects: &mut Effects) {
+    pub(super) fn advance_change(&mut self, effects: &mut Effects) {
         let current = self.members.current().clone();
         let Role::Leader(leadership) = &mut self.role else {
             return;
@@ -216,27 +213,27 @@ impl Raft {
             let settled = Arc::new(current.settled());
             return self.append_own(vec![Payload::Members(settled)], effects);
         }
-        if let Some(Change::InLog { request }) = leadership.change {
+        if let Some(MembershipChange::InLog { request }) = leadership.change {
             leadership.change = None;
             effects.push(Effect::Done(request));
         }
-        self.let_removed_go(&current, effects);
+        self.untrack_removed(&current, effects);
         if !current.is_voter(self.config.me) {
             // It has led only for the change to be committed, without counting itself (paper section 6).
             // Those who stay need not wait for an election timeout.
-            self.ask_best_to_stand(effects);
+            self.transfer_to_best(effects);
             self.become_follower(effects);
         }
     }
 
     /// Copies the log no longer to nodes that have no vote, having told them of the commit that says so. One
     /// that does not hear it asks for pre-votes in vain (thesis 4.2.3).
-    fn let_removed_go(&mut self, current: &Membership, effects: &mut Effects) {
+    fn untrack_removed(&mut self, current: &Membership, effects: &mut Effects) {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
         let learner = match &leadership.change {
-            Some(Change::CatchingUp(learner)) => Some(learner.node),
+            Some(MembershipChange::CatchingUp(learner)) => Some(learner.node),
             _ => None,
         };
         let goes = |peer: NodeId| !current.is_voter(peer) && Some(peer) != learner;
@@ -254,7 +251,7 @@ impl Raft {
     }
 
     /// Copies the log to everybody who has a vote from now on.
-    pub(super) fn welcome_voters(&mut self) {
+    pub(super) fn track_new_voters(&mut self) {
         let last_index = self.log.last().index;
         let me = self.config.me;
         let Role::Leader(leadership) = &mut self.role else {

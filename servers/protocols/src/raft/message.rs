@@ -1,11 +1,10 @@
 //! What nodes say to each other, and its binary form.
 
 use super::log::{Entry, Position};
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
+use crate::codec::formats::Batch;
+use crate::codec::{Decode, DecodeError, Encode, Reader};
+use crate::coded;
 use crate::snapshot_transfer::Chunk;
-
-/// The most entries in one message or record that is decoded.
-pub(super) const ENTRIES_MAX: usize = 1 << 20;
 
 /// A message. Each carries its sender's term, by which stale ones are known (paper 5.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,122 +87,33 @@ pub enum Body {
     TimeoutNow,
 }
 
+coded!(enum Body, "a message" {
+    0 => PreVote { last },
+    1 => PreVoteReply { granted },
+    2 => RequestVote { last, handover },
+    3 => Vote { granted },
+    4 => Append { previous, commit, entries as Batch },
+    5 => Appended { matched },
+    6 => Conflict { previous, hint },
+    7 => Heartbeat { round, commit },
+    8 => HeartbeatReply { round },
+    9 => Chunk(chunk),
+    10 => ChunkWanted { index, offset },
+    11 => TimeoutNow,
+});
+
+/// The term stands between the body's tag and its fields.
 impl Encode for Message {
     fn encode(&self, out: &mut Vec<u8>) {
-        out.push(match &self.body {
-            Body::PreVote { .. } => 0,
-            Body::PreVoteReply { .. } => 1,
-            Body::RequestVote { .. } => 2,
-            Body::Vote { .. } => 3,
-            Body::Append { .. } => 4,
-            Body::Appended { .. } => 5,
-            Body::Conflict { .. } => 6,
-            Body::Heartbeat { .. } => 7,
-            Body::HeartbeatReply { .. } => 8,
-            Body::Chunk(_) => 9,
-            Body::ChunkWanted { .. } => 10,
-            Body::TimeoutNow => 11,
-        });
-        put_unsigned(out, self.term);
-        match &self.body {
-            Body::PreVote { last } => last.encode(out),
-            Body::RequestVote { last, handover } => {
-                last.encode(out);
-                out.push(u8::from(*handover));
-            }
-            Body::PreVoteReply { granted } | Body::Vote { granted } => out.push(u8::from(*granted)),
-            Body::Append {
-                previous,
-                entries,
-                commit,
-            } => {
-                previous.encode(out);
-                put_unsigned(out, *commit);
-                put_entries(out, entries);
-            }
-            Body::Appended { matched } => put_unsigned(out, *matched),
-            Body::Conflict { previous, hint } => {
-                put_unsigned(out, *previous);
-                hint.encode(out);
-            }
-            Body::Heartbeat { round, commit } => {
-                put_unsigned(out, *round);
-                put_unsigned(out, *commit);
-            }
-            Body::HeartbeatReply { round } => put_unsigned(out, *round),
-            Body::Chunk(chunk) => chunk.encode(out),
-            Body::ChunkWanted { index, offset } => {
-                put_unsigned(out, *index);
-                put_unsigned(out, *offset);
-            }
-            Body::TimeoutNow => {}
-        }
+        out.push(self.body.tag());
+        self.term.encode(out);
+        self.body.encode_fields(out);
     }
 }
 
 impl Decode for Message {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let tag = input.byte("a message")?;
-        let term = input.unsigned("a term")?;
-        let body = match tag {
-            0 => Body::PreVote {
-                last: Position::decode(input)?,
-            },
-            1 => Body::PreVoteReply {
-                granted: input.boolean("an answer")?,
-            },
-            2 => Body::RequestVote {
-                last: Position::decode(input)?,
-                handover: input.boolean("a handover")?,
-            },
-            3 => Body::Vote {
-                granted: input.boolean("an answer")?,
-            },
-            4 => Body::Append {
-                previous: Position::decode(input)?,
-                commit: input.unsigned("an index")?,
-                entries: entries(input)?,
-            },
-            5 => Body::Appended {
-                matched: input.unsigned("an index")?,
-            },
-            6 => Body::Conflict {
-                previous: input.unsigned("an index")?,
-                hint: Position::decode(input)?,
-            },
-            7 => Body::Heartbeat {
-                round: input.unsigned("a round")?,
-                commit: input.unsigned("an index")?,
-            },
-            8 => Body::HeartbeatReply {
-                round: input.unsigned("a round")?,
-            },
-            9 => Body::Chunk(Chunk::decode(input)?),
-            10 => Body::ChunkWanted {
-                index: input.unsigned("an index")?,
-                offset: input.unsigned("an offset")?,
-            },
-            11 => Body::TimeoutNow,
-            tag => {
-                return Err(DecodeError::UnknownTag {
-                    what: "a message",
-                    tag,
-                });
-            }
-        };
-        Ok(Message { term, body })
+        let (tag, term) = (input.byte("a message")?, input.unsigned("a term")?);
+        Body::decode_fields(tag, input).map(|body| Message { term, body })
     }
-}
-
-/// Appends a list of entries.
-pub(super) fn put_entries(out: &mut Vec<u8>, entries: &[Entry]) {
-    put_unsigned(out, entries.len() as u64);
-    for entry in entries {
-        entry.encode(out);
-    }
-}
-
-/// Reads a list of entries.
-pub(super) fn entries(input: &mut Reader<'_>) -> Result<Vec<Entry>, DecodeError> {
-    input.list("a list of entries", ENTRIES_MAX, Entry::decode)
 }

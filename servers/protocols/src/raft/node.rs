@@ -1,20 +1,22 @@
 //! One node: its state, and one step of it.
 
-use super::disk::{Disk, Promise};
+use super::disk::{Deferred, Disk};
 use super::leader::Leadership;
 use super::log::Log;
 use super::membership::{Membership, Memberships};
 use super::message::{Body, Message};
 use super::record::{Record, Recovered};
-use super::snapshot::Snapshots;
 use super::{defects, invariants};
 use crate::Random;
+use crate::common::acknowledgements::coalesce;
+use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
-use crate::facts::{Facts, Serves};
+use crate::facts::Facts;
 use crate::invariant::Invariant;
 use crate::protocol::{
     self, Administration, Effect, Input, OnDisk, Protocol, RecoverError, RequestId, Status, WriteId,
 };
+use crate::snapshot_transfer::Arriving;
 
 use std::collections::BTreeSet;
 
@@ -43,12 +45,16 @@ pub struct Raft {
     pub(super) leader: Option<NodeId>,
     pub(super) commit: u64,
     pub(super) applied: u64,
+    /// By how many entries the next snapshot is delayed. It differs between nodes, so that not all disks are busy at once.
+    pub(super) snapshot_delay: u64,
+    /// The snapshot that the leader of this term is sending.
+    pub(super) arriving: Arriving,
     /// Ticks since the leader was last heard, or since this node last did something about its silence.
-    pub(super) silence_ticks: u32,
+    pub(super) election_elapsed: u32,
     /// How long a silence it bears this time.
-    pub(super) patience_ticks: u32,
+    pub(super) election_timeout: u32,
     /// For how long it may yet not help to replace a leader, where reads rest on leases.
-    pub(super) bound_ticks: u32,
+    pub(super) lockout_ticks: u32,
 }
 
 /// What the node is in its term.
@@ -68,15 +74,11 @@ pub(super) enum Role {
 impl Protocol for Raft {
     const NAME: &'static str = "raft";
     const FACTS: Facts = Facts {
-        summary: "our own Raft: pre-vote, read index, client sessions, write-ahead log",
-        serves: Serves::Store,
-        has_one_log: true,
-        has_one_leader_a_term: true,
         has_leases: true,
         is_administered: true,
-        recovers_lost_disks: false,
         defects: defects::DEFECTS,
         lease_defects: defects::LEASE_DEFECTS,
+        ..Facts::one_log("our own Raft: pre-vote, read index, client sessions, write-ahead log")
     };
     type Message = Message;
 
@@ -87,15 +89,8 @@ impl Protocol for Raft {
         effects: &mut Effects,
     ) -> Result<Self, RecoverError> {
         let recovered = Recovered::from_disk(&mut disk, &config)?;
-        let Recovered {
-            term,
-            voted_for,
-            log,
-            members,
-            snapshot,
-        } = recovered;
-        let (snapshot, state) = snapshot.unzip();
-        let snapshots = Snapshots::recovered(snapshot);
+        let (snapshot, state) = recovered.snapshot.unzip();
+        let snapshots = Snapshots::new(snapshot.map(|snapshot| (snapshot.last.index, snapshot.bytes)));
         // Which entries are committed is not kept, but for those in the snapshot: the next leader tells.
         let applied = snapshots.index();
         effects.extend(state.map(|state| Effect::Restore {
@@ -105,23 +100,25 @@ impl Protocol for Raft {
         let mut raft = Raft {
             config,
             random,
-            term,
-            voted_for,
-            disk: Disk::recovered(&disk, log.last().index),
-            log,
+            term: recovered.term,
+            voted_for: recovered.voted_for,
+            disk: Disk::recovered(&disk, recovered.log.last().index),
+            log: recovered.log,
             snapshots,
             state_unsaved: false,
-            members,
+            members: recovered.members,
             role: Role::Follower,
             leader: None,
             commit: applied,
             applied,
-            silence_ticks: 0,
-            patience_ticks: 0,
-            bound_ticks: 0,
+            snapshot_delay: 0,
+            arriving: Arriving::default(),
+            election_elapsed: 0,
+            election_timeout: 0,
+            lockout_ticks: 0,
         };
-        raft.draw_patience();
-        raft.bind();
+        raft.reset_election_timer();
+        raft.begin_vote_lockout();
         Ok(raft)
     }
 
@@ -192,17 +189,17 @@ impl Raft {
             Administration::AddMember(node) => self.add_member(node, request, effects),
             Administration::RemoveMember(node) => self.remove_member(node, request, effects),
             Administration::Transfer { to } => self.begin_handover(to, request, effects),
-            Administration::Snapshot => self.snapshot_now(request, effects),
+            Administration::Snapshot => self.snapshots.request(request, self.applied, (), effects),
         }
     }
 
     fn tick(&mut self, effects: &mut Effects) {
-        self.silence_ticks = self.silence_ticks.saturating_add(1);
-        self.bound_ticks = self.bound_ticks.saturating_sub(1);
+        self.election_elapsed = self.election_elapsed.saturating_add(1);
+        self.lockout_ticks = self.lockout_ticks.saturating_sub(1);
         match self.role {
             Role::Leader(_) => self.tick_leader(effects),
-            _ if self.silence_ticks < self.patience_ticks => {}
-            _ if self.may_stand() => self.begin_pre_vote(effects),
+            _ if self.election_elapsed < self.election_timeout => {}
+            _ if self.may_campaign() => self.begin_pre_vote(effects),
             Role::Follower => {}
             // A learner that stood because it was asked does not try again by itself.
             Role::PreCandidate { .. } | Role::Candidate { .. } => self.become_follower(effects),
@@ -265,7 +262,7 @@ impl Raft {
                 self.accept_chunk(from, chunk, effects);
             }
             Body::ChunkWanted { index, offset } => self.peer_wants_chunk(from, index, offset, effects),
-            Body::TimeoutNow => self.stand_now(from, effects),
+            Body::TimeoutNow => self.campaign_now(from, effects),
         }
     }
 
@@ -275,7 +272,7 @@ impl Raft {
         match body {
             Body::PreVote { .. } | Body::RequestVote { .. } => self.decline(from, body, effects),
             Body::Append { .. } | Body::Heartbeat { .. } | Body::Chunk(_) => {
-                self.promise_message(from, Body::HeartbeatReply { round: 0 }, effects);
+                self.send_when_durable(from, Body::HeartbeatReply { round: 0 }, effects);
             }
             Body::Vote { granted } | Body::PreVoteReply { granted }
                 if self.config.has(&defects::RECYCLED_VOTES) =>
@@ -293,8 +290,9 @@ impl Raft {
         self.term = term;
         self.voted_for = None;
         self.state_unsaved = true;
-        self.disk.forget_promises();
-        self.snapshots.forget_arriving();
+        self.disk.writes.forget_promises();
+        // Another leader may send another snapshot with the same index.
+        self.arriving = Arriving::default();
     }
 
     /// Writes the term and the vote if they have changed.
@@ -327,64 +325,46 @@ impl Raft {
     }
 
     /// Sends when all that was written so far is durable.
-    pub(super) fn promise_message(&mut self, to: NodeId, body: Body, effects: &mut Effects) {
+    pub(super) fn send_when_durable(&mut self, to: NodeId, body: Body, effects: &mut Effects) {
         let message = Message {
             term: self.term,
             body,
         };
-        self.promise(Promise::Send { to, message }, effects);
+        self.when_durable(Deferred::Send { to, message }, effects);
     }
 
     /// Does what is promised when all that was written so far is durable.
-    pub(super) fn promise(&mut self, promise: Promise, effects: &mut Effects) {
+    pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         self.save_state(effects);
-        if let Some(promise) = self.disk.promise(promise) {
-            self.keep(promise, effects);
+        if let Some(promise) = self.disk.writes.promise(promise) {
+            self.perform(promise, effects);
         }
     }
 
-    fn keep(&mut self, promise: Promise, effects: &mut Effects) {
+    fn perform(&mut self, promise: Deferred, effects: &mut Effects) {
         match promise {
-            Promise::Send { to, message } => effects.push(Effect::Send { to, message }),
-            Promise::OwnVote => self.count_vote(self.config.me, true, effects),
+            Deferred::Send { to, message } => effects.push(Effect::Send { to, message }),
+            Deferred::OwnVote => self.count_vote(self.config.me, true, effects),
         }
     }
 
     fn persisted(&mut self, write: WriteId, effects: &mut Effects) {
-        let mut due = self.disk.persisted(write).into_iter().peekable();
-        while let Some(promise) = due.next() {
-            // Of acknowledgements that one fsync released together, the last says all.
-            if !due.peek().is_some_and(|next| supersedes(next, &promise)) {
-                self.keep(promise, effects);
-            }
+        for promise in coalesce(self.disk.persisted(write), acknowledges) {
+            self.perform(promise, effects);
         }
-        self.snapshots_written(effects);
+        self.snapshots.persisted(&self.disk.writes, effects);
         // The leader's own copy of an entry counts like any other: when it is durable.
         self.advance_commit(effects);
     }
 }
 
-/// Do both acknowledge appends to the same leader, the later one at least as far?
-fn supersedes(later: &Promise, earlier: &Promise) -> bool {
-    match (earlier, later) {
-        (
-            Promise::Send {
-                to: first,
-                message:
-                    Message {
-                        body: Body::Appended { matched: before },
-                        ..
-                    },
-            },
-            Promise::Send {
-                to: second,
-                message:
-                    Message {
-                        body: Body::Appended { matched: after },
-                        ..
-                    },
-            },
-        ) => first == second && before <= after,
-        _ => false,
+/// If the promise is an acknowledgement: the leader and the last index.
+fn acknowledges(promise: &Deferred) -> Option<(NodeId, u64)> {
+    match promise {
+        Deferred::Send { to, message } => match message.body {
+            Body::Appended { matched } => Some((*to, matched)),
+            _ => None,
+        },
+        _ => None,
     }
 }

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use super::log::{Log, Position};
 use super::message::{Body, Message};
 use super::node::Effects;
-use super::snapshot::Snapshot;
 use crate::config::NodeId;
 use crate::protocol::Effect;
 use crate::snapshot_transfer::{Chunk, chunk};
@@ -35,7 +34,7 @@ pub(super) struct Progress {
     /// Streamed to, or still probed?
     streaming: bool,
     /// The last indexes of the messages under way.
-    under_way: VecDeque<u64>,
+    in_flight: VecDeque<u64>,
     /// The snapshot that it is sent; no entries are sent meanwhile.
     sending: Option<Sending>,
     /// Heartbeats since a message under way was last answered.
@@ -45,7 +44,7 @@ pub(super) struct Progress {
     /// The last round of heartbeats that it has answered.
     pub(super) round: u64,
     /// When that round was sent, in ticks of this leadership from 1; 0 if it has answered none.
-    pub(super) vouched_at: u64,
+    pub(super) acked_at: u64,
 }
 
 /// A snapshot that is being sent.
@@ -65,11 +64,11 @@ struct Sending {
 
 /// What there is to send.
 #[derive(Clone, Copy)]
-pub(super) struct Source<'a> {
+pub(super) struct SendContext<'a> {
     pub(super) term: u64,
     pub(super) log: &'a Log,
     pub(super) commit: u64,
-    pub(super) snapshot: Option<&'a Snapshot>,
+    pub(super) snapshot: Option<&'a (u64, Arc<[u8]>)>,
 }
 
 impl Progress {
@@ -79,22 +78,22 @@ impl Progress {
             matched: 0,
             next: last_index + 1,
             streaming: false,
-            under_way: VecDeque::new(),
+            in_flight: VecDeque::new(),
             sending: None,
             unanswered_heartbeats: 0,
             heard: false,
             round: 0,
-            vouched_at: 0,
+            acked_at: 0,
         }
     }
 
     /// Sends what there is to send and may be sent now.
-    pub(super) fn send(&mut self, to: NodeId, source: Source<'_>, effects: &mut Effects) {
-        let Source {
+    pub(super) fn send(&mut self, to: NodeId, source: SendContext<'_>, effects: &mut Effects) {
+        let SendContext {
             term, log, commit, ..
         } = source;
         let allowed = if self.streaming { STREAM_MESSAGES_MAX } else { 1 };
-        while self.sending.is_none() && self.next <= log.last().index && self.under_way.len() < allowed {
+        while self.sending.is_none() && self.next <= log.last().index && self.in_flight.len() < allowed {
             let index = self.next - 1;
             let Some(previous_term) = log.term_at(index) else {
                 self.begin_sending(source);
@@ -102,10 +101,10 @@ impl Progress {
             };
             let entries = log.batch_from(self.next, APPEND_ENTRIES_MAX, APPEND_BYTES_MAX);
             let last = index + entries.len() as u64;
-            if self.under_way.is_empty() {
+            if self.in_flight.is_empty() {
                 self.unanswered_heartbeats = 0;
             }
-            self.under_way.push_back(last);
+            self.in_flight.push_back(last);
             if self.streaming {
                 self.next = last + 1;
             }
@@ -126,19 +125,19 @@ impl Progress {
         self.send_chunk(to, source, effects);
     }
 
-    fn begin_sending(&mut self, source: Source<'_>) {
-        self.under_way.clear();
+    fn begin_sending(&mut self, source: SendContext<'_>) {
+        self.in_flight.clear();
         self.unanswered_heartbeats = 0;
-        self.sending = source.snapshot.map(|snapshot| Sending {
-            index: snapshot.last.index,
-            bytes: snapshot.bytes.clone(),
+        self.sending = source.snapshot.map(|(index, bytes)| Sending {
+            index: *index,
+            bytes: bytes.clone(),
             offset: 0,
             due: true,
             asking: false,
         });
     }
 
-    fn send_chunk(&mut self, to: NodeId, source: Source<'_>, effects: &mut Effects) {
+    fn send_chunk(&mut self, to: NodeId, source: SendContext<'_>, effects: &mut Effects) {
         let outdated = |sending: &Sending| sending.asking && source.log.term_at(sending.index).is_none();
         if self.sending.as_ref().is_some_and(outdated) {
             // It is no use to go on with one that the log no longer follows.
@@ -181,8 +180,8 @@ impl Progress {
         self.next = self.next.max(matched + 1);
         self.streaming = true;
         self.unanswered_heartbeats = 0;
-        while self.under_way.front().is_some_and(|&last| last <= matched) {
-            self.under_way.pop_front();
+        while self.in_flight.front().is_some_and(|&last| last <= matched) {
+            self.in_flight.pop_front();
         }
         if self
             .sending
@@ -213,13 +212,13 @@ impl Progress {
     fn probe(&mut self, next: u64) {
         self.next = next.max(1);
         self.streaming = false;
-        self.under_way.clear();
+        self.in_flight.clear();
         self.unanswered_heartbeats = 0;
     }
 
     /// Takes messages that were not answered for long for lost.
     pub(super) fn note_heartbeat(&mut self) {
-        if self.under_way.is_empty() && self.sending.is_none() {
+        if self.in_flight.is_empty() && self.sending.is_none() {
             return;
         }
         self.unanswered_heartbeats += 1;

@@ -21,7 +21,7 @@
 //!   the ticks that it missed, takes an old lease for a new one. Where leases are on, a driver gives all ticks
 //!   that are due before any other input.
 //! - **All ways into another term.** A node that has heard the leader may come into a later term by a late
-//!   answer to a question that it asked before. It is bound nevertheless: `bound_ticks` runs on over terms,
+//!   answer to a question that it asked before. It is bound nevertheless: `lockout_ticks` runs on over terms,
 //!   where the stickiness of thesis 4.2.3 ends with the term.
 //! - **Restarts.** A node that restarts does not know what it has heard. It is bound from its start.
 //! - **Handover.** A node that stands because the leader told it to is voted for by those that are bound. From
@@ -35,53 +35,35 @@ use std::collections::VecDeque;
 use super::defects;
 use super::leader::Leadership;
 use super::node::{Effects, Raft, Role};
+use crate::common::refuse;
 use crate::config::{CLOCK_DRIFT_PERCENT_MAX, Config};
 use crate::protocol::{Effect, RequestId};
 
-/// The reads that a leader has not answered, and the rounds of heartbeats that answer them.
+/// What a leader needs to tell whether it holds a lease.
 #[derive(Debug)]
-pub(super) struct Reads {
-    /// The last round that was begun.
-    round: u64,
+pub(super) struct LeaseClock {
     /// The ticks of this leadership, from 1.
-    ticks: u64,
-    /// The first round of each tick in which one was begun, for an election timeout back.
+    pub(super) ticks: u64,
+    /// The first round of each tick in which one began, for the last election timeout.
     sent: VecDeque<(u64, u64)>,
-    /// No leases from here on.
-    lease_given_up: bool,
-    /// The reads that wait for the answers to a round, and that round.
-    in_round: Vec<RequestId>,
-    awaited: u64,
-    /// The reads that came since.
-    waiting: Vec<RequestId>,
+    /// No more leases in this term.
+    pub(super) given_up: bool,
 }
 
-impl Default for Reads {
-    fn default() -> Self {
-        Reads {
-            round: 0,
+impl LeaseClock {
+    pub(super) fn new() -> LeaseClock {
+        LeaseClock {
             ticks: 1,
             sent: VecDeque::new(),
-            lease_given_up: false,
-            in_round: Vec::new(),
-            awaited: 0,
-            waiting: Vec::new(),
+            given_up: false,
         }
     }
-}
 
-impl Reads {
-    pub(super) fn tick(&mut self) {
-        self.ticks += 1;
-    }
-
-    /// Begins a round: gives its number.
-    pub(super) fn begin_round(&mut self) -> u64 {
-        self.round += 1;
+    /// A round of heartbeats is sent now.
+    pub(super) fn note_round(&mut self, round: u64) {
         if self.sent.back().is_none_or(|&(_, tick)| tick < self.ticks) {
-            self.sent.push_back((self.round, self.ticks));
+            self.sent.push_back((round, self.ticks));
         }
-        self.round
     }
 
     /// When a round was sent; 0 if that is longer ago than a lease can be.
@@ -95,14 +77,6 @@ impl Reads {
         index
             .and_then(|index| self.sent.get(index))
             .map_or(0, |&(_, tick)| tick)
-    }
-
-    pub(super) fn give_up_lease(&mut self) {
-        self.lease_given_up = true;
-    }
-
-    pub(super) fn into_requests(self) -> impl Iterator<Item = RequestId> {
-        self.in_round.into_iter().chain(self.waiting)
     }
 }
 
@@ -120,13 +94,7 @@ impl Raft {
     pub(super) fn read(&mut self, requests: Vec<RequestId>, effects: &mut Effects) {
         let by_lease = self.holds_lease();
         let Role::Leader(leadership) = &mut self.role else {
-            let leader = self.leader;
-            effects.extend(
-                requests
-                    .into_iter()
-                    .map(|request| Effect::Refuse { request, leader }),
-            );
-            return;
+            return refuse(requests, self.leader, effects);
         };
         let at_once = self.config.bug(&defects::STALE_READS, by_lease, || true);
         if at_once {
@@ -150,25 +118,22 @@ impl Raft {
         let Role::Leader(leadership) = &self.role else {
             return false;
         };
-        if !self.config.lease_reads || leadership.reads.lease_given_up || !self.knows_what_is_committed() {
+        if !self.config.lease_reads || leadership.lease.given_up || !self.knows_what_is_committed() {
             return false;
         }
-        let now = leadership.reads.ticks;
-        let vouched_at = |node| {
+        let now = leadership.lease.ticks;
+        let acked_at = |node| {
             let at = if node == self.config.me {
                 now
             } else {
-                leadership.peers.get(&node).map_or(0, |peer| peer.vouched_at)
+                leadership.peers.get(&node).map_or(0, |peer| peer.acked_at)
             };
             self.config.bug(&defects::UNANSWERED_LEASES, at, || now)
         };
-        let since = self
-            .members
-            .deciding(&self.config)
-            .reached_by_majority(vouched_at);
+        let since = self.members.deciding(&self.config).reached_by_majority(acked_at);
         let ticks = lease_ticks(&self.config);
         let ticks = self.config.bug(&defects::LEASE_BY_OWN_PATIENCE, ticks, || {
-            u64::from(self.patience_ticks)
+            u64::from(self.election_timeout)
         });
         since > 0 && now - since <= ticks
     }
@@ -183,14 +148,10 @@ impl Raft {
         let Role::Leader(leadership) = &mut self.role else {
             return;
         };
-        let reads = &mut leadership.reads;
-        if !ready || reads.waiting.is_empty() || !reads.in_round.is_empty() {
-            return;
+        if ready && leadership.reads.begin_batch() {
+            self.send_heartbeats(effects);
+            self.answer_reads(effects);
         }
-        reads.in_round = std::mem::take(&mut reads.waiting);
-        reads.awaited = reads.round + 1;
-        self.send_heartbeats(effects);
-        self.answer_reads(effects);
     }
 
     /// Answers the reads whose round a majority has answered (thesis 6.4, step 3).
@@ -199,13 +160,11 @@ impl Raft {
             return;
         };
         let Leadership { peers, reads, .. } = &mut **leadership;
-        if reads.in_round.is_empty() {
-            return;
-        }
+        let Some(round) = reads.awaited() else { return };
         let me = self.config.me;
-        let answered = |node| node == me || peers.get(&node).is_some_and(|peer| peer.round >= reads.awaited);
+        let answered = |node| node == me || peers.get(&node).is_some_and(|peer| peer.round >= round);
         if self.members.deciding(&self.config).is_majority(answered) {
-            effects.extend(reads.in_round.drain(..).map(Effect::ReadReady));
+            effects.extend(reads.take_batch().map(Effect::ReadReady));
             self.begin_read_round(effects);
         }
     }

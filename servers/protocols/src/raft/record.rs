@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::log::{Entry, Log, Payload, Position};
 use super::membership::{Membership, Memberships};
-use super::message::{entries, put_entries};
 use super::snapshot::Snapshot;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_optional, put_unsigned};
+use crate::codec::formats::Batch;
+use crate::coded;
 use crate::config::{Config, NodeId};
 use crate::protocol::{OnDisk, RecoverError};
 
@@ -85,38 +85,7 @@ impl Recovered {
     }
 }
 
-impl Encode for Record {
-    fn encode(&self, out: &mut Vec<u8>) {
-        match self {
-            Record::State { term, voted_for } => {
-                out.push(0);
-                put_unsigned(out, *term);
-                put_optional(out, voted_for.as_ref(), |out, node| node.encode(out));
-            }
-            Record::Entries { first_index, entries } => {
-                out.push(1);
-                put_unsigned(out, *first_index);
-                put_entries(out, entries);
-            }
-        }
-    }
-}
-
-impl Decode for Record {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        match input.byte("a record")? {
-            0 => Ok(Record::State {
-                term: input.unsigned("a term")?,
-                voted_for: input.optional("a vote", NodeId::decode)?,
-            }),
-            1 => Ok(Record::Entries {
-                first_index: input.unsigned("an index")?,
-                entries: entries(input)?,
-            }),
-            tag => Err(DecodeError::UnknownTag {
-                what: "a record",
-                tag,
-            }),
-        }
-    }
-}
+coded!(enum Record, "a record" {
+    0 => State { term, voted_for },
+    1 => Entries { first_index, entries as Batch },
+});

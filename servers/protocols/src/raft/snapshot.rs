@@ -14,11 +14,13 @@ use super::membership::{Membership, Memberships};
 use super::message::Body;
 use super::node::{Effects, Raft};
 use super::record::Record;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes};
-use crate::compaction::RECORD_BYTES_MAX;
+use crate::codec::formats::Bytes;
+use crate::codec::{Decode, DecodeError, Encode, put_bytes};
+use crate::coded;
+use crate::common::compaction::RECORD_BYTES_MAX;
 use crate::config::NodeId;
-use crate::protocol::{Effect, RequestId, WriteId};
-use crate::snapshot_transfer::{Arrived, Arriving, Chunk};
+use crate::protocol::Effect;
+use crate::snapshot_transfer::{Arrived, Chunk};
 
 /// The longest that a node may put off a snapshot beyond its time, as part of what is between two.
 const PUT_OFF_PART: u64 = 4;
@@ -49,55 +51,10 @@ impl Snapshot {
 
     /// Reads a snapshot, and the state of the store in it.
     pub(super) fn open(bytes: Arc<[u8]>) -> Result<(Snapshot, Arc<[u8]>), DecodeError> {
-        struct Parts(Position, Membership, Arc<[u8]>);
-        impl Decode for Parts {
-            fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                Ok(Parts(
-                    Position::decode(input)?,
-                    Membership::decode(input)?,
-                    input.bytes("a state", usize::MAX)?.into(),
-                ))
-            }
-        }
+        struct Parts(Position, Arc<Membership>, Arc<[u8]>);
+        coded!(Parts { 0, 1, 2 as Bytes });
         let Parts(last, members, state) = Parts::from_bytes(&bytes)?;
-        let members = Arc::new(members);
         Ok((Snapshot { last, members, bytes }, state))
-    }
-}
-
-/// The snapshots of a node: the newest, the next, and one that is on its way.
-#[derive(Debug, Default)]
-pub(super) struct Snapshots {
-    pub(super) newest: Option<Snapshot>,
-    /// The store is being copied.
-    taking: bool,
-    /// By how many entries the next is put off: by another number at each node, so that not all disks are
-    /// busy at once.
-    put_off: u64,
-    /// Who asked for the one that is being taken.
-    asked: Vec<RequestId>,
-    /// Who asked for one that is being written.
-    written: Vec<(WriteId, RequestId)>,
-    /// What a leader of this term is sending.
-    arriving: Arriving,
-}
-
-impl Snapshots {
-    pub(super) fn recovered(newest: Option<Snapshot>) -> Snapshots {
-        Snapshots {
-            newest,
-            ..Snapshots::default()
-        }
-    }
-
-    /// The last index of the newest; 0 if there is none.
-    pub(super) fn index(&self) -> u64 {
-        self.newest.as_ref().map_or(0, |snapshot| snapshot.last.index)
-    }
-
-    /// Another leader may send another snapshot of the same index.
-    pub(super) fn forget_arriving(&mut self) {
-        self.arriving = Arriving::default();
     }
 }
 
@@ -105,33 +62,16 @@ impl Raft {
     /// Asks for a copy of the store once enough has been applied since the last (thesis 5.1.3).
     pub(super) fn consider_snapshot(&mut self, effects: &mut Effects) {
         let since = self.applied.saturating_sub(self.snapshots.index());
-        let many = since.saturating_sub(self.snapshots.put_off);
-        let long = since > 0 && self.config.is_long(self.disk.writes());
+        let many = since.saturating_sub(self.snapshot_delay);
+        let long = since > 0 && self.config.is_long(&self.disk.writes);
         if many >= self.config.snapshot_entries || long {
-            self.take_snapshot(effects);
+            self.snapshots.take(|| (), effects);
         }
-    }
-
-    fn take_snapshot(&mut self, effects: &mut Effects) {
-        if !self.snapshots.taking {
-            self.snapshots.taking = true;
-            effects.push(Effect::TakeSnapshot);
-        }
-    }
-
-    /// An operator wants a snapshot.
-    pub(super) fn snapshot_now(&mut self, request: RequestId, effects: &mut Effects) {
-        if self.applied == self.snapshots.index() {
-            effects.push(Effect::Done(request));
-            return;
-        }
-        self.snapshots.asked.push(request);
-        self.take_snapshot(effects);
     }
 
     /// The copy is there: it takes the place of the log up to it.
     pub(super) fn snapshot_taken(&mut self, index: u64, state: &[u8], effects: &mut Effects) {
-        self.snapshots.taking = false;
+        self.snapshots.taking = None;
         // A leader's snapshot may have come meanwhile, and be newer.
         if index > self.snapshots.index()
             && let Some(term) = self.log.term_at(index)
@@ -146,24 +86,9 @@ impl Raft {
             self.members.compact_to(index);
             self.replace_log(snapshot, u64::MAX, effects);
             let put_off_max = self.config.snapshot_entries / PUT_OFF_PART;
-            self.snapshots.put_off = self.random.random_range(0..=put_off_max);
+            self.snapshot_delay = self.random.random_range(0..=put_off_max);
         }
-        let write = self.disk.issued();
-        let asked = std::mem::take(&mut self.snapshots.asked);
-        self.snapshots
-            .written
-            .extend(asked.into_iter().map(|request| (write, request)));
-        self.snapshots_written(effects);
-    }
-
-    /// Tells those who asked for a snapshot that it would survive a crash.
-    pub(super) fn snapshots_written(&mut self, effects: &mut Effects) {
-        let disk = &self.disk;
-        let done = self
-            .snapshots
-            .written
-            .extract_if(.., |(write, _)| disk.is_durable(*write));
-        effects.extend(done.map(|(_, request)| Effect::Done(request)));
+        self.snapshots.answer_when_durable(&self.disk.writes, effects);
     }
 
     /// Has the snapshot, and the log after it, take the place of what is on disk. Of what the log had there,
@@ -189,7 +114,7 @@ impl Raft {
         let bytes = snapshot.bytes.clone();
         self.disk
             .compact(bytes, &records, kept, self.log.last().index, effects);
-        self.snapshots.newest = Some(snapshot);
+        self.snapshots.newest = Some((snapshot.last.index, snapshot.bytes));
     }
 
     /// Part of a leader's snapshot has come (paper figure 13).
@@ -200,10 +125,10 @@ impl Raft {
             // It would only take back what has been applied since. The log agrees with the leader's as far
             // as it is committed, so that much it can say.
             let matched = self.commit;
-            self.promise_message(leader, Body::Appended { matched }, effects);
+            self.send_when_durable(leader, Body::Appended { matched }, effects);
             return;
         }
-        match self.snapshots.arriving.take(chunk) {
+        match self.arriving.take(chunk) {
             Arrived::Wanted { index, offset } => {
                 self.send(leader, Body::ChunkWanted { index, offset }, effects);
             }
@@ -211,7 +136,7 @@ impl Raft {
                 if let Ok((snapshot, state)) = Snapshot::open(bytes) {
                     let matched = snapshot.last.index;
                     self.install(snapshot, state, effects);
-                    self.promise_message(leader, Body::Appended { matched }, effects);
+                    self.send_when_durable(leader, Body::Appended { matched }, effects);
                 }
             }
         }

@@ -1,10 +1,14 @@
 //! What clients ask to be applied.
 
 use super::operation::Operation;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_optional, put_unsigned};
+use crate::codec::formats::{Text, Word};
+use crate::coded;
 
 /// The longest key, session name or owner, in bytes.
 pub(super) const NAME_BYTES_MAX: usize = 256;
+
+/// The format of a key, session name or owner.
+pub(crate) type Name = Text<NAME_BYTES_MAX>;
 
 /// Which command of which client session this is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,25 +43,5 @@ impl Command {
     }
 }
 
-impl Encode for Command {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_optional(out, self.session.as_ref(), |out, session| {
-            put_bytes(out, session.session.as_bytes());
-            put_unsigned(out, session.sequence);
-        });
-        self.operation.encode(out);
-    }
-}
-
-impl Decode for Command {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let session = input.optional("a session", |input| {
-            Ok(SessionSequence {
-                session: input.string("a session", NAME_BYTES_MAX)?.to_owned(),
-                sequence: input.word("a sequence number")?,
-            })
-        })?;
-        let operation = Operation::decode(input)?;
-        Ok(Command { session, operation })
-    }
-}
+coded!(SessionSequence { session as Name, sequence as Word });
+coded!(Command { session, operation });

@@ -7,8 +7,10 @@
 //! whose holder is dead can be freed by an operator, or by whom its refusal told the token.
 
 use super::answer::Answer;
-use super::command::NAME_BYTES_MAX;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_optional, put_signed};
+use super::command::Name;
+use crate::codec::formats::Format;
+use crate::codec::{DecodeError, Encode, Reader};
+use crate::coded;
 
 /// Who holds a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,45 +56,19 @@ impl Lock {
     }
 }
 
-fn owner(input: &mut Reader<'_>) -> Result<String, DecodeError> {
-    input.string("an owner", NAME_BYTES_MAX).map(str::to_owned)
-}
+coded!(Hold { owner as Name, token });
+coded!(Lock { last as LastToken, owner as Option<Name> });
 
-impl Encode for Hold {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_bytes(out, self.owner.as_bytes());
-        put_signed(out, self.token);
+/// A lock's last token, which must leave room for larger ones.
+struct LastToken;
+
+impl Format<i64> for LastToken {
+    fn put(token: &i64, out: &mut Vec<u8>) {
+        token.encode(out);
     }
-}
 
-impl Decode for Hold {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Hold {
-            owner: owner(input)?,
-            token: input.signed("a token")?,
-        })
-    }
-}
-
-impl Encode for Lock {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_signed(out, self.last);
-        put_optional(out, self.owner.as_ref(), |out, owner| {
-            put_bytes(out, owner.as_bytes());
-        });
-    }
-}
-
-impl Decode for Lock {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let last = input.signed("a token")?;
-        // There must always be a larger one.
-        if !(0..i64::MAX / 2).contains(&last) {
-            return Err(DecodeError::Impossible("a token that no lock gave"));
-        }
-        Ok(Lock {
-            last,
-            owner: input.optional("an owner", owner)?,
-        })
+    fn get(input: &mut Reader<'_>, what: &'static str) -> Result<i64, DecodeError> {
+        let token = Some(input.signed(what)?).filter(|token| (0..i64::MAX / 2).contains(token));
+        token.ok_or(DecodeError::Impossible("a lock's token is out of range"))
     }
 }

@@ -41,6 +41,7 @@ mod value;
 mod tests;
 
 pub use answer::{Answer, Refusal};
+pub(crate) use command::Name;
 pub use command::{Command, SessionSequence};
 pub use display::text;
 pub use lock::Hold;

@@ -4,7 +4,7 @@ use super::lock::Lock;
 use super::queue::Queue;
 use super::register::Register;
 use super::set::Set;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_signed};
+use crate::coded;
 
 /// A counter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,17 +24,7 @@ impl Counter {
     }
 }
 
-impl Encode for Counter {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_signed(out, self.count);
-    }
-}
-
-impl Decode for Counter {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.signed("a count").map(|count| Counter { count })
-    }
-}
+coded!(Counter { count });
 
 /// A type of object that a key may hold. One that holds what it begins with need not be stored.
 pub(super) trait Typed: Default + PartialEq {
@@ -63,18 +53,7 @@ macro_rules! objects {
                 }
             }
 
-            pub(super) fn tag(self) -> u8 {
-                match self {
-                    $(Kind::$kind => $tag,)*
-                }
-            }
 
-            pub(super) fn of_tag(tag: u8) -> Result<Kind, DecodeError> {
-                match tag {
-                    $($tag => Ok(Kind::$kind),)*
-                    tag => Err(DecodeError::UnknownTag { what: "an object", tag }),
-                }
-            }
         }
 
         /// What a key holds.
@@ -91,22 +70,9 @@ macro_rules! objects {
             }
         }
 
-        impl Encode for Object {
-            fn encode(&self, out: &mut Vec<u8>) {
-                out.push(self.kind().tag());
-                match self {
-                    $(Object::$kind(object) => object.encode(out),)*
-                }
-            }
-        }
 
-        impl Decode for Object {
-            fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                Ok(match Kind::of_tag(input.byte("an object")?)? {
-                    $(Kind::$kind => Object::$kind($kind::decode(input)?),)*
-                })
-            }
-        }
+        coded!(enum Kind, "an object" { $($tag => $kind,)* });
+        coded!(enum Object, "an object" { $($tag => $kind(object),)* });
 
         $(impl Typed for $kind {
             fn of(object: &Object) -> Result<&Self, Kind> {

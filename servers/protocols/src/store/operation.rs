@@ -1,9 +1,10 @@
 //! What can be done to the objects of the store.
 
-use super::command::NAME_BYTES_MAX;
+use super::command::{NAME_BYTES_MAX, Name};
 use super::transaction::{Access, PARTS_MAX, Part};
 use super::value::Value;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_signed, put_unsigned};
+use crate::codec::formats::List;
+use crate::coded;
 
 /// What is done to one object, or to several registers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -209,127 +210,25 @@ impl Operation {
             .flatten()
             .chain(parts.iter().map(|part| &part.value))
     }
-
-    fn tag(&self) -> u8 {
-        match self {
-            Operation::Write { .. } => 0,
-            Operation::CompareAndSet { .. } => 1,
-            Operation::Append { .. } => 2,
-            Operation::Read { .. } => 3,
-            Operation::SetAdd { .. } => 4,
-            Operation::SetRemove { .. } => 5,
-            Operation::SetContains { .. } => 6,
-            Operation::SetRead { .. } => 7,
-            Operation::CounterAdd { .. } => 8,
-            Operation::CounterRead { .. } => 9,
-            Operation::Enqueue { .. } => 10,
-            Operation::Dequeue { .. } => 11,
-            Operation::Peek { .. } => 12,
-            Operation::Acquire { .. } => 13,
-            Operation::Release { .. } => 14,
-            Operation::Holder { .. } => 15,
-            Operation::Propose { .. } => 16,
-            Operation::Transaction(_) => TRANSACTION,
-        }
-    }
 }
 
-/// The one tag that no key follows.
-const TRANSACTION: u8 = 17;
-
-impl Encode for Operation {
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.push(self.tag());
-        if let Operation::Transaction(parts) = self {
-            put_unsigned(out, parts.len() as u64);
-            for part in parts {
-                part.encode(out);
-            }
-            return;
-        }
-        for key in self.keys() {
-            put_bytes(out, key.as_bytes());
-        }
-        for value in self.values() {
-            value.encode(out);
-        }
-        match self {
-            Operation::CounterAdd { amount: number, .. } | Operation::Release { token: number, .. } => {
-                put_signed(out, *number);
-            }
-            Operation::Acquire { owner, .. } => put_bytes(out, owner.as_bytes()),
-            _ => {}
-        }
-    }
-}
-
-impl Decode for Operation {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let tag = input.byte("an operation")?;
-        if tag == TRANSACTION {
-            return input
-                .list("a transaction", PARTS_MAX, Part::decode)
-                .map(Operation::Transaction);
-        }
-        let key = input.string("a key", NAME_BYTES_MAX)?.to_owned();
-        Ok(match tag {
-            0 => Operation::Write {
-                key,
-                value: Value::decode(input)?,
-            },
-            1 => Operation::CompareAndSet {
-                key,
-                from: Value::decode(input)?,
-                to: Value::decode(input)?,
-            },
-            2 => Operation::Append {
-                key,
-                value: Value::decode(input)?,
-            },
-            3 => Operation::Read { key },
-            4 => Operation::SetAdd {
-                key,
-                element: Value::decode(input)?,
-            },
-            5 => Operation::SetRemove {
-                key,
-                element: Value::decode(input)?,
-            },
-            6 => Operation::SetContains {
-                key,
-                element: Value::decode(input)?,
-            },
-            7 => Operation::SetRead { key },
-            8 => Operation::CounterAdd {
-                key,
-                amount: input.signed("an amount")?,
-            },
-            9 => Operation::CounterRead { key },
-            10 => Operation::Enqueue {
-                key,
-                item: Value::decode(input)?,
-            },
-            11 => Operation::Dequeue { key },
-            12 => Operation::Peek { key },
-            13 => Operation::Acquire {
-                key,
-                owner: input.string("an owner", NAME_BYTES_MAX)?.to_owned(),
-            },
-            14 => Operation::Release {
-                key,
-                token: input.signed("a token")?,
-            },
-            15 => Operation::Holder { key },
-            16 => Operation::Propose {
-                key,
-                value: Value::decode(input)?,
-            },
-            tag => {
-                return Err(DecodeError::UnknownTag {
-                    what: "an operation",
-                    tag,
-                });
-            }
-        })
-    }
-}
+coded!(enum Operation, "an operation" {
+    0 => Write { key as Name, value },
+    1 => CompareAndSet { key as Name, from, to },
+    2 => Append { key as Name, value },
+    3 => Read { key as Name },
+    4 => SetAdd { key as Name, element },
+    5 => SetRemove { key as Name, element },
+    6 => SetContains { key as Name, element },
+    7 => SetRead { key as Name },
+    8 => CounterAdd { key as Name, amount },
+    9 => CounterRead { key as Name },
+    10 => Enqueue { key as Name, item },
+    11 => Dequeue { key as Name },
+    12 => Peek { key as Name },
+    13 => Acquire { key as Name, owner as Name },
+    14 => Release { key as Name, token },
+    15 => Holder { key as Name },
+    16 => Propose { key as Name, value },
+    17 => Transaction(parts as List<PARTS_MAX>),
+});

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use super::answer::Refusal;
 use super::value::{DEPTH_MAX, LIST_ITEMS_MAX, OBJECT_WEIGHT_MAX, Value};
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
+use crate::codec::{Decode, DecodeError, Encode, Reader, put_list};
 
 /// A queue, and what it weighs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,10 +39,7 @@ impl Queue {
 
 impl Encode for Queue {
     fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.items.len() as u64);
-        for item in &self.items {
-            item.encode(out);
-        }
+        put_list(out, self.items.iter(), Value::encode);
     }
 }
 

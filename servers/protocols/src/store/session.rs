@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::answer::Answer;
-use super::command::{NAME_BYTES_MAX, SessionSequence};
+use super::command::SessionSequence;
 use super::cow_map::CowMap;
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
 
@@ -139,11 +139,7 @@ impl Decode for Sessions {
         let mut sessions = Sessions::default();
         sessions.remembered.any_expired = input.boolean("whether sessions expired")?;
         for _ in 0..input.unsigned("a number of sessions")? {
-            let session = SessionSequence {
-                session: input.string("a session", NAME_BYTES_MAX)?.to_owned(),
-                sequence: input.word("a sequence number")?,
-            };
-            let answer = Answer::decode(input)?;
+            let (session, answer) = Decode::decode(input)?;
             sessions.remember(&session, &answer);
         }
         Ok(sessions)

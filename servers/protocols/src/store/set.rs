@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::answer::Refusal;
 use super::value::{DEPTH_MAX, LIST_ITEMS_MAX, OBJECT_WEIGHT_MAX, Value};
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
+use crate::codec::{Decode, DecodeError, Encode, Reader, put_list};
 
 /// A set, and what it weighs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,10 +50,7 @@ impl Set {
 
 impl Encode for Set {
     fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.elements.len() as u64);
-        for element in &self.elements {
-            element.encode(out);
-        }
+        put_list(out, self.elements.iter(), Value::encode);
     }
 }
 

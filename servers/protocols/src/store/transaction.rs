@@ -10,11 +10,11 @@
 use std::collections::BTreeMap;
 
 use super::answer::{Answer, Refusal};
-use super::command::NAME_BYTES_MAX;
+use super::command::Name;
 use super::register::{Register, Shape};
 use super::state::Objects;
 use super::value::{OBJECT_WEIGHT_MAX, Value};
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes};
+use crate::coded;
 
 /// The most parts that a transaction has.
 pub(super) const PARTS_MAX: usize = 256;
@@ -121,32 +121,11 @@ fn check(objects: &Objects, parts: &[Part]) -> Result<(), Refusal> {
     Ok(())
 }
 
-impl Encode for Part {
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.push(match self.access {
-            Access::Read => 0,
-            Access::Write => 1,
-            Access::Append => 2,
-            Access::If => 3,
-        });
-        put_bytes(out, self.key.as_bytes());
-        self.value.encode(out);
-    }
-}
+coded!(Part { access, key as Name, value });
 
-impl Decode for Part {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let access = match input.byte("a part")? {
-            0 => Access::Read,
-            1 => Access::Write,
-            2 => Access::Append,
-            3 => Access::If,
-            tag => return Err(DecodeError::UnknownTag { what: "a part", tag }),
-        };
-        Ok(Part {
-            access,
-            key: input.string("a key", NAME_BYTES_MAX)?.to_owned(),
-            value: Value::decode(input)?,
-        })
-    }
-}
+coded!(enum Access, "a part of a transaction" {
+    0 => Read,
+    1 => Write,
+    2 => Append,
+    3 => If,
+});

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_signed, put_unsigned};
+use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_signed};
 
 /// Lists in lists in lists: as deep as this and no deeper, since decoding recurses.
 pub(super) const DEPTH_MAX: usize = 16;
@@ -104,10 +104,7 @@ impl Encode for Value {
             }
             Value::List(items) => {
                 out.push(3);
-                put_unsigned(out, items.len() as u64);
-                for item in items {
-                    item.encode(out);
-                }
+                items.encode(out);
             }
         }
     }

@@ -3,8 +3,7 @@
 use super::defects;
 use super::log::Entry;
 use super::message::Body;
-use super::node::{Effects, Standing, Viewstamped};
-use super::record::Record;
+use super::node::{Effects, ReplicaState, Viewstamped};
 use crate::config::NodeId;
 
 impl Viewstamped {
@@ -20,15 +19,15 @@ impl Viewstamped {
     ) {
         self.follow(primary, effects);
         if self.normal_view != self.view {
-            self.want_state(primary, effects);
+            self.request_state(primary, effects);
             return;
         }
         if first > self.log.last().op + 1 {
             if self.config.has(&defects::PREPARE_OK_WITH_GAPS) && self.has_vote() {
                 let op = first + entries.len() as u64 - 1;
-                self.promise_message(primary, Body::PrepareOk { op }, effects);
+                self.send_when_durable(primary, Body::PrepareOk { op }, effects);
             }
-            self.want_state(primary, effects);
+            self.request_state(primary, effects);
             return;
         }
         self.append_in_view(first, entries, effects);
@@ -50,15 +49,7 @@ impl Viewstamped {
         let first = self.log.last().op + 1;
         self.log.append(entries.iter().cloned());
         self.save_view(effects);
-        let normal_view = self.normal_view;
-        self.disk.persist(
-            &Record::Log {
-                normal_view,
-                first,
-                entries,
-            },
-            effects,
-        );
+        self.save_entries(first, entries, effects);
     }
 
     /// Acknowledges all that is in the log, when it is durable.
@@ -69,7 +60,7 @@ impl Viewstamped {
         let body = Body::PrepareOk {
             op: self.log.last().op,
         };
-        self.promise_message(primary, body, effects);
+        self.send_when_durable(primary, body, effects);
     }
 
     /// Hears what is committed, and says that no later view is known here. That vouches for the view alone,
@@ -94,7 +85,7 @@ impl Viewstamped {
             return;
         }
         if !normal || op > self.log.last().op {
-            self.want_state(primary, effects);
+            self.request_state(primary, effects);
         }
         if self.view_unsaved {
             return;
@@ -107,7 +98,7 @@ impl Viewstamped {
         // A newcomer is admitted under its nonce, so that must survive a crash. It does once any operation is
         // durable, but while none is committed, the primary waits for none.
         if self.nonce.is_some() && commit == 0 {
-            self.promise_message(primary, body, effects);
+            self.send_when_durable(primary, body, effects);
         } else {
             self.send(primary, body, effects);
         }
@@ -116,19 +107,19 @@ impl Viewstamped {
     /// The sender is the primary of this view, and it has begun.
     pub(super) fn follow(&mut self, primary: NodeId, effects: &mut Effects) {
         assert!(
-            !matches!(self.standing, Standing::Primary(_)) || self.config.defect.is_some(),
+            !matches!(self.state, ReplicaState::Primary(_)) || self.config.defect.is_some(),
             "{primary} and {} are both the primary of {:?}",
             self.config.me,
             self.view
         );
-        if matches!(self.standing, Standing::Primary(_)) {
+        if matches!(self.state, ReplicaState::Primary(_)) {
             return;
         }
         if self.leader != Some(primary) {
             self.leader = Some(primary);
-            self.draw_patience();
+            self.reset_election_timer();
         }
-        self.silence_ticks = 0;
+        self.election_elapsed = 0;
         self.wanted = None;
         self.note_handed_over(primary, effects);
     }

@@ -23,13 +23,13 @@ impl Viewstamped {
     }
 
     /// Tells the old group how good its log is, if state transfer has not helped for long.
-    pub(super) fn tell_of_old_log(&mut self, effects: &mut Effects) {
-        if !self.is_left_behind() || self.silence_ticks < self.patience_ticks {
+    pub(super) fn send_old_log(&mut self, effects: &mut Effects) {
+        if !self.is_left_behind() || self.election_elapsed < self.election_timeout {
             return;
         }
         let (normal_view, op) = (self.normal_view, self.log.last().op);
         for peer in self.others() {
-            self.promise_message(peer, Body::OldLog { normal_view, op }, effects);
+            self.send_when_durable(peer, Body::OldLog { normal_view, op }, effects);
         }
     }
 

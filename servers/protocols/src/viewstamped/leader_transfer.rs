@@ -1,6 +1,7 @@
 //! The primary hands over: it begins a view change to a view whose primary is the one that shall lead.
 
-use super::node::{Effects, Standing, Viewstamped};
+use super::node::{Effects, ReplicaState, Viewstamped};
+use crate::common::refuse;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
@@ -8,10 +9,8 @@ impl Viewstamped {
     /// Moves to the next view in which that member leads. The others follow, since it is their primary that
     /// asks. Views are numbers, and those in between never begin.
     pub(super) fn hand_over(&mut self, request: RequestId, to: Option<NodeId>, effects: &mut Effects) {
-        let Standing::Primary(primary) = &self.standing else {
-            let leader = self.leader;
-            effects.push(Effect::Refuse { request, leader });
-            return;
+        let ReplicaState::Primary(primary) = &self.state else {
+            return refuse([request], self.leader, effects);
         };
         let furthest = primary.peers.iter().max_by_key(|(_, peer)| peer.prepared);
         let Some(to) = to.or(furthest.map(|(&node, _)| node)) else {

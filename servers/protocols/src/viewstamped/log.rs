@@ -3,13 +3,12 @@
 use std::fmt;
 
 use super::view::{Group, View};
-use crate::codec::{self, Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
+use crate::coded;
+use crate::common::batch;
 use crate::protocol::Command;
 
-/// The most entries in one message or record that is decoded.
-const ENTRIES_MAX: usize = 1 << 20;
 /// The most runs of an outline: older ones are covered by the commit-number that goes with it.
-const OUTLINE_RUNS_MAX: usize = 32;
+pub(super) const OUTLINE_RUNS_MAX: usize = 32;
 
 /// A viewstamp: a place in a log, and the view whose primary put there what is there. It determines the
 /// operation, and all before it: in a view only its primary assigns op-numbers, each once.
@@ -118,6 +117,13 @@ impl Log {
         self.view_at(position.op) == Some(position.view)
     }
 
+    /// How many of these entries, which begin at op-number `first`, are in the log already or in its snapshot.
+    pub(super) fn known_prefix(&self, first: u64, entries: &[Entry]) -> usize {
+        let known =
+            |(op, entry): &(u64, &Entry)| *op <= self.base.op || self.view_at(*op) == Some(entry.view);
+        (first..).zip(entries).take_while(known).count()
+    }
+
     pub(super) fn append(&mut self, entries: impl IntoIterator<Item = Entry>) {
         self.entries.extend(entries);
     }
@@ -138,17 +144,11 @@ impl Log {
     /// Entries after this op-number: at least one if there is any, and then while they fit.
     pub(super) fn batch_after(&self, op: u64, entries_max: usize, bytes_max: usize) -> Vec<Entry> {
         let start = (op.saturating_sub(self.base.op) as usize).min(self.entries.len());
-        let mut bytes = 0;
-        self.entries[start..]
-            .iter()
-            .take(entries_max)
-            .take_while(|entry| {
-                let first = bytes == 0;
-                bytes += entry.size();
-                first || bytes <= bytes_max
-            })
-            .cloned()
-            .collect()
+        batch(
+            self.entries[start..].iter().take(entries_max),
+            bytes_max,
+            Entry::size,
+        )
     }
 
     /// The sizes of the entries up to this op-number, the last first.
@@ -212,72 +212,13 @@ impl Log {
     }
 }
 
-impl Encode for Position {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.view.encode(out);
-        put_unsigned(out, self.op);
-    }
-}
+coded!(Position { view, op });
+coded!(Entry { view, operation });
 
-impl Decode for Position {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Position {
-            view: View::decode(input)?,
-            op: input.unsigned("an op-number")?,
-        })
-    }
-}
-
-impl Encode for Entry {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.view.encode(out);
-        match &self.operation {
-            Operation::Command(command) => {
-                out.push(0);
-                put_bytes(out, command);
-            }
-            Operation::Reconfiguration(group) => {
-                out.push(1);
-                group.encode(out);
-            }
-        }
-    }
-}
-
-impl Decode for Entry {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let view = View::decode(input)?;
-        let operation = match input.byte("an operation")? {
-            0 => Operation::Command(codec::command(input)?),
-            1 => Operation::Reconfiguration(Group::decode(input)?),
-            tag => {
-                return Err(DecodeError::UnknownTag {
-                    what: "an operation",
-                    tag,
-                });
-            }
-        };
-        Ok(Entry { view, operation })
-    }
-}
-
-pub(super) fn put_entries(out: &mut Vec<u8>, entries: &[Entry]) {
-    put_unsigned(out, entries.len() as u64);
-    entries.iter().for_each(|entry| entry.encode(out));
-}
-
-pub(super) fn entries(input: &mut Reader<'_>) -> Result<Vec<Entry>, DecodeError> {
-    input.list("entries", ENTRIES_MAX, Entry::decode)
-}
-
-pub(super) fn put_outline(out: &mut Vec<u8>, outline: &[Position]) {
-    put_unsigned(out, outline.len() as u64);
-    outline.iter().for_each(|run| run.encode(out));
-}
-
-pub(super) fn outline(input: &mut Reader<'_>) -> Result<Vec<Position>, DecodeError> {
-    input.list("an outline", OUTLINE_RUNS_MAX * 2, Position::decode)
-}
+coded!(enum Operation, "an operation" {
+    0 => Command(command),
+    1 => Reconfiguration(group),
+});
 
 #[cfg(test)]
 mod tests {

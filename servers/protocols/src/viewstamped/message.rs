@@ -1,8 +1,9 @@
 //! What nodes say to each other, and its binary form.
 
-use super::log::{Entry, Position, entries, outline, put_entries, put_outline};
+use super::log::{Entry, OUTLINE_RUNS_MAX, Position};
 use super::view::{Group, View};
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_optional, put_unsigned};
+use crate::codec::formats::{Batch, List, Word};
+use crate::coded;
 use crate::snapshot_transfer::Chunk;
 
 /// A message. Each carries its sender's view and epoch, by which stale ones are known (sections 4 and 7).
@@ -150,195 +151,30 @@ pub enum Condition {
     Started,
 }
 
-impl Encode for Message {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.view.encode(out);
-        match &self.body {
-            Body::Prepare {
-                first,
-                entries,
-                commit,
-            } => {
-                out.push(0);
-                put_unsigned(out, *first);
-                put_entries(out, entries);
-                put_unsigned(out, *commit);
-            }
-            Body::PrepareOk { op } => {
-                out.push(1);
-                put_unsigned(out, *op);
-            }
-            Body::Commit { round, op, commit } => {
-                out.push(2);
-                for number in [round, op, commit] {
-                    put_unsigned(out, *number);
-                }
-            }
-            Body::CommitOk { round, op, nonce } => {
-                out.push(3);
-                put_unsigned(out, *round);
-                put_unsigned(out, *op);
-                put_optional(out, *nonce, put_unsigned);
-            }
-            Body::StartViewChange { wanted } => {
-                out.push(4);
-                wanted.encode(out);
-            }
-            Body::DoViewChange {
-                normal_view,
-                previous,
-                entries,
-                commit,
-            } => {
-                out.push(5);
-                normal_view.encode(out);
-                previous.encode(out);
-                put_entries(out, entries);
-                put_unsigned(out, *commit);
-            }
-            Body::StartView {
-                previous,
-                entries,
-                commit,
-            } => {
-                out.push(6);
-                previous.encode(out);
-                put_entries(out, entries);
-                put_unsigned(out, *commit);
-            }
-            Body::GetState { commit, outline } => {
-                out.push(7);
-                put_unsigned(out, *commit);
-                put_outline(out, outline);
-            }
-            Body::NewState(state) => {
-                out.push(8);
-                state.previous.encode(out);
-                put_entries(out, &state.entries);
-                put_unsigned(out, state.last);
-                put_optional(out, state.start, put_unsigned);
-                put_unsigned(out, state.commit);
-            }
-            Body::GetSnapshot { index, offset } => {
-                out.push(9);
-                put_unsigned(out, *index);
-                put_unsigned(out, *offset);
-            }
-            Body::Snapshot(chunk) => {
-                out.push(10);
-                chunk.encode(out);
-            }
-            Body::Recovery { nonce, waits } => {
-                out.push(11);
-                put_unsigned(out, *nonce);
-                out.push(u8::from(*waits));
-            }
-            Body::RecoveryResponse { nonce, condition } => {
-                out.push(12);
-                put_unsigned(out, *nonce);
-                out.push(*condition as u8);
-            }
-            Body::StartEpoch { group } => {
-                out.push(13);
-                group.encode(out);
-            }
-            Body::EpochStarted => out.push(14),
-            Body::OldLog { normal_view, op } => {
-                out.push(15);
-                normal_view.encode(out);
-                put_unsigned(out, *op);
-            }
-        }
-    }
-}
+coded!(Message { view, body });
+coded!(NewState { previous, entries as Batch, last, start, commit });
 
-impl Decode for Message {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let view = View::decode(input)?;
-        let body = match input.byte("a message")? {
-            0 => Body::Prepare {
-                first: input.unsigned("an op-number")?,
-                entries: entries(input)?,
-                commit: input.unsigned("a commit-number")?,
-            },
-            1 => Body::PrepareOk {
-                op: input.unsigned("an op-number")?,
-            },
-            2 => Body::Commit {
-                round: input.unsigned("a round")?,
-                op: input.unsigned("an op-number")?,
-                commit: input.unsigned("a commit-number")?,
-            },
-            3 => Body::CommitOk {
-                round: input.unsigned("a round")?,
-                op: input.unsigned("an op-number")?,
-                nonce: input.optional("a nonce", |input| input.word("a nonce"))?,
-            },
-            4 => Body::StartViewChange {
-                wanted: View::decode(input)?,
-            },
-            5 => Body::DoViewChange {
-                normal_view: View::decode(input)?,
-                previous: Position::decode(input)?,
-                entries: entries(input)?,
-                commit: input.unsigned("a commit-number")?,
-            },
-            6 => Body::StartView {
-                previous: Position::decode(input)?,
-                entries: entries(input)?,
-                commit: input.unsigned("a commit-number")?,
-            },
-            7 => Body::GetState {
-                commit: input.unsigned("a commit-number")?,
-                outline: outline(input)?,
-            },
-            8 => Body::NewState(NewState {
-                previous: Position::decode(input)?,
-                entries: entries(input)?,
-                last: input.unsigned("an op-number")?,
-                start: input.optional("an op-number", |input| input.unsigned("an op-number"))?,
-                commit: input.unsigned("a commit-number")?,
-            }),
-            9 => Body::GetSnapshot {
-                index: input.unsigned("an op-number")?,
-                offset: input.unsigned("an offset")?,
-            },
-            10 => Body::Snapshot(Chunk::decode(input)?),
-            11 => Body::Recovery {
-                nonce: input.word("a nonce")?,
-                waits: input.boolean("whether it waits")?,
-            },
-            12 => Body::RecoveryResponse {
-                nonce: input.word("a nonce")?,
-                condition: condition(input)?,
-            },
-            13 => Body::StartEpoch {
-                group: Group::decode(input)?,
-            },
-            14 => Body::EpochStarted,
-            15 => Body::OldLog {
-                normal_view: View::decode(input)?,
-                op: input.unsigned("an op-number")?,
-            },
-            tag => {
-                return Err(DecodeError::UnknownTag {
-                    what: "a message",
-                    tag,
-                });
-            }
-        };
-        Ok(Message { view, body })
-    }
-}
+coded!(enum Body, "a message" {
+    0 => Prepare { first, entries as Batch, commit },
+    1 => PrepareOk { op },
+    2 => Commit { round, op, commit },
+    3 => CommitOk { round, op, nonce as Option<Word> },
+    4 => StartViewChange { wanted },
+    5 => DoViewChange { normal_view, previous, entries as Batch, commit },
+    6 => StartView { previous, entries as Batch, commit },
+    7 => GetState { commit, outline as List<{ 2 * OUTLINE_RUNS_MAX }> },
+    8 => NewState(state),
+    9 => GetSnapshot { index, offset },
+    10 => Snapshot(chunk),
+    11 => Recovery { nonce as Word, waits },
+    12 => RecoveryResponse { nonce as Word, condition },
+    13 => StartEpoch { group },
+    14 => EpochStarted,
+    15 => OldLog { normal_view, op },
+});
 
-fn condition(input: &mut Reader<'_>) -> Result<Condition, DecodeError> {
-    match input.byte("a condition")? {
-        0 => Ok(Condition::Empty),
-        1 => Ok(Condition::Founded),
-        2 => Ok(Condition::Started),
-        tag => Err(DecodeError::UnknownTag {
-            what: "a condition",
-            tag,
-        }),
-    }
-}
+coded!(enum Condition, "a condition" {
+    0 => Empty,
+    1 => Founded,
+    2 => Started,
+});

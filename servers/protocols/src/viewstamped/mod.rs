@@ -35,7 +35,7 @@
 //!
 //! - *view-number, epoch-number*: together a [`View`]. *op-number, commit-number*: the index of the last entry, and of the last one
 //!   known to be committed. *v'*, the last view in which the status was normal: `normal_view`.
-//! - *status*: `node::Standing`. *Normal* is a backup or the primary; *view-change* is the view change; *transitioning* is a view
+//! - *status*: `node::ReplicaState`. *Normal* is a backup or the primary; *view-change* is the view change; *transitioning* is a view
 //!   change in an epoch that the log does not reach yet; *recovering* is a node that finds its disk empty, until it has a vote.
 //! - *client-table*: the sessions of the store (`crate::store`), which are part of the replicated state. A request that comes twice
 //!   may have two op-numbers; executing it the second time changes nothing, on any replica. So the primary needs no table to be safe,

@@ -4,21 +4,22 @@ use std::collections::BTreeMap;
 
 use rand::RngExt;
 
-use super::disk::{Disk, Promise};
-use super::log::Log;
+use super::disk::{Deferred, Disk};
+use super::log::{Entry, Log};
 use super::message::{Body, Message, NewState};
 use super::primary::Primary;
-use super::reconfiguration::Beginning;
-use super::record::{Record, Recovered};
+use super::reconfiguration::EpochStart;
+use super::record::{Record, Recovered, Snapshot};
 use super::recovery::Unstarted;
-use super::snapshot::Snapshots;
 use super::state_transfer::Fetch;
 use super::view::{Group, View};
 use super::view_change::ViewChange;
 use super::{defects, invariants};
 use crate::Random;
+use crate::common::acknowledgements::coalesce;
+use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
-use crate::facts::{Facts, Serves};
+use crate::facts::Facts;
 use crate::invariant::Invariant;
 use crate::protocol::{
     Administration, Effect, Input, OnDisk, Protocol, RecoverError, RequestId, Role, Status, WriteId,
@@ -38,7 +39,7 @@ pub struct Viewstamped {
     /// The last view in which the status was normal: the paper's v'. The log counts for that view.
     pub(super) normal_view: View,
     pub(super) log: Log,
-    pub(super) snapshots: Snapshots,
+    pub(super) snapshots: Snapshots<Group>,
     pub(super) disk: Disk,
     /// The view has changed since it was last written.
     pub(super) view_unsaved: bool,
@@ -48,13 +49,13 @@ pub struct Viewstamped {
     pub(super) nonce: Option<u64>,
 
     // What is in memory alone.
-    pub(super) standing: Standing,
+    pub(super) state: ReplicaState,
     /// The primary of this view, once it has been heard.
     pub(super) leader: Option<NodeId>,
     pub(super) commit: u64,
     pub(super) applied: u64,
     pub(super) fetch: Option<Fetch>,
-    pub(super) beginning: Option<Beginning>,
+    pub(super) beginning: Option<EpochStart>,
     /// Who spoke last in the epoch of this view. Until this node knows the epoch's group, that may be a member that it
     /// has never heard of.
     pub(super) informant: Option<NodeId>,
@@ -63,11 +64,11 @@ pub struct Viewstamped {
     /// Ticks so far.
     pub(super) now: u64,
     /// Ticks since the primary was last heard, or since this node last did something about its silence.
-    pub(super) silence_ticks: u32,
+    pub(super) election_elapsed: u32,
     /// How long a silence it bears this time.
-    pub(super) patience_ticks: u32,
+    pub(super) election_timeout: u32,
     /// Until when promises of an earlier life may hold, that leases rest on.
-    pub(super) bound_until: u64,
+    pub(super) lockout_until: u64,
     /// The view that it would like to move to, as its patience is over.
     pub(super) wanted: Option<View>,
     /// The views that others would like to move to, or have moved to, and when they last said so.
@@ -78,7 +79,7 @@ pub struct Viewstamped {
 
 /// What the node does in its view: the paper's status, and more.
 #[derive(Debug)]
-pub(super) enum Standing {
+pub(super) enum ReplicaState {
     /// Status recovering, with a disk that is empty: takes no part in anything.
     Unstarted(Box<Unstarted>),
     /// Status normal, at a node that is not the primary.
@@ -92,15 +93,13 @@ pub(super) enum Standing {
 impl Protocol for Viewstamped {
     const NAME: &'static str = "viewstamped";
     const FACTS: Facts = Facts {
-        summary: "our own Viewstamped Replication: views by turn, state transfer, epochs, write-ahead log",
-        serves: Serves::Store,
-        has_one_log: true,
-        has_one_leader_a_term: true,
         has_leases: true,
         is_administered: true,
         recovers_lost_disks: true,
         defects: defects::DEFECTS,
-        lease_defects: &[],
+        ..Facts::one_log(
+            "our own Viewstamped Replication: views by turn, state transfer, epochs, write-ahead log",
+        )
     };
     type Message = Message;
 
@@ -121,10 +120,16 @@ impl Protocol for Viewstamped {
             admitted: Vec::new(),
         };
         let unstarted = Unstarted::new(random.random(), recovered.founded);
-        let snapshots = Snapshots::recovered(recovered.snapshot, effects);
+        let snapshots = Snapshots::new(recovered.snapshot.map(|(Snapshot { last, state, .. }, bytes)| {
+            effects.push(Effect::Restore {
+                index: last.op,
+                state,
+            });
+            (last.op, bytes)
+        }));
         let commit = snapshots.index();
         let mut node = Viewstamped {
-            bound_until: match config.lease_reads {
+            lockout_until: match config.lease_reads {
                 true => u64::from(config.election_ticks),
                 false => 0,
             },
@@ -138,7 +143,7 @@ impl Protocol for Viewstamped {
             view_unsaved: false,
             group: recovered.group.unwrap_or(first_group),
             nonce: recovered.nonce,
-            standing: Standing::Unstarted(Box::new(unstarted)),
+            state: ReplicaState::Unstarted(Box::new(unstarted)),
             leader: None,
             commit,
             applied: commit,
@@ -147,13 +152,13 @@ impl Protocol for Viewstamped {
             informant: None,
             old_logs: BTreeMap::new(),
             now: 0,
-            silence_ticks: 0,
-            patience_ticks: 0,
+            election_elapsed: 0,
+            election_timeout: 0,
             wanted: None,
             wanted_by: BTreeMap::new(),
             handing_over: None,
         };
-        node.draw_patience();
+        node.reset_election_timer();
         node.end_waiting(effects);
         if recovered.started || recovered.nonce.is_some() {
             // Of what was committed it only knows what lies before its epoch; and must, as it may be the one
@@ -179,7 +184,10 @@ impl Protocol for Viewstamped {
                 Administration::AddMember(node) => self.add_member(request, node, effects),
                 Administration::RemoveMember(node) => self.remove_member(request, node, effects),
                 Administration::Transfer { to } => self.hand_over(request, to, effects),
-                Administration::Snapshot => self.snapshot_now(request, effects),
+                Administration::Snapshot => {
+                    self.snapshots
+                        .request(request, self.applied, self.group.clone(), effects)
+                }
             },
             Input::Persisted(write) => self.persisted(write, effects),
             Input::SnapshotTaken { index, state } => self.snapshot_taken(index, state, effects),
@@ -189,12 +197,12 @@ impl Protocol for Viewstamped {
 
     fn status(&self) -> Status {
         Status {
-            role: match self.standing {
-                Standing::Primary(_) => Role::Leader,
+            role: match self.state {
+                ReplicaState::Primary(_) => Role::Leader,
                 // Whether it may vote is still to be found out.
-                Standing::Unstarted(_) => Role::Learner,
+                ReplicaState::Unstarted(_) => Role::Learner,
                 _ if !self.has_vote() => Role::Learner,
-                Standing::ViewChange(_) => Role::Candidate,
+                ReplicaState::ViewChange(_) => Role::Candidate,
                 _ if self.wanted.is_some() => Role::Candidate,
                 _ => Role::Follower,
             },
@@ -238,13 +246,13 @@ impl Viewstamped {
     /// But what this node did as the primary was not: it may have given op-numbers to operations that are on
     /// other disks and not on its own. It must not give them again, so it leaves such a view.
     fn resume(&mut self, effects: &mut Effects) {
-        self.standing = Standing::Backup;
+        self.state = ReplicaState::Backup;
         if self.config.has(&defects::PRIMARY_RESUMES) && self.normal_view == self.view {
             self.take_part_in_view(effects);
         } else if self.has_vote() && self.group.primary(self.view) == Some(self.config.me) {
             self.enter_view(self.view.next(), effects);
         } else if self.normal_view != self.view {
-            self.standing = Standing::ViewChange(Box::default());
+            self.state = ReplicaState::ViewChange(Box::default());
         }
     }
 
@@ -260,11 +268,11 @@ impl Viewstamped {
 
     fn tick(&mut self, effects: &mut Effects) {
         self.now += 1;
-        self.silence_ticks = self.silence_ticks.saturating_add(1);
-        match self.standing {
-            Standing::Unstarted(_) => self.ask_how_matters_stand(effects),
-            Standing::Primary(_) => self.tick_primary(effects),
-            Standing::Backup | Standing::ViewChange(_) => self.tick_view_change(effects),
+        self.election_elapsed = self.election_elapsed.saturating_add(1);
+        match self.state {
+            ReplicaState::Unstarted(_) => self.tick_unstarted(effects),
+            ReplicaState::Primary(_) => self.tick_primary(effects),
+            ReplicaState::Backup | ReplicaState::ViewChange(_) => self.tick_view_change(effects),
         }
         self.tick_fetch(effects);
         self.tick_recovery(effects);
@@ -289,7 +297,7 @@ impl Viewstamped {
             }
             body => body,
         };
-        if let Standing::Unstarted(_) = self.standing
+        if let ReplicaState::Unstarted(_) = self.state
             && !self.learn_that_others_started(effects)
         {
             return;
@@ -297,7 +305,7 @@ impl Viewstamped {
         let view = self.view_of_message(view);
         if view.epoch < self.view.epoch {
             // Discarded, and its sender informed (section 7.1).
-            return self.tell_of_epoch(from, &body, effects);
+            return self.receive_from_old_epoch(from, &body, effects);
         }
         if view.epoch > self.view.epoch {
             self.learn_of_epoch(from, view.epoch, effects);
@@ -333,9 +341,9 @@ impl Viewstamped {
     /// Takes a message that is not from an earlier view.
     fn take(&mut self, from: NodeId, view: View, body: Body, effects: &mut Effects) {
         match body {
-            Body::StartViewChange { wanted } => self.hear_wish(from, wanted, effects),
+            Body::StartViewChange { wanted } => self.count_start_view_change(from, wanted, effects),
             Body::GetState { commit, outline } => {
-                self.tell_state(from, view == self.view, commit, &outline, effects);
+                self.send_state(from, view == self.view, commit, &outline, effects);
             }
             Body::GetSnapshot { index, offset } => self.send_chunk(from, index, offset, effects),
             Body::Snapshot(chunk) => self.take_chunk(from, chunk, effects),
@@ -374,9 +382,9 @@ impl Viewstamped {
     /// (section 4.2: messages of earlier views are dropped).
     fn receive_from_earlier(&mut self, from: NodeId, body: Body, effects: &mut Effects) {
         match body {
-            Body::StartViewChange { wanted } => self.hear_wish(from, wanted, effects),
+            Body::StartViewChange { wanted } => self.count_start_view_change(from, wanted, effects),
             Body::GetState { commit, outline } => {
-                self.tell_state(from, false, commit, &outline, effects);
+                self.send_state(from, false, commit, &outline, effects);
             }
             Body::GetSnapshot { index, offset } => self.send_chunk(from, index, offset, effects),
             Body::Snapshot(chunk) => self.take_chunk(from, chunk, effects),
@@ -386,10 +394,10 @@ impl Viewstamped {
 
     /// Draws how long the next silence is borne: a random time, so that rarely all lose patience at once, and
     /// never a growing one.
-    pub(super) fn draw_patience(&mut self) {
-        self.silence_ticks = 0;
+    pub(super) fn reset_election_timer(&mut self) {
+        self.election_elapsed = 0;
         let shortest = self.config.election_ticks;
-        self.patience_ticks = self.random.random_range(shortest..shortest.saturating_mul(2));
+        self.election_timeout = self.random.random_range(shortest..shortest.saturating_mul(2));
     }
 
     /// Writes the view if it has changed.
@@ -397,6 +405,16 @@ impl Viewstamped {
         if std::mem::take(&mut self.view_unsaved) {
             self.disk.persist(&Record::View(self.view), effects);
         }
+    }
+
+    /// Writes that the log of the last normal view continues with these entries at op-number `first`.
+    pub(super) fn save_entries(&mut self, first: u64, entries: Vec<Entry>, effects: &mut Effects) {
+        let record = Record::Log {
+            normal_view: self.normal_view,
+            first,
+            entries,
+        };
+        self.disk.persist(&record, effects);
     }
 
     /// Sends at once: for messages that promise nothing about this node's state.
@@ -409,39 +427,35 @@ impl Viewstamped {
     }
 
     /// Sends when all that was written so far is durable.
-    pub(super) fn promise_message(&mut self, to: NodeId, body: Body, effects: &mut Effects) {
+    pub(super) fn send_when_durable(&mut self, to: NodeId, body: Body, effects: &mut Effects) {
         let message = Message {
             view: self.view,
             body,
         };
-        self.promise(Promise::Send { to, message }, effects);
+        self.when_durable(Deferred::Send { to, message }, effects);
     }
 
     /// Does what is promised when all that was written so far is durable.
-    pub(super) fn promise(&mut self, promise: Promise, effects: &mut Effects) {
+    pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         self.save_view(effects);
-        if let Some(promise) = self.disk.promise(promise) {
-            self.keep(promise, effects);
+        if let Some(promise) = self.disk.writes.promise(promise) {
+            self.perform(promise, effects);
         }
     }
 
-    fn keep(&mut self, promise: Promise, effects: &mut Effects) {
+    fn perform(&mut self, promise: Deferred, effects: &mut Effects) {
         match promise {
-            Promise::Send { to, message } => effects.push(Effect::Send { to, message }),
-            Promise::OwnDoViewChange => self.count_own_do_view_change(effects),
-            Promise::Begin => self.begin_as_primary(effects),
-            Promise::Founded => self.note_founded(effects),
-            Promise::OwnEpochStarted { epoch } => self.note_own_epoch_started(epoch, effects),
+            Deferred::Send { to, message } => effects.push(Effect::Send { to, message }),
+            Deferred::OwnDoViewChange => self.count_own_do_view_change(effects),
+            Deferred::Begin => self.begin_as_primary(effects),
+            Deferred::Founded => self.note_founded(effects),
+            Deferred::OwnEpochStarted { epoch } => self.note_own_epoch_started(epoch, effects),
         }
     }
 
     fn persisted(&mut self, write: WriteId, effects: &mut Effects) {
-        let mut due = self.disk.persisted(write).into_iter().peekable();
-        while let Some(promise) = due.next() {
-            // Of acknowledgements that one fsync released together, the last says all.
-            if !due.peek().is_some_and(|next| supersedes(next, &promise)) {
-                self.keep(promise, effects);
-            }
+        for promise in coalesce(self.disk.persisted(write), acknowledges) {
+            self.perform(promise, effects);
         }
         // The primary's own copy of an operation counts like any other: when it is durable.
         self.advance_commit(effects);
@@ -459,23 +473,13 @@ impl Viewstamped {
     }
 }
 
-/// Do both acknowledge operations to the same primary, the later one at least as many?
-fn supersedes(later: &Promise, earlier: &Promise) -> bool {
-    let acknowledged = |promise: &Promise| match promise {
-        Promise::Send {
-            to,
-            message:
-                Message {
-                    view,
-                    body: Body::PrepareOk { op },
-                },
-        } => Some((*to, *view, *op)),
+/// If the promise is an acknowledgement: the primary, its view and the op-number.
+fn acknowledges(promise: &Deferred) -> Option<((NodeId, View), u64)> {
+    match promise {
+        Deferred::Send { to, message } => match message.body {
+            Body::PrepareOk { op } => Some(((*to, message.view), op)),
+            _ => None,
+        },
         _ => None,
-    };
-    match (acknowledged(earlier), acknowledged(later)) {
-        (Some((first, old, before)), Some((second, new, after))) => {
-            (first, old) == (second, new) && before <= after
-        }
-        _ => false,
     }
 }

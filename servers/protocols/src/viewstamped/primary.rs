@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::log::{Entry, Operation};
 use super::message::{Body, Message};
-use super::node::{Effects, Standing, Viewstamped};
-use super::read::Reads;
-use super::reconfiguration::Change;
-use super::record::Record;
+use super::node::{Effects, ReplicaState, Viewstamped};
+use super::reconfiguration::MembershipChange;
+use crate::common::read_rounds::{ReadRounds, SentRounds};
+use crate::common::{quorum, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, Proposal, RequestId};
 
@@ -24,8 +24,11 @@ pub(super) struct Primary {
     pub(super) peers: BTreeMap<NodeId, Peer>,
     /// Clients' requests by their op-number, lowest first.
     pub(super) proposed: VecDeque<(u64, RequestId)>,
-    pub(super) reads: Reads,
-    pub(super) change: Option<Change>,
+    pub(super) reads: ReadRounds,
+    pub(super) sent: SentRounds,
+    /// The tick at which the lease ends.
+    pub(super) lease_until: u64,
+    pub(super) change: Option<MembershipChange>,
     ticks_to_commit_message: u32,
     ticks_to_quorum_check: u32,
 }
@@ -45,15 +48,15 @@ impl Viewstamped {
     /// The view begins, with this node as its primary, and with its log as it is.
     pub(super) fn begin_as_primary(&mut self, effects: &mut Effects) {
         let mine = self.normal_view == self.view && self.group.primary(self.view) == Some(self.config.me);
-        if !mine || !matches!(self.standing, Standing::ViewChange(_)) {
+        if !mine || !matches!(self.state, ReplicaState::ViewChange(_)) {
             return;
         }
         self.leader = Some(self.config.me);
         self.wanted = None;
         // A late answer could put operations of a later view in the place of its own, whose clients would get their results.
         self.fetch = None;
-        self.silence_ticks = 0;
-        self.standing = Standing::Primary(Box::new(Primary {
+        self.election_elapsed = 0;
+        self.state = ReplicaState::Primary(Box::new(Primary {
             start: self.log.last().op,
             peers: self
                 .others()
@@ -61,7 +64,9 @@ impl Viewstamped {
                 .map(|peer| (peer, Peer::default()))
                 .collect(),
             proposed: VecDeque::new(),
-            reads: Reads::default(),
+            reads: ReadRounds::new(),
+            sent: SentRounds::default(),
+            lease_until: 0,
             change: None,
             ticks_to_commit_message: self.config.heartbeat_ticks,
             ticks_to_quorum_check: self.config.election_ticks,
@@ -73,19 +78,12 @@ impl Viewstamped {
     pub(super) fn propose(&mut self, proposals: Vec<Proposal>, effects: &mut Effects) {
         let first = self.log.last().op + 1;
         let room = self.last_is_reconfiguration().is_none() && first <= self.commit + UNCOMMITTED_MAX;
-        let Standing::Primary(primary) = &mut self.standing else {
-            let leader = self.leader;
-            return refuse(proposals, leader, effects);
-        };
-        if !room {
+        let requests = proposals.iter().map(|proposal| proposal.request);
+        match &mut self.state {
             // Nothing follows a reconfiguration in its epoch (section 7.1).
-            return refuse(proposals, self.leader, effects);
+            ReplicaState::Primary(primary) if room => primary.proposed.extend((first..).zip(requests)),
+            _ => return refuse(requests, self.leader, effects),
         }
-        primary.proposed.extend(
-            (first..)
-                .zip(&proposals)
-                .map(|(op, proposal)| (op, proposal.request)),
-        );
         let operations = proposals
             .into_iter()
             .map(|proposal| Operation::Command(proposal.command));
@@ -117,30 +115,22 @@ impl Viewstamped {
             self.send(peer, body, effects);
         }
         self.save_view(effects);
-        let normal_view = self.normal_view;
-        self.disk.persist(
-            &Record::Log {
-                normal_view,
-                first,
-                entries,
-            },
-            effects,
-        );
+        self.save_entries(first, entries, effects);
     }
 
     /// Whom the primary keeps up to date: the other members, and the node that is about to be one.
     fn followers(&self) -> Vec<NodeId> {
-        let Standing::Primary(primary) = &self.standing else {
+        let ReplicaState::Primary(primary) = &self.state else {
             return Vec::new();
         };
-        let newcomer = primary.change.as_ref().and_then(Change::newcomer);
+        let newcomer = primary.change.as_ref().and_then(MembershipChange::newcomer);
         primary.peers.keys().copied().chain(newcomer).collect()
     }
 
     /// The backup holds all up to here, durably (section 4.1, step 4).
     pub(super) fn peer_prepared(&mut self, from: NodeId, op: u64, effects: &mut Effects) {
         let last = self.log.last().op;
-        let Standing::Primary(primary) = &mut self.standing else {
+        let ReplicaState::Primary(primary) = &mut self.state else {
             return;
         };
         let Some(peer) = primary.peers.get_mut(&from) else {
@@ -161,7 +151,7 @@ impl Viewstamped {
         nonce: Option<u64>,
         effects: &mut Effects,
     ) {
-        let Standing::Primary(primary) = &mut self.standing else {
+        let ReplicaState::Primary(primary) = &mut self.state else {
             return;
         };
         if let Some(peer) = primary.peers.get_mut(&from)
@@ -181,14 +171,12 @@ impl Viewstamped {
     /// (section 4.1, step 5). Since a replica that acknowledges in this view has this view's log, operations
     /// of earlier views count like any other.
     pub(super) fn advance_commit(&mut self, effects: &mut Effects) {
-        let Standing::Primary(primary) = &self.standing else {
+        let ReplicaState::Primary(primary) = &self.state else {
             return;
         };
-        let mut copies: Vec<u64> = primary.peers.values().map(|peer| peer.prepared).collect();
-        copies.push(self.disk.durable_op());
-        copies.sort_unstable_by(|one, other| other.cmp(one));
-        // In falling order, the q-th is the last op-number that q nodes hold.
-        if let Some(&held) = copies.get(self.group.quorum() - 1) {
+        let copies = primary.peers.values().map(|peer| peer.prepared);
+        let copies = copies.chain([self.disk.durable_op()]);
+        if let Some(held) = quorum::reached_by_majority(copies, self.group.members.len()) {
             self.learn_commit(held, effects);
         }
         // Once all that the view began with is committed, waiting reads begin.
@@ -225,7 +213,7 @@ impl Viewstamped {
 
     /// The request of the client that proposed the operation here, in this view.
     fn take_request(&mut self, op: u64) -> Option<RequestId> {
-        let Standing::Primary(primary) = &mut self.standing else {
+        let ReplicaState::Primary(primary) = &mut self.state else {
             return None;
         };
         let (_, request) = primary.proposed.pop_front_if(|(proposed, _)| *proposed == op)?;
@@ -235,7 +223,7 @@ impl Viewstamped {
     pub(super) fn tick_primary(&mut self, effects: &mut Effects) {
         self.tick_change(effects);
         let quorum = self.group.quorum();
-        let Standing::Primary(primary) = &mut self.standing else {
+        let ReplicaState::Primary(primary) = &mut self.state else {
             return;
         };
         primary.ticks_to_quorum_check = primary.ticks_to_quorum_check.saturating_sub(1);
@@ -255,7 +243,7 @@ impl Viewstamped {
         if primary.ticks_to_commit_message == 0 {
             primary.ticks_to_commit_message = self.config.heartbeat_ticks;
             if self.config.lease_reads {
-                primary.reads.begin_round(self.now);
+                primary.sent.note(primary.reads.next_round(), self.now);
             }
             self.send_commit(effects);
         }
@@ -263,7 +251,7 @@ impl Viewstamped {
 
     /// Tells all what is committed, and that this node is still the primary, in the current round.
     pub(super) fn send_commit(&mut self, effects: &mut Effects) {
-        let Standing::Primary(primary) = &self.standing else {
+        let ReplicaState::Primary(primary) = &self.state else {
             return;
         };
         let round = primary.reads.round();
@@ -287,23 +275,9 @@ impl Viewstamped {
             ..
         } = primary;
         effects.extend(proposed.into_iter().map(|(_, request)| Effect::Unknown(request)));
-        refuse_reads(reads.into_requests(), effects);
+        refuse(reads.into_requests(), None, effects);
         if let Some(change) = change {
             change.abandon(effects);
         }
     }
-}
-
-fn refuse(proposals: Vec<Proposal>, leader: Option<NodeId>, effects: &mut Effects) {
-    effects.extend(proposals.into_iter().map(|proposal| Effect::Refuse {
-        request: proposal.request,
-        leader,
-    }));
-}
-
-pub(super) fn refuse_reads(requests: impl Iterator<Item = RequestId>, effects: &mut Effects) {
-    effects.extend(requests.map(|request| Effect::Refuse {
-        request,
-        leader: None,
-    }));
 }

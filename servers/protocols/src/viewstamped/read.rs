@@ -12,62 +12,17 @@
 //! a driver gives all ticks that are due before anything else.
 
 use super::defects;
-use super::node::{Effects, Standing, Viewstamped};
+use super::node::{Effects, ReplicaState, Viewstamped};
+use crate::common::{quorum, refuse};
 use crate::config::CLOCK_DRIFT_PERCENT_MAX;
 use crate::protocol::{Effect, RequestId};
 
-use std::collections::VecDeque;
-
-/// How many rounds are remembered for their leases.
-const ROUNDS_MAX: usize = 64;
-
-/// The reads that a primary has not answered.
-#[derive(Debug, Default)]
-pub(super) struct Reads {
-    /// The last round that was begun.
-    round: u64,
-    /// The reads that wait for its answers, or for those of a later one.
-    in_round: Vec<RequestId>,
-    in_round_number: u64,
-    /// The reads that came since.
-    waiting: Vec<RequestId>,
-    /// When the last rounds were begun.
-    begun: VecDeque<(u64, u64)>,
-    /// Until when the lease runs.
-    lease_until: u64,
-}
-
-impl Reads {
-    /// The last round that was begun.
-    pub(super) fn round(&self) -> u64 {
-        self.round
-    }
-
-    pub(super) fn begin_round(&mut self, now: u64) {
-        self.round += 1;
-        self.begun.push_back((self.round, now));
-        if self.begun.len() > ROUNDS_MAX {
-            self.begun.pop_front();
-        }
-    }
-
-    pub(super) fn into_requests(self) -> impl Iterator<Item = RequestId> {
-        self.in_round.into_iter().chain(self.waiting)
-    }
-}
-
 impl Viewstamped {
     pub(super) fn read(&mut self, requests: Vec<RequestId>, effects: &mut Effects) {
-        let Standing::Primary(primary) = &mut self.standing else {
-            let leader = self.leader;
-            effects.extend(
-                requests
-                    .into_iter()
-                    .map(|request| Effect::Refuse { request, leader }),
-            );
-            return;
+        let ReplicaState::Primary(primary) = &mut self.state else {
+            return refuse(requests, self.leader, effects);
         };
-        let leased = self.config.lease_reads && self.now < primary.reads.lease_until;
+        let leased = self.config.lease_reads && self.now < primary.lease_until;
         let complete = self.commit >= primary.start;
         let at_once = self
             .config
@@ -83,42 +38,34 @@ impl Viewstamped {
     /// Begins a round for the reads that wait, unless one is under way. Not before all that the view began
     /// with is committed: until then this node's state may lack what the primary before it has acknowledged.
     pub(super) fn begin_read_round(&mut self, effects: &mut Effects) {
-        let Standing::Primary(primary) = &mut self.standing else {
+        let ReplicaState::Primary(primary) = &mut self.state else {
             return;
         };
-        let reads = &mut primary.reads;
-        if self.commit < primary.start || reads.waiting.is_empty() || !reads.in_round.is_empty() {
-            return;
+        if self.commit >= primary.start && primary.reads.begin_batch() {
+            primary.sent.note(primary.reads.next_round(), self.now);
+            self.send_commit(effects);
+            self.answer_reads(effects);
         }
-        reads.begin_round(self.now);
-        reads.in_round = std::mem::take(&mut reads.waiting);
-        reads.in_round_number = reads.round;
-        self.send_commit(effects);
-        self.answer_reads(effects);
     }
 
-    /// Answers the reads whose round a quorum has answered.
+    /// Renews the lease, and answers the reads whose round a quorum has answered.
     pub(super) fn answer_reads(&mut self, effects: &mut Effects) {
-        let Standing::Primary(primary) = &mut self.standing else {
+        let ReplicaState::Primary(primary) = &mut self.state else {
             return;
         };
-        let mut rounds: Vec<u64> = primary.peers.values().map(|peer| peer.round).collect();
-        rounds.push(primary.reads.round);
-        rounds.sort_unstable_by(|one, other| other.cmp(one));
-        let Some(&answered) = rounds.get(self.group.quorum() - 1) else {
+        let rounds = primary.peers.values().map(|peer| peer.round);
+        let rounds = rounds.chain([primary.reads.round()]);
+        let Some(answered) = quorum::reached_by_majority(rounds, self.group.members.len()) else {
             return;
         };
-        let reads = &mut primary.reads;
-        while let Some(&(_, begun)) = reads.begun.front().filter(|(round, _)| *round <= answered) {
-            // The first tick of a silence may come at once.
+        if let Some(sent_at) = primary.sent.take_answered(|round| round <= answered) {
+            // A backup's first tick may come at once.
             let ticks = u64::from(self.config.election_ticks - 1);
-            reads.lease_until = begun + ticks * u64::from(100 - CLOCK_DRIFT_PERCENT_MAX) / 100;
-            reads.begun.pop_front();
+            primary.lease_until = sent_at + ticks * u64::from(100 - CLOCK_DRIFT_PERCENT_MAX) / 100;
         }
-        if reads.in_round.is_empty() || answered < reads.in_round_number {
-            return;
+        if primary.reads.awaited().is_some_and(|round| round <= answered) {
+            effects.extend(primary.reads.take_batch().map(Effect::ReadReady));
+            self.begin_read_round(effects);
         }
-        effects.extend(reads.in_round.drain(..).map(Effect::ReadReady));
-        self.begin_read_round(effects);
     }
 }

@@ -14,21 +14,22 @@ use std::collections::BTreeSet;
 use rand::seq::IndexedRandom;
 
 use super::defects;
-use super::disk::Promise;
+use super::disk::Deferred;
 use super::log::Operation;
 use super::message::Body;
-use super::node::{Effects, Standing, Viewstamped};
+use super::node::{Effects, ReplicaState, Viewstamped};
 use super::record::Record;
 use super::view::{Group, View};
+use crate::common::{refusal, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
 /// How long a new node may take to catch up, in shortest patiences.
-const CATCH_UP_PATIENCES: u64 = 60;
+const CATCH_UP_TIMEOUTS: u64 = 60;
 
 /// A change of the group that its primary is at.
 #[derive(Debug)]
-pub(super) enum Change {
+pub(super) enum MembershipChange {
     /// The node catches up.
     Admits {
         node: NodeId,
@@ -42,23 +43,20 @@ pub(super) enum Change {
     },
 }
 
-impl Change {
+impl MembershipChange {
     /// The node that is no member yet, and is kept up to date like one.
     pub(super) fn newcomer(&self) -> Option<NodeId> {
         match self {
-            Change::Admits { node, .. } => Some(*node),
-            Change::Proposed { newcomer, .. } => *newcomer,
+            MembershipChange::Admits { node, .. } => Some(*node),
+            MembershipChange::Proposed { newcomer, .. } => *newcomer,
         }
     }
 
     /// The primary gives way. What is in the log may yet be committed.
     pub(super) fn abandon(self, effects: &mut Effects) {
         match self {
-            Change::Admits { request, .. } => effects.push(Effect::Refuse {
-                request,
-                leader: None,
-            }),
-            Change::Proposed { request, .. } => effects.extend(request.map(Effect::Unknown)),
+            MembershipChange::Admits { request, .. } => effects.push(refusal(request)),
+            MembershipChange::Proposed { request, .. } => effects.extend(request.map(Effect::Unknown)),
         }
     }
 }
@@ -69,7 +67,7 @@ impl Change {
 /// call it done, so that the operator may switch off who was replaced: before, the new group may depend on the
 /// old one to learn that its epoch has begun at all.
 #[derive(Debug, Default)]
-pub(super) struct Beginning {
+pub(super) struct EpochStart {
     started: BTreeSet<NodeId>,
     /// The operator who waits for it.
     request: Option<RequestId>,
@@ -87,16 +85,15 @@ impl Viewstamped {
     /// Says why the group can not be changed here now, if so.
     fn refuse_change(&mut self, request: RequestId, effects: &mut Effects) -> bool {
         let pending = self.last_is_reconfiguration().is_some();
-        match &self.standing {
-            Standing::Primary(primary) if primary.change.is_some() || pending => {
+        match &self.state {
+            ReplicaState::Primary(primary) if primary.change.is_some() || pending => {
                 let why = "another change of members is under way";
                 effects.push(Effect::Reject { request, why });
                 true
             }
-            Standing::Primary(_) => false,
+            ReplicaState::Primary(_) => false,
             _ => {
-                let leader = self.leader;
-                effects.push(Effect::Refuse { request, leader });
+                refuse([request], self.leader, effects);
                 true
             }
         }
@@ -111,20 +108,20 @@ impl Viewstamped {
             effects.push(Effect::Reject { request, why });
             return;
         }
-        if let Standing::Primary(primary) = &mut self.standing {
+        if let ReplicaState::Primary(primary) = &mut self.state {
             let patience = u64::from(self.config.election_ticks);
-            let until = self.now + CATCH_UP_PATIENCES * patience;
-            primary.change = Some(Change::Admits { node, request, until });
+            let until = self.now + CATCH_UP_TIMEOUTS * patience;
+            primary.change = Some(MembershipChange::Admits { node, request, until });
             self.send_commit(effects);
         }
     }
 
     /// A node that is not a member says how far it is.
     pub(super) fn note_newcomer(&mut self, from: NodeId, op: u64, nonce: Option<u64>, effects: &mut Effects) {
-        let Standing::Primary(primary) = &mut self.standing else {
+        let ReplicaState::Primary(primary) = &mut self.state else {
             return;
         };
-        let Some(Change::Admits { node, request, .. }) = &primary.change else {
+        let Some(MembershipChange::Admits { node, request, .. }) = &primary.change else {
             return;
         };
         if *node == from && op >= self.commit {
@@ -134,8 +131,8 @@ impl Viewstamped {
     }
 
     pub(super) fn tick_change(&mut self, effects: &mut Effects) {
-        if let Standing::Primary(primary) = &mut self.standing
-            && let Some(Change::Admits { request, until, .. }) = primary.change
+        if let ReplicaState::Primary(primary) = &mut self.state
+            && let Some(MembershipChange::Admits { request, until, .. }) = primary.change
             && self.now > until
         {
             primary.change = None;
@@ -161,7 +158,7 @@ impl Viewstamped {
     /// A member that has forgotten everything is given a vote in its new life.
     pub(super) fn readmit(&mut self, node: NodeId, nonce: u64, effects: &mut Effects) {
         let free = self.last_is_reconfiguration().is_none();
-        if let Standing::Primary(primary) = &self.standing
+        if let ReplicaState::Primary(primary) = &self.state
             && primary.change.is_none()
             && free
             && self.group.contains(node)
@@ -172,9 +169,9 @@ impl Viewstamped {
     }
 
     fn propose_group(&mut self, group: Group, request: Option<RequestId>, effects: &mut Effects) {
-        if let Standing::Primary(primary) = &mut self.standing {
+        if let ReplicaState::Primary(primary) = &mut self.state {
             let newcomer = primary.change.take().and_then(|change| change.newcomer());
-            primary.change = Some(Change::Proposed { request, newcomer });
+            primary.change = Some(MembershipChange::Proposed { request, newcomer });
             self.prepare(vec![Operation::Reconfiguration(group)], effects);
         }
     }
@@ -185,8 +182,8 @@ impl Viewstamped {
             return;
         }
         let mut request = None;
-        if let Standing::Primary(primary) = &mut self.standing {
-            if let Some(Change::Proposed { request: asked, .. }) = primary.change.take() {
+        if let ReplicaState::Primary(primary) = &mut self.state {
+            if let Some(MembershipChange::Proposed { request: asked, .. }) = primary.change.take() {
                 request = asked;
             }
             // The last message of this view: whoever holds the reconfiguration learns that it is committed.
@@ -197,7 +194,7 @@ impl Viewstamped {
         self.enter_epoch(group, effects);
         if retires || request.is_some() {
             let started = BTreeSet::new();
-            self.beginning = Some(Beginning { started, request });
+            self.beginning = Some(EpochStart { started, request });
             self.have_all_begin(effects);
             return;
         }
@@ -220,14 +217,14 @@ impl Viewstamped {
             if member != self.config.me {
                 self.start_epoch(member, effects);
             } else if self.has_vote() {
-                self.promise(Promise::OwnEpochStarted { epoch }, effects);
+                self.when_durable(Deferred::OwnEpochStarted { epoch }, effects);
             }
         }
     }
 
     fn start_epoch(&mut self, to: NodeId, effects: &mut Effects) {
         let group = self.group.clone();
-        self.promise_message(to, Body::StartEpoch { group }, effects);
+        self.send_when_durable(to, Body::StartEpoch { group }, effects);
     }
 
     /// Belongs to the next epoch, with all that was before it: status normal in its view 0, unless a later
@@ -246,14 +243,10 @@ impl Viewstamped {
         }
         if self.normal_view < first {
             self.normal_view = first;
-            let record = Record::Log {
-                normal_view: first,
-                first: self.log.last().op + 1,
-                entries: Vec::new(),
-            };
+
             // Before the view: a node of which only that survived would know of an epoch, and not how it began; and
             // if all crashed then, nobody might know.
-            self.disk.persist(&record, effects);
+            self.save_entries(self.log.last().op + 1, Vec::new(), effects);
             self.disk.note_installed();
             self.view_unsaved &= self.view > first;
             self.save_view(effects);
@@ -277,9 +270,9 @@ impl Viewstamped {
     }
 
     /// The message is of an earlier epoch: its sender has missed the beginning of this one.
-    pub(super) fn tell_of_epoch(&mut self, to: NodeId, body: &Body, effects: &mut Effects) {
+    pub(super) fn receive_from_old_epoch(&mut self, to: NodeId, body: &Body, effects: &mut Effects) {
         match body {
-            Body::GetState { commit, outline } => self.tell_state(to, false, *commit, outline, effects),
+            Body::GetState { commit, outline } => self.send_state(to, false, *commit, outline, effects),
             Body::GetSnapshot { index, offset } => self.send_chunk(to, *index, *offset, effects),
             Body::NewState(_) | Body::Snapshot(_) | Body::EpochStarted => {}
             _ if self.group.epoch == self.view.epoch => self.start_epoch(to, effects),
@@ -290,7 +283,7 @@ impl Viewstamped {
     /// There is a later epoch, and this node does not have all that was before it: status transitioning.
     pub(super) fn learn_of_epoch(&mut self, from: NodeId, epoch: u64, effects: &mut Effects) {
         self.move_to(View::first_of(epoch), effects);
-        self.want_state(from, effects);
+        self.request_state(from, effects);
     }
 
     /// Is told the group of this epoch: by one that is being replaced, and waits to hear that it is no longer
@@ -300,9 +293,9 @@ impl Viewstamped {
             if self.config.has(&defects::EPOCH_BEFORE_STATE) {
                 self.enter_epoch(group.clone(), effects);
             }
-            self.want_state(from, effects);
+            self.request_state(from, effects);
         } else if self.has_vote() {
-            self.promise_message(from, Body::EpochStarted, effects);
+            self.send_when_durable(from, Body::EpochStarted, effects);
         }
     }
 
@@ -334,14 +327,14 @@ impl Viewstamped {
             return;
         }
         self.have_all_begin(effects);
-        self.tell_of_old_log(effects);
+        self.send_old_log(effects);
         if self.normal_view.epoch < self.view.epoch && self.fetch.is_none() {
             // Nobody it asked has answered. Any of those it knows may, and whoever spoke of the epoch; by lot, for in turn
             // it could keep step with its own patience and come back to the same dead node each time.
             let mut others = self.others();
             others.extend(self.informant.filter(|informant| !others.contains(informant)));
             if let Some(&other) = others.choose(&mut self.random) {
-                self.want_state(other, effects);
+                self.request_state(other, effects);
             }
         }
     }

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use super::log::{Entry, Log, Operation, Position, entries, put_entries};
+use super::log::{Entry, Log, Operation, Position};
 use super::view::{Group, View};
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_optional, put_unsigned};
+use crate::codec::Decode;
+use crate::codec::formats::{Batch, Bytes, Word};
+use crate::coded;
 use crate::protocol::{OnDisk, RecoverError};
 
 /// One change.
@@ -151,82 +153,12 @@ pub(super) struct Snapshot {
     pub(super) state: Arc<[u8]>,
 }
 
-impl Encode for Snapshot {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.last.encode(out);
-        self.group.encode(out);
-        put_bytes(out, &self.state);
-    }
-}
+coded!(Snapshot { last, group, state as Bytes });
 
-impl Decode for Snapshot {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Snapshot {
-            last: Position::decode(input)?,
-            group: Group::decode(input)?,
-            state: input.bytes("a state", usize::MAX)?.into(),
-        })
-    }
-}
-
-impl Encode for Record {
-    fn encode(&self, out: &mut Vec<u8>) {
-        match self {
-            Record::View(view) => {
-                out.push(0);
-                view.encode(out);
-            }
-            Record::Log {
-                normal_view,
-                first,
-                entries,
-            } => {
-                out.push(1);
-                normal_view.encode(out);
-                put_unsigned(out, *first);
-                put_entries(out, entries);
-            }
-            Record::Tail {
-                normal_view,
-                previous,
-                entries,
-            } => {
-                out.push(2);
-                normal_view.encode(out);
-                previous.encode(out);
-                put_entries(out, entries);
-            }
-            Record::Founded => out.push(3),
-            Record::Waits(nonce) => {
-                out.push(4);
-                put_optional(out, *nonce, put_unsigned);
-            }
-        }
-    }
-}
-
-impl Decode for Record {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        match input.byte("a record")? {
-            0 => Ok(Record::View(View::decode(input)?)),
-            1 => Ok(Record::Log {
-                normal_view: View::decode(input)?,
-                first: input.unsigned("an op-number")?,
-                entries: entries(input)?,
-            }),
-            2 => Ok(Record::Tail {
-                normal_view: View::decode(input)?,
-                previous: Position::decode(input)?,
-                entries: entries(input)?,
-            }),
-            3 => Ok(Record::Founded),
-            4 => Ok(Record::Waits(
-                input.optional("a nonce", |input| input.word("a nonce"))?,
-            )),
-            tag => Err(DecodeError::UnknownTag {
-                what: "a record",
-                tag,
-            }),
-        }
-    }
-}
+coded!(enum Record, "a record" {
+    0 => View(view),
+    1 => Log { normal_view, first, entries as Batch },
+    2 => Tail { normal_view, previous, entries as Batch },
+    3 => Founded,
+    4 => Waits(nonce as Option<Word>),
+});

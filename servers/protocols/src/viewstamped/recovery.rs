@@ -27,9 +27,9 @@
 use std::collections::BTreeMap;
 
 use super::defects;
-use super::disk::Promise;
+use super::disk::Deferred;
 use super::message::{Body, Condition};
-use super::node::{Effects, Standing, Viewstamped};
+use super::node::{Effects, ReplicaState, Viewstamped};
 use super::record::Record;
 use crate::config::NodeId;
 
@@ -68,14 +68,14 @@ impl Viewstamped {
         }
     }
 
-    pub(super) fn ask_how_matters_stand(&mut self, effects: &mut Effects) {
+    pub(super) fn tick_unstarted(&mut self, effects: &mut Effects) {
         if self.is_heartbeat() {
             self.ask_all(effects);
         }
     }
 
     fn ask_all(&mut self, effects: &mut Effects) {
-        let Standing::Unstarted(unstarted) = &self.standing else {
+        let ReplicaState::Unstarted(unstarted) = &self.state else {
             return;
         };
         let nonce = unstarted.nonce;
@@ -87,15 +87,15 @@ impl Viewstamped {
     /// Says how matters stand here, when that is durable; and if the other waits for a vote, has the group
     /// give it one.
     pub(super) fn answer_recovery(&mut self, from: NodeId, nonce: u64, waits: bool, effects: &mut Effects) {
-        let condition = match &self.standing {
-            Standing::Unstarted(unstarted) if unstarted.founded => Condition::Founded,
-            Standing::Unstarted(_) => Condition::Empty,
+        let condition = match &self.state {
+            ReplicaState::Unstarted(unstarted) if unstarted.founded => Condition::Founded,
+            ReplicaState::Unstarted(_) => Condition::Empty,
             _ => Condition::Started,
         };
         if waits {
             self.readmit(from, nonce, effects);
         } else {
-            self.promise_message(from, Body::RecoveryResponse { nonce, condition }, effects);
+            self.send_when_durable(from, Body::RecoveryResponse { nonce, condition }, effects);
         }
     }
 
@@ -106,7 +106,7 @@ impl Viewstamped {
         condition: Condition,
         effects: &mut Effects,
     ) {
-        let Standing::Unstarted(unstarted) = &mut self.standing else {
+        let ReplicaState::Unstarted(unstarted) = &mut self.state else {
             return;
         };
         if nonce == unstarted.nonce {
@@ -117,7 +117,7 @@ impl Viewstamped {
 
     fn consider_starting(&mut self, effects: &mut Effects) {
         let others = self.others();
-        let Standing::Unstarted(unstarted) = &mut self.standing else {
+        let ReplicaState::Unstarted(unstarted) = &mut self.state else {
             return;
         };
         let least = |condition| {
@@ -137,12 +137,12 @@ impl Viewstamped {
         } else if all_heard && !unstarted.founding {
             unstarted.founding = true;
             self.disk.persist(&Record::Founded, effects);
-            self.promise(Promise::Founded, effects);
+            self.when_durable(Deferred::Founded, effects);
         }
     }
 
     pub(super) fn note_founded(&mut self, effects: &mut Effects) {
-        if let Standing::Unstarted(unstarted) = &mut self.standing {
+        if let ReplicaState::Unstarted(unstarted) = &mut self.state {
             unstarted.founded = true;
             self.ask_all(effects);
             self.consider_starting(effects);
@@ -151,9 +151,9 @@ impl Viewstamped {
 
     /// Others act as replicas, so the cluster has started. Gives whether this node has now started, too.
     pub(super) fn learn_that_others_started(&mut self, effects: &mut Effects) -> bool {
-        match &self.standing {
-            Standing::Unstarted(unstarted) if unstarted.founded => self.start(effects),
-            Standing::Unstarted(unstarted) if unstarted.founding => return false,
+        match &self.state {
+            ReplicaState::Unstarted(unstarted) if unstarted.founded => self.start(effects),
+            ReplicaState::Unstarted(unstarted) if unstarted.founding => return false,
             _ => self.wait_for_vote(effects),
         }
         true
@@ -163,7 +163,7 @@ impl Viewstamped {
     /// has started, and that is durable first.
     fn start(&mut self, effects: &mut Effects) {
         self.view_unsaved = true;
-        self.draw_patience();
+        self.reset_election_timer();
         self.take_part_in_view(effects);
     }
 
@@ -172,10 +172,10 @@ impl Viewstamped {
         if self.config.has(&defects::RECOVERY_WITHOUT_NONCE) && self.group.contains(self.config.me) {
             return self.start(effects);
         }
-        if let Standing::Unstarted(unstarted) = &self.standing {
+        if let ReplicaState::Unstarted(unstarted) = &self.state {
             self.nonce = Some(unstarted.nonce);
             self.disk.persist(&Record::Waits(self.nonce), effects);
-            self.standing = Standing::Backup;
+            self.state = ReplicaState::Backup;
         }
     }
 

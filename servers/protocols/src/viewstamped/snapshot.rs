@@ -5,70 +5,16 @@ use std::sync::Arc;
 use super::log::{Log, Position};
 use super::node::{Effects, Viewstamped};
 use super::record::{Record, Snapshot};
-use super::view::Group;
 use crate::codec::{Decode as _, Encode as _};
-use crate::compaction::RECORD_BYTES_MAX;
-use crate::protocol::{Effect, RequestId};
-
-/// The newest snapshot, and the one that is being taken.
-#[derive(Debug, Default)]
-pub(super) struct Snapshots {
-    newest: Option<(Position, Arc<[u8]>)>,
-    /// The group when the copy was asked for.
-    taking: Option<Group>,
-    /// Operators that wait for it.
-    requests: Vec<RequestId>,
-}
-
-impl Snapshots {
-    /// What recovery found; the store begins with it.
-    pub(super) fn recovered(snapshot: Option<(Snapshot, Arc<[u8]>)>, effects: &mut Effects) -> Snapshots {
-        let newest = snapshot.map(|(snapshot, bytes)| {
-            effects.push(Effect::Restore {
-                index: snapshot.last.op,
-                state: snapshot.state,
-            });
-            (snapshot.last, bytes)
-        });
-        Snapshots {
-            newest,
-            ..Snapshots::default()
-        }
-    }
-
-    /// The last op-number that the newest covers.
-    pub(super) fn index(&self) -> u64 {
-        self.newest.as_ref().map_or(0, |(last, _)| last.op)
-    }
-
-    /// The newest, and the last op-number that it covers.
-    pub(super) fn newest(&self) -> Option<(u64, &[u8])> {
-        self.newest.as_ref().map(|(last, bytes)| (last.op, &bytes[..]))
-    }
-}
+use crate::common::compaction::RECORD_BYTES_MAX;
+use crate::protocol::Effect;
 
 impl Viewstamped {
     pub(super) fn take_snapshot_if_due(&mut self, effects: &mut Effects) {
         let since = self.applied.saturating_sub(self.snapshots.index());
-        if self.config.wants_snapshot(since, self.disk.writes()) {
-            self.take_snapshot(effects);
+        if self.config.wants_snapshot(since, &self.disk.writes) {
+            self.snapshots.take(|| self.group.clone(), effects);
         }
-    }
-
-    fn take_snapshot(&mut self, effects: &mut Effects) {
-        if self.snapshots.taking.is_none() {
-            self.snapshots.taking = Some(self.group.clone());
-            effects.push(Effect::TakeSnapshot);
-        }
-    }
-
-    pub(super) fn snapshot_now(&mut self, request: RequestId, effects: &mut Effects) {
-        if self.applied == self.snapshots.index() {
-            effects.push(Effect::Done(request));
-            return;
-        }
-        self.snapshots.requests.push(request);
-        self.take_snapshot(effects);
     }
 
     /// The snapshot takes the place of the log up to it, but for some entries.
@@ -76,18 +22,17 @@ impl Viewstamped {
         let Some(group) = self.snapshots.taking.take() else {
             return;
         };
-        let requests = std::mem::take(&mut self.snapshots.requests);
         if op > self.snapshots.index()
             && let Some(view) = self.log.view_at(op)
         {
             let last = Position { view, op };
             let bytes = Snapshot { last, group, state }.to_bytes();
-            self.snapshots.newest = Some((last, bytes.into()));
+            self.snapshots.newest = Some((op, bytes.into()));
             let kept = self.config.tail_entries(self.log.sizes_upto(op));
             self.log.forget_upto(op.saturating_sub(kept));
             self.compact(self.log.last().op, effects);
         }
-        effects.extend(requests.into_iter().map(Effect::Done));
+        effects.extend(self.snapshots.requests.drain(..).map(Effect::Done));
     }
 
     /// Another's snapshot takes the place of what is here, if it covers more.
@@ -107,7 +52,7 @@ impl Viewstamped {
             self.log = Log::after(last);
             0
         };
-        self.snapshots.newest = Some((last, bytes));
+        self.snapshots.newest = Some((last.op, bytes));
         self.commit = last.op;
         self.applied = last.op;
         effects.push(Effect::Restore {
@@ -129,7 +74,7 @@ impl Viewstamped {
         let mut records = vec![Record::View(self.view), Record::Waits(self.nonce)];
         // The first goes up to the end of the snapshot at least: by this recovery knows that it goes with it.
         let mut previous = self.log.base();
-        let mut count = covered.op.saturating_sub(previous.op) as usize;
+        let mut count = covered.saturating_sub(previous.op) as usize;
         let mut bytes_max = usize::MAX;
         loop {
             let entries = self.log.batch_after(previous.op, count, bytes_max);

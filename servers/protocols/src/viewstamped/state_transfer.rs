@@ -8,10 +8,9 @@
 
 use super::log::{Entry, Position};
 use super::message::{Body, NewState};
-use super::node::{Effects, Standing, Viewstamped};
-use super::record::Record;
+use super::node::{Effects, ReplicaState, Viewstamped};
 use crate::config::NodeId;
-use crate::snapshot_transfer::{Arrived, Arriving, Chunk, chunk};
+use crate::snapshot_transfer::{Arrived, Arriving, Chunk};
 
 /// How much there is in one answer.
 const STATE_ENTRIES_MAX: usize = 4096;
@@ -41,7 +40,7 @@ impl Fetch {
 
 impl Viewstamped {
     /// Asks this node for what is missing, unless that is under way.
-    pub(super) fn want_state(&mut self, from: NodeId, effects: &mut Effects) {
+    pub(super) fn request_state(&mut self, from: NodeId, effects: &mut Effects) {
         if self.fetch.as_ref().is_some_and(|fetch| fetch.from == from) {
             return;
         }
@@ -106,13 +105,13 @@ impl Viewstamped {
             .as_ref()
             .is_some_and(|fetch| fetch.questions >= QUESTIONS_MAX)
         {
-            self.want_state(other, effects);
+            self.request_state(other, effects);
         }
     }
 
     /// Answers with what comes after what the other has. Of a view's log speak its primary, and before the
     /// view has begun whoever gave its word to the new primary; others tell what is committed.
-    pub(super) fn tell_state(
+    pub(super) fn send_state(
         &mut self,
         to: NodeId,
         same_view: bool,
@@ -121,14 +120,14 @@ impl Viewstamped {
         effects: &mut Effects,
     ) {
         let new_primary = same_view && self.group.primary(self.view) == Some(to);
-        let (start, last) = match &self.standing {
-            Standing::Unstarted(_) => return,
-            Standing::Primary(primary) => (Some(primary.start), self.log.last().op),
-            Standing::ViewChange(change) if new_primary && change.word_given() => {
+        let (start, last) = match &self.state {
+            ReplicaState::Unstarted(_) => return,
+            ReplicaState::Primary(primary) => (Some(primary.start), self.log.last().op),
+            ReplicaState::ViewChange(change) if new_primary && change.do_view_change_sent() => {
                 let last = self.log.last().op;
                 (Some(last), last)
             }
-            Standing::ViewChange(_) | Standing::Backup => (None, self.commit),
+            ReplicaState::ViewChange(_) | ReplicaState::Backup => (None, self.commit),
         };
         let same = self.log.same_upto(outline).unwrap_or(0).max(commit);
         if same > self.log.last().op {
@@ -148,7 +147,7 @@ impl Viewstamped {
             commit: self.commit,
         });
         // It speaks of a log that others may take for the view's: so it waits until that is durable.
-        self.promise_message(to, body, effects);
+        self.send_when_durable(to, body, effects);
     }
 
     /// Takes what comes after what is here.
@@ -252,11 +251,8 @@ impl Viewstamped {
             let count = (upto - fetch.staged_after) as usize;
             let mut entries: Vec<_> = fetch.staged.drain(..count).collect();
             let after = std::mem::replace(&mut fetch.staged_after, upto);
-            let base = self.log.base().op;
-            let same = (after + 1..)
-                .zip(&entries)
-                .take_while(|(op, entry)| *op <= base || self.log.view_at(*op) == Some(entry.view))
-                .count();
+
+            let same = self.log.known_prefix(after + 1, &entries);
             entries.drain(..same);
             if !entries.is_empty() {
                 let first = after + same as u64 + 1;
@@ -267,15 +263,7 @@ impl Viewstamped {
                 );
                 self.log.truncate_from(first);
                 self.log.append(entries.iter().cloned());
-                let normal_view = self.normal_view;
-                self.disk.persist(
-                    &Record::Log {
-                        normal_view,
-                        first,
-                        entries,
-                    },
-                    effects,
-                );
+                self.save_entries(first, entries, effects);
             }
         }
         // What lies beyond may be of another view than what the sender knows to be committed.
@@ -289,18 +277,15 @@ impl Viewstamped {
         let latest = self.log.last().view;
         if latest > self.view {
             self.move_to(latest, effects);
-            self.want_state(from, effects);
+            self.request_state(from, effects);
         }
     }
 
     /// Sends part of the newest snapshot: the part that is wanted, or the first if it is of another.
     pub(super) fn send_chunk(&mut self, to: NodeId, index: u64, offset: u64, effects: &mut Effects) {
-        let Some((newest, bytes)) = self.snapshots.newest() else {
-            return;
-        };
-        let offset = if index == newest { offset } else { 0 };
-        let part = chunk(bytes, newest, offset);
-        self.send(to, Body::Snapshot(part), effects);
+        if let Some(part) = self.snapshots.chunk(index, offset) {
+            self.send(to, Body::Snapshot(part), effects);
+        }
     }
 
     pub(super) fn take_chunk(&mut self, from: NodeId, part: Chunk, effects: &mut Effects) {

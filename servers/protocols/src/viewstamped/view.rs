@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
+use crate::codec::formats::{Members, Plain, Word};
+use crate::coded;
 use crate::config::NodeId;
 
 /// A view of an epoch (sections 4 and 7). Views start again from 0 in each epoch, so they are ordered by
@@ -49,25 +50,6 @@ impl View {
         self.epoch.saturating_mul(VIEWS_SHOWN).saturating_add(self.number)
     }
 }
-
-impl Encode for View {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.epoch);
-        put_unsigned(out, self.number);
-    }
-}
-
-impl Decode for View {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(View {
-            epoch: input.unsigned("an epoch")?,
-            number: input.unsigned("a view")?,
-        })
-    }
-}
-
-/// The most members of a group that is decoded.
-const MEMBERS_MAX: usize = 1024;
 
 /// The replica group of an epoch: the paper's configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -132,27 +114,5 @@ impl Group {
     }
 }
 
-impl Encode for Group {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.epoch);
-        put_unsigned(out, self.members.len() as u64);
-        self.members.iter().for_each(|member| member.encode(out));
-        put_unsigned(out, self.admitted.len() as u64);
-        for (node, nonce) in &self.admitted {
-            node.encode(out);
-            put_unsigned(out, *nonce);
-        }
-    }
-}
-
-impl Decode for Group {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Group {
-            epoch: input.unsigned("an epoch")?,
-            members: input.list("members", MEMBERS_MAX, NodeId::decode)?,
-            admitted: input.list("admitted members", MEMBERS_MAX, |input| {
-                Ok((NodeId::decode(input)?, input.word("a nonce")?))
-            })?,
-        })
-    }
-}
+coded!(View { epoch, number });
+coded!(Group { epoch, members as Members, admitted as Members<(Plain, Word)> });

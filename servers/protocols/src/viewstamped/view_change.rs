@@ -14,11 +14,10 @@
 use std::collections::BTreeMap;
 
 use super::defects;
-use super::disk::Promise;
+use super::disk::Deferred;
 use super::log::{Entry, Position};
 use super::message::Body;
-use super::node::{Effects, Standing, Viewstamped};
-use super::record::Record;
+use super::node::{Effects, ReplicaState, Viewstamped};
 use super::view::View;
 use crate::config::NodeId;
 use crate::protocol::Effect;
@@ -34,7 +33,7 @@ const WISH_HEARTBEATS: u64 = 4;
 #[derive(Debug, Default)]
 pub(super) struct ViewChange {
     /// Has it sent its DoViewChange?
-    word_given: bool,
+    do_view_change_sent: bool,
     /// At the new primary: what it was sent.
     received: BTreeMap<NodeId, DoViewChange>,
     /// At the new primary: whose log it has chosen.
@@ -44,8 +43,8 @@ pub(super) struct ViewChange {
 impl ViewChange {
     /// Has this node said to the new primary what its log is? It stays as it is for as long as the view
     /// change lasts.
-    pub(super) fn word_given(&self) -> bool {
-        self.word_given
+    pub(super) fn do_view_change_sent(&self) -> bool {
+        self.do_view_change_sent
     }
 }
 
@@ -66,24 +65,24 @@ impl DoViewChange {
 impl Viewstamped {
     /// Has it heard its primary within the shortest patience? Then it will not help to replace it.
     fn has_live_primary(&self) -> bool {
-        let heard = self.leader.is_some() && self.silence_ticks < self.config.election_ticks;
-        heard || self.now < self.bound_until
+        let heard = self.leader.is_some() && self.election_elapsed < self.config.election_ticks;
+        heard || self.now < self.lockout_until
     }
 
     pub(super) fn tick_view_change(&mut self, effects: &mut Effects) {
         if !self.has_vote() {
             return;
         }
-        if self.silence_ticks >= self.patience_ticks {
+        if self.election_elapsed >= self.election_timeout {
             self.leader = None;
-            self.draw_patience();
+            self.reset_election_timer();
             let wishes = self.wanted_by.iter().filter(|(_, wish)| self.is_held(**wish));
             let latest = wishes.map(|(_, (view, _))| *view).max();
             self.wanted = self.wanted.max(Some(self.view.next())).max(latest);
-            self.say_wish(effects);
+            self.send_start_view_change(effects);
             self.consider_moving(effects);
         } else if self.is_heartbeat() && self.leader.is_none() {
-            self.say_wish(effects);
+            self.send_start_view_change(effects);
         }
     }
 
@@ -94,22 +93,22 @@ impl Viewstamped {
 
     /// Says which view it wants, or is in, if it does not hear the primary of any; and again what it has
     /// said to the new primary.
-    fn say_wish(&mut self, effects: &mut Effects) {
-        let moved = matches!(self.standing, Standing::ViewChange(_));
+    fn send_start_view_change(&mut self, effects: &mut Effects) {
+        let moved = matches!(self.state, ReplicaState::ViewChange(_));
         let Some(wanted) = self.wanted.or(moved.then_some(self.view)) else {
             return;
         };
         for peer in self.others() {
-            self.promise_message(peer, Body::StartViewChange { wanted }, effects);
+            self.send_when_durable(peer, Body::StartViewChange { wanted }, effects);
         }
-        if let Standing::ViewChange(change) = &self.standing
-            && change.word_given
+        if let ReplicaState::ViewChange(change) = &self.state
+            && change.do_view_change_sent
         {
-            self.give_word(effects);
+            self.send_do_view_change(effects);
         }
     }
 
-    pub(super) fn hear_wish(&mut self, from: NodeId, wanted: View, effects: &mut Effects) {
+    pub(super) fn count_start_view_change(&mut self, from: NodeId, wanted: View, effects: &mut Effects) {
         if self.normal_view.epoch < self.view.epoch {
             // The sender is alive, has all that was before this epoch, and may need this node's vote. By lot alone, dead nodes
             // could be asked for seconds.
@@ -119,14 +118,14 @@ impl Viewstamped {
             return;
         }
         self.wanted_by.insert(from, (wanted, self.now));
-        if let Standing::Primary(_) = self.standing {
+        if let ReplicaState::Primary(_) = self.state {
             return;
         }
-        let impatient = self.wanted.is_some() || self.silence_ticks >= self.config.election_ticks;
+        let impatient = self.wanted.is_some() || self.election_elapsed >= self.config.election_ticks;
         if impatient && !self.has_live_primary() && wanted > self.view && Some(wanted) > self.wanted {
             self.leader = None;
             self.wanted = Some(wanted);
-            self.say_wish(effects);
+            self.send_start_view_change(effects);
         }
         self.consider_moving(effects);
     }
@@ -136,7 +135,7 @@ impl Viewstamped {
         if !self.has_vote() || !self.group.contains(from) {
             return;
         }
-        let leads = matches!(self.standing, Standing::Primary(_));
+        let leads = matches!(self.state, ReplicaState::Primary(_));
         if leads || self.leader == Some(from) || !self.has_live_primary() {
             self.enter_view(view, effects);
         }
@@ -158,12 +157,12 @@ impl Viewstamped {
             }
             _ => {
                 let due = wanted_by_quorum(self.view);
-                if let Standing::ViewChange(change) = &mut self.standing
+                if let ReplicaState::ViewChange(change) = &mut self.state
                     && due
-                    && !change.word_given
+                    && !change.do_view_change_sent
                 {
-                    change.word_given = true;
-                    self.give_word(effects);
+                    change.do_view_change_sent = true;
+                    self.send_do_view_change(effects);
                 }
             }
         }
@@ -172,15 +171,15 @@ impl Viewstamped {
     /// Moves to a later view, in which it takes part in the view change.
     pub(super) fn enter_view(&mut self, view: View, effects: &mut Effects) {
         self.move_to(view, effects);
-        self.say_wish(effects);
+        self.send_start_view_change(effects);
         self.consider_moving(effects);
     }
 
     /// In a later view, nothing of the earlier ones is promised any more.
     pub(super) fn move_to(&mut self, view: View, effects: &mut Effects) {
         assert!(view > self.view, "views only grow: {:?} to {view:?}", self.view);
-        let before = std::mem::replace(&mut self.standing, Standing::ViewChange(Box::default()));
-        if let Standing::Primary(primary) = before {
+        let before = std::mem::replace(&mut self.state, ReplicaState::ViewChange(Box::default()));
+        if let ReplicaState::Primary(primary) = before {
             self.abandon_clients(*primary, effects);
         }
         self.view = view;
@@ -188,17 +187,20 @@ impl Viewstamped {
         self.leader = None;
         self.wanted = None;
         self.fetch = None;
-        self.disk.forget_promises();
-        self.draw_patience();
+        // Promises of an earlier view must not be kept after those of a later one.
+        self.disk.writes.forget_promises();
+        self.reset_election_timer();
         if let Some((request, _)) = self.handing_over.take() {
             effects.push(Effect::Unknown(request));
         }
     }
 
     /// Sends DoViewChange to the primary of the view (section 4.2, step 2).
-    fn give_word(&mut self, effects: &mut Effects) {
+    fn send_do_view_change(&mut self, effects: &mut Effects) {
         match self.group.primary(self.view) {
-            Some(primary) if primary == self.config.me => self.promise(Promise::OwnDoViewChange, effects),
+            Some(primary) if primary == self.config.me => {
+                self.when_durable(Deferred::OwnDoViewChange, effects)
+            }
             Some(primary) => {
                 let (previous, entries) = self.log.suffix(self.commit, SUFFIX_ENTRIES_MAX, SUFFIX_BYTES_MAX);
                 let body = Body::DoViewChange {
@@ -207,7 +209,7 @@ impl Viewstamped {
                     entries,
                     commit: self.commit,
                 };
-                self.promise_message(primary, body, effects);
+                self.send_when_durable(primary, body, effects);
             }
             None => {}
         }
@@ -232,7 +234,7 @@ impl Viewstamped {
         if !mine || !self.group.contains(from) {
             return;
         }
-        let Standing::ViewChange(change) = &mut self.standing else {
+        let ReplicaState::ViewChange(change) = &mut self.state else {
             return;
         };
         change.received.insert(
@@ -259,7 +261,7 @@ impl Viewstamped {
         let me = self.config.me;
         let quorum = self.group.quorum();
         let quorum = self.config.bug(&defects::LONELY_VIEW, quorum, || quorum - 1);
-        let Standing::ViewChange(change) = &mut self.standing else {
+        let ReplicaState::ViewChange(change) = &mut self.state else {
             return;
         };
         if change.received.len() < quorum || !change.received.contains_key(&me) {
@@ -277,7 +279,7 @@ impl Viewstamped {
         let (previous, entries) = (word.previous, word.entries.clone());
         let commit = change.received.values().map(|word| word.commit).max();
         if !self.connects(previous) {
-            self.want_state(chosen, effects);
+            self.request_state(chosen, effects);
             return;
         }
         self.begin_view_with(previous, entries, commit.unwrap_or(0), effects);
@@ -312,10 +314,10 @@ impl Viewstamped {
     /// might otherwise begin the same view with another log.
     pub(super) fn take_part_in_view(&mut self, effects: &mut Effects) {
         if self.has_vote() && self.group.primary(self.view) == Some(self.config.me) {
-            self.standing = Standing::ViewChange(Box::default());
-            self.promise(Promise::Begin, effects);
+            self.state = ReplicaState::ViewChange(Box::default());
+            self.when_durable(Deferred::Begin, effects);
         } else {
-            self.standing = Standing::Backup;
+            self.state = ReplicaState::Backup;
         }
     }
 
@@ -323,10 +325,7 @@ impl Viewstamped {
     /// log of one view and the number of another, it would lie in the next view change.
     fn install(&mut self, previous: Position, mut entries: Vec<Entry>, effects: &mut Effects) {
         let base = self.log.base().op;
-        let same = (previous.op + 1..)
-            .zip(&entries)
-            .take_while(|(op, entry)| *op <= base || self.log.view_at(*op) == Some(entry.view))
-            .count();
+        let same = self.log.known_prefix(previous.op + 1, &entries);
         entries.drain(..same);
         let mut first = (previous.op + same as u64 + 1).max(base + 1);
         if entries.is_empty() && self.log.view_at(first) == Some(self.view) {
@@ -345,15 +344,7 @@ impl Viewstamped {
         self.normal_view = self.view;
         self.wanted = None;
         self.save_view(effects);
-        let normal_view = self.normal_view;
-        self.disk.persist(
-            &Record::Log {
-                normal_view,
-                first,
-                entries,
-            },
-            effects,
-        );
+        self.save_entries(first, entries, effects);
         self.disk.note_installed();
     }
 
@@ -386,7 +377,7 @@ impl Viewstamped {
         } else if self.connects(previous) {
             self.begin_view_with(previous, entries, commit, effects);
         } else {
-            self.want_state(primary, effects);
+            self.request_state(primary, effects);
             return;
         }
         self.acknowledge(primary, effects);

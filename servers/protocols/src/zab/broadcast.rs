@@ -2,28 +2,26 @@
 
 use super::defects;
 use super::history::{Payload, Transaction};
-use super::leader::Stage;
+use super::leader::Phase;
 use super::message::Body;
-use super::node::{Effects, Promise, State, Zab};
-use super::progress::Step;
+use super::node::{Deferred, Effects, State, Zab};
+use super::progress::SyncState;
 use super::zxid::Zxid;
-use crate::protocol::{Effect, Proposal};
+use crate::common::refuse;
+use crate::protocol::Proposal;
 
 impl Zab {
     /// Clients want something applied. Only an established leader that is not about to hand over takes it.
     pub(super) fn propose(&mut self, proposals: Vec<Proposal>, effects: &mut Effects) {
         let leader = self.leader();
         let first = self.history.last_index() + 1;
-        let State::Leading(leading) = &mut self.state else {
-            refuse(proposals, leader, effects);
-            return;
-        };
-        if leader != Some(self.config.me) {
-            refuse(proposals, leader, effects);
-            return;
-        }
         let requests = proposals.iter().map(|proposal| proposal.request);
-        leading.proposed.extend((first..).zip(requests));
+        match &mut self.state {
+            State::Leading(leading) if leader == Some(self.config.me) => {
+                leading.proposed.extend((first..).zip(requests))
+            }
+            _ => return refuse(requests, leader, effects),
+        }
         let payloads = proposals
             .into_iter()
             .map(|proposal| Payload::Command(proposal.command));
@@ -56,7 +54,7 @@ impl Zab {
             }
         }
         let index = self.history.last_index();
-        self.promise(Promise::OwnAck { epoch, index }, effects);
+        self.when_durable(Deferred::OwnAck { epoch, index }, effects);
     }
 
     pub(super) fn own_copy_is_durable(&mut self, epoch: u64, index: u64, effects: &mut Effects) {
@@ -75,7 +73,7 @@ impl Zab {
         let State::Leading(leading) = &self.state else {
             return;
         };
-        let Some(own) = leading.own.filter(|_| leading.stage == Stage::Broadcast) else {
+        let Some(own) = leading.own.filter(|_| leading.phase == Phase::Broadcast) else {
             return;
         };
         let held = |node| {
@@ -94,23 +92,18 @@ impl Zab {
             return;
         }
         self.learn_commit(by_quorum, effects);
+        self.announce_commit(|last| Body::Commit { last }, effects);
+        self.advance_change(effects);
+    }
+
+    /// Sends the last committed zxid to all synchronized followers.
+    pub(super) fn announce_commit(&mut self, body: fn(Zxid) -> Body, effects: &mut Effects) {
         if let Some((leading, source)) = self.leading() {
-            let last = source.commit;
-            for (&to, _) in leading
-                .peers
-                .iter()
-                .filter(|(_, peer)| peer.step == Step::Synchronized)
-            {
-                source.send(to, Body::Commit { last }, effects);
+            for (&to, peer) in &leading.peers {
+                if peer.step == SyncState::Synchronized {
+                    source.send(to, body(source.commit), effects);
+                }
             }
         }
-        self.pursue_change(effects);
     }
-}
-
-fn refuse(proposals: Vec<Proposal>, leader: Option<crate::config::NodeId>, effects: &mut Effects) {
-    effects.extend(proposals.into_iter().map(|proposal| Effect::Refuse {
-        request: proposal.request,
-        leader,
-    }));
 }

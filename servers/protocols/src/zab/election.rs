@@ -32,7 +32,7 @@ pub(super) struct Election {
     /// The votes of this round.
     votes: BTreeMap<NodeId, Vote>,
     /// What nodes say that look for no leader.
-    elsewhere: BTreeMap<NodeId, Elsewhere>,
+    elsewhere: BTreeMap<NodeId, SettledVote>,
     /// Those that are no members, as far as is known here, and were answered since the last tick.
     answered: BTreeSet<NodeId>,
     /// Ticks until it is decided, if a quorum agrees.
@@ -43,7 +43,7 @@ pub(super) struct Election {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Elsewhere {
+struct SettledVote {
     round: u64,
     leader: NodeId,
     leads: bool,
@@ -281,7 +281,7 @@ impl Zab {
             return;
         };
         let leader = vote.leader;
-        let said = Elsewhere {
+        let said = SettledVote {
             round,
             leader,
             leads: standing == Standing::Leading,
@@ -321,7 +321,7 @@ impl Zab {
         let promised_another = epoch == self.accepted.epoch && self.accepted.leader != Some(from);
         if epoch < self.accepted.epoch || promised_another {
             // It can not be joined, in that epoch; and it should know.
-            self.introduce(from, effects);
+            self.send_current_epoch(from, effects);
         } else {
             self.follow(from, effects);
         }

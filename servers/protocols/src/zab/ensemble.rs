@@ -1,7 +1,9 @@
 //! Who the members are, and what a quorum of them is.
 
-use super::history::{Payload, members, put_members};
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_optional, put_unsigned};
+use super::history::Payload;
+use crate::codec::formats::Members;
+use crate::coded;
+use crate::common::quorum;
 use crate::config::NodeId;
 
 /// The members at some place of the history.
@@ -50,13 +52,9 @@ impl Ensemble {
     /// any? So two quorums share a node, whether or not the reconfiguration is committed (Shraer et al.,
     /// section 3.2).
     pub(super) fn is_quorum(&self, holds: impl Fn(NodeId) -> bool) -> bool {
-        let majority =
-            |members: &[NodeId]| members.iter().filter(|&&member| holds(member)).count() > members.len() / 2;
-        majority(&self.members)
-            && self
-                .pending
-                .as_ref()
-                .is_none_or(|pending| majority(&pending.members))
+        let mut pending = self.pending.iter();
+        quorum::is_majority(&self.members, &holds)
+            && pending.all(|pending| quorum::is_majority(&pending.members, &holds))
     }
 
     /// The last index that is held by a quorum, given the last that each member holds. What is before a
@@ -74,9 +72,7 @@ impl Ensemble {
 
 /// The last index that a majority of these holds.
 fn by_majority(members: &[NodeId], held: impl Fn(NodeId) -> u64) -> u64 {
-    let mut held: Vec<u64> = members.iter().map(|&member| held(member)).collect();
-    held.sort_unstable_by(|one, other| other.cmp(one));
-    held.get(members.len() / 2).copied().unwrap_or(0)
+    quorum::reached_by_majority(members.iter().map(|&member| held(member)), members.len()).unwrap_or(0)
 }
 
 /// The ensembles of a history: the one at its start, and one for each transaction that changes it.
@@ -149,33 +145,13 @@ impl Ensembles {
     }
 }
 
-impl Encode for Ensemble {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_members(out, &self.members);
-        put_optional(out, self.pending.as_ref(), |out, pending| {
-            put_unsigned(out, pending.since);
-            put_members(out, &pending.members);
-        });
-    }
-}
-
-impl Decode for Ensemble {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Ensemble {
-            members: members(input)?,
-            pending: input.optional("a reconfiguration", |input| {
-                Ok(Pending {
-                    since: input.unsigned("an index")?,
-                    members: members(input)?,
-                })
-            })?,
-        })
-    }
-}
+coded!(Ensemble { members as Members, pending });
+coded!(Pending { since, members as Members });
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::codec::{Decode, Encode};
 
     fn nodes(numbers: &[usize]) -> Vec<NodeId> {
         let node = |number| NodeId::new(&format!("n{number}")).expect("a good name");

@@ -2,7 +2,7 @@
 
 use super::defects;
 use super::history::Transaction;
-use super::leader::Stage;
+use super::leader::Phase;
 use super::message::{Body, Message};
 use super::node::{Effects, State, Zab};
 use super::read::FollowerReads;
@@ -15,7 +15,7 @@ use crate::snapshot_transfer::Arriving;
 #[derive(Debug)]
 pub(super) struct Following {
     pub(super) leader: NodeId,
-    pub(super) stage: Stage,
+    pub(super) phase: Phase,
     /// Has the leader said that a quorum goes by its history?
     pub(super) established: bool,
     pub(super) arriving: Arriving,
@@ -30,8 +30,8 @@ pub(super) struct Following {
 }
 
 impl Following {
-    pub(super) fn dismiss(self, effects: &mut Effects) {
-        self.reads.dismiss(effects);
+    pub(super) fn abandon(self, effects: &mut Effects) {
+        self.reads.abandon(effects);
         effects.extend(self.handed_over.map(Effect::Unknown));
     }
 }
@@ -43,7 +43,7 @@ impl Zab {
         self.vote.leader = leader;
         self.state = State::Following(Box::new(Following {
             leader,
-            stage: Stage::Discovery,
+            phase: Phase::Discovery,
             established: false,
             arriving: Arriving::default(),
             reads: FollowerReads::default(),
@@ -52,11 +52,11 @@ impl Zab {
             silence_ticks: 0,
             to_heartbeat: self.config.heartbeat_ticks,
         }));
-        self.introduce(leader, effects);
+        self.send_current_epoch(leader, effects);
     }
 
     /// Says what it last promised (CEPOCH; paper phase 1, step f.1.1).
-    pub(super) fn introduce(&self, to: NodeId, effects: &mut Effects) {
+    pub(super) fn send_current_epoch(&self, to: NodeId, effects: &mut Effects) {
         let message = Message::CurrentEpoch {
             accepted: self.accepted,
         };
@@ -79,8 +79,8 @@ impl Zab {
         following.to_heartbeat = self.config.heartbeat_ticks;
         following.asked_after = None;
         let leader = following.leader;
-        if following.stage == Stage::Discovery {
-            self.introduce(leader, effects);
+        if following.phase == Phase::Discovery {
+            self.send_current_epoch(leader, effects);
         } else if let Some(number) = following.reads.unanswered() {
             self.send(leader, Body::Sync { number }, effects);
         }
@@ -99,12 +99,12 @@ impl Zab {
         if self.accepted.epoch != epoch || self.accepted.leader != Some(leader) {
             return;
         }
-        if following.stage == Stage::Discovery {
+        if following.phase == Phase::Discovery {
             // It has promised this epoch to this leader in an earlier life, and waits for NEWEPOCH.
             return;
         }
         following.silence_ticks = 0;
-        let synchronizing = following.stage == Stage::Synchronization;
+        let synchronizing = following.phase == Phase::Synchronization;
         match body {
             Body::Truncate { to } => self.truncate(leader, to, effects),
             Body::Snapshot(chunk) => self.snapshot_arrives(leader, chunk, effects),
@@ -154,15 +154,15 @@ impl Zab {
         };
         following.silence_ticks = 0;
         // The leader may have restarted, and been elected again, unnoticed. It may then lack what it proposed before.
-        if following.stage == Stage::Discovery || !again {
-            following.stage = Stage::Synchronization;
+        if following.phase == Phase::Discovery || !again {
+            following.phase = Phase::Synchronization;
             following.established = false;
         }
         let recency = self.recency();
         if !again {
             self.accept_epoch(epoch, leader, effects);
         }
-        self.promise_message(leader, Body::AckEpoch { recency }, effects);
+        self.send_when_durable(leader, Body::AckEpoch { recency }, effects);
     }
 
     /// Cuts what the leader does not have (TRUNC). What this leader does not have was never committed, or a
@@ -173,7 +173,7 @@ impl Zab {
         let Some(index) = self.history.floor(to) else {
             return;
         };
-        if self.goes_by_this_leader() {
+        if self.has_leaders_history() {
             let last = self.history.last();
             self.send(leader, Body::Lacks { last }, effects);
             return;
@@ -201,7 +201,7 @@ impl Zab {
 
     /// Is its history, to its end, one that the leader of this epoch has? So it is from NEWLEADER on, and
     /// before that once it ends in a transaction of this epoch, which follows but what this leader has.
-    fn goes_by_this_leader(&self) -> bool {
+    fn has_leaders_history(&self) -> bool {
         let epoch = self.accepted.epoch;
         self.current == epoch || self.history.last().epoch == epoch
     }
@@ -272,7 +272,7 @@ impl Zab {
         let State::Following(following) = &mut self.state else {
             return;
         };
-        following.stage = Stage::Broadcast;
+        following.phase = Phase::Broadcast;
         if self.current != self.accepted.epoch {
             self.current = self.accepted.epoch;
             self.save_epochs(effects);
@@ -285,7 +285,7 @@ impl Zab {
         if self.config.has(&defects::ACKS_BEFORE_FSYNC) {
             self.send(leader, ack, effects);
         } else {
-            self.promise_message(leader, ack, effects);
+            self.send_when_durable(leader, ack, effects);
         }
     }
 
@@ -294,7 +294,7 @@ impl Zab {
         let State::Following(following) = &mut self.state else {
             return;
         };
-        if following.stage == Stage::Broadcast {
+        if following.phase == Phase::Broadcast {
             following.established = true;
             effects.extend(following.handed_over.take().map(Effect::Done));
         }
@@ -306,7 +306,7 @@ impl Zab {
         let State::Following(following) = &self.state else {
             return;
         };
-        let is_synchronized = following.stage == Stage::Broadcast;
+        let is_synchronized = following.phase == Phase::Broadcast;
         let is_synchronized = self
             .config
             .bug(&defects::COMMIT_BEFORE_SYNC, is_synchronized, || true);

@@ -4,15 +4,12 @@ use std::collections::VecDeque;
 use std::fmt;
 
 use super::zxid::Zxid;
-use crate::codec::{self, Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
+use crate::codec::formats::Members;
+use crate::coded;
+use crate::common::batch;
 use crate::config::{NodeId, listed};
 use crate::protocol::Command;
 use crate::store;
-
-/// The most transactions in one message or record that is decoded.
-pub(super) const TRANSACTIONS_MAX: usize = 1 << 20;
-/// The most members of an ensemble.
-pub(super) const MEMBERS_MAX: usize = 1024;
 
 /// A transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -160,80 +157,18 @@ impl History {
         let start = index
             .saturating_sub(self.base_index + 1)
             .min(self.transactions.len() as u64);
-        let mut bytes = 0;
-        self.transactions
-            .range(start as usize..)
-            .take(count_max)
-            .take_while(|transaction| {
-                let first = bytes == 0;
-                bytes += transaction.size();
-                first || bytes <= bytes_max
-            })
-            .cloned()
-            .collect()
+        let transactions = self.transactions.range(start as usize..);
+        batch(transactions.take(count_max), bytes_max, Transaction::size)
     }
 }
 
-impl Encode for Transaction {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.zxid.encode(out);
-        match &self.payload {
-            Payload::Command(command) => {
-                out.push(0);
-                put_bytes(out, command);
-            }
-            Payload::Reconfigure(members) => {
-                out.push(1);
-                put_members(out, members);
-            }
-            Payload::Activate => out.push(2),
-        }
-    }
-}
+coded!(Transaction { zxid, payload });
 
-impl Decode for Transaction {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let zxid = Zxid::decode(input)?;
-        let payload = match input.byte("a transaction")? {
-            0 => Payload::Command(codec::command(input)?),
-            1 => Payload::Reconfigure(members(input)?),
-            2 => Payload::Activate,
-            tag => {
-                return Err(DecodeError::UnknownTag {
-                    what: "a transaction",
-                    tag,
-                });
-            }
-        };
-        Ok(Transaction { zxid, payload })
-    }
-}
-
-/// Appends a list of transactions.
-pub(super) fn put_transactions(out: &mut Vec<u8>, transactions: &[Transaction]) {
-    put_unsigned(out, transactions.len() as u64);
-    for transaction in transactions {
-        transaction.encode(out);
-    }
-}
-
-/// Reads a list of transactions.
-pub(super) fn transactions(input: &mut Reader<'_>) -> Result<Vec<Transaction>, DecodeError> {
-    input.list("a list of transactions", TRANSACTIONS_MAX, Transaction::decode)
-}
-
-/// Appends a list of members.
-pub(super) fn put_members(out: &mut Vec<u8>, members: &[NodeId]) {
-    put_unsigned(out, members.len() as u64);
-    for member in members {
-        member.encode(out);
-    }
-}
-
-/// Reads a list of members.
-pub(super) fn members(input: &mut Reader<'_>) -> Result<Vec<NodeId>, DecodeError> {
-    input.list("a list of members", MEMBERS_MAX, NodeId::decode)
-}
+coded!(enum Payload, "a transaction" {
+    0 => Command(command),
+    1 => Reconfigure(members as Members),
+    2 => Activate,
+});
 
 #[cfg(test)]
 mod tests {

@@ -4,19 +4,21 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::defects;
 use super::history::Payload;
-use super::leader_transfer::HandOver;
-use super::membership::Change;
+use super::leader_transfer::Handover;
+use super::membership::MembershipChange;
 use super::message::{Accepted, Body};
-use super::node::{Effects, Promise, State, Zab};
-use super::progress::{Peer, Source, Step};
-use super::read::Reads;
+use super::node::{Deferred, Effects, State, Zab};
+use super::progress::{Peer, SendContext, SyncState};
+use super::read::PendingRead;
 use super::zxid::{Recency, Zxid};
+use crate::common::read_rounds::ReadRounds;
+use crate::common::refuse;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
 /// The phase that a leader is in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum Phase {
     Discovery,
     Synchronization,
     Broadcast,
@@ -25,7 +27,7 @@ pub(super) enum Stage {
 /// What only a leader knows.
 #[derive(Debug)]
 pub(super) struct Leading {
-    pub(super) stage: Stage,
+    pub(super) phase: Phase,
     /// The epoch that it proposed; 0 until a quorum has come.
     pub(super) epoch: u64,
     /// Is its own promise of that epoch durable?
@@ -39,24 +41,28 @@ pub(super) struct Leading {
     pub(super) counter: u64,
     /// Clients' requests by the index of their transaction, lowest first.
     pub(super) proposed: VecDeque<(u64, RequestId)>,
-    pub(super) reads: Reads,
-    pub(super) change: Option<Change>,
-    pub(super) handover: Option<HandOver>,
+    pub(super) reads: ReadRounds<PendingRead>,
+    pub(super) change: Option<MembershipChange>,
+    pub(super) handover: Option<Handover>,
     to_heartbeat: u32,
     to_quorum_check: u32,
 }
 
 impl Leading {
     /// The follower's own answer to all who wait, when the leadership ends.
-    pub(super) fn dismiss(self, effects: &mut Effects) {
+    pub(super) fn abandon(self, effects: &mut Effects) {
         let proposed = self.proposed.into_iter().map(|(_, request)| request);
         effects.extend(proposed.map(Effect::Unknown));
-        self.reads.dismiss(effects);
+        refuse(
+            self.reads.into_requests().filter_map(PendingRead::client),
+            None,
+            effects,
+        );
         if let Some(change) = self.change {
-            change.dismiss(effects);
+            change.abandon(effects);
         }
         if let Some(handover) = self.handover {
-            handover.dismiss(effects);
+            handover.abandon(effects);
         }
     }
 }
@@ -69,7 +75,7 @@ impl Zab {
         let me = self.config.me;
         let others = self.ensemble().voters().into_iter().filter(|&voter| voter != me);
         self.state = State::Leading(Box::new(Leading {
-            stage: Stage::Discovery,
+            phase: Phase::Discovery,
             epoch: 0,
             promised: false,
             recency: self.recency(),
@@ -77,7 +83,7 @@ impl Zab {
             own: None,
             counter: 0,
             proposed: VecDeque::new(),
-            reads: Reads::default(),
+            reads: ReadRounds::new(),
             change: None,
             handover: None,
             to_heartbeat: self.config.heartbeat_ticks,
@@ -87,21 +93,21 @@ impl Zab {
     }
 
     /// The leadership, with what it is made of: for what changes a peer and sends from the history.
-    pub(super) fn leading(&mut self) -> Option<(&mut Leading, Source<'_>)> {
+    pub(super) fn leading(&mut self) -> Option<(&mut Leading, SendContext<'_>)> {
         let State::Leading(leading) = &mut self.state else {
             return None;
         };
-        let source = Source {
+        let source = SendContext {
             epoch: leading.epoch,
             history: &self.history,
-            snapshot: self.snapshots.latest(),
+            snapshot: self.snapshots.newest.as_ref(),
             commit: self.history.zxid_at(self.commit).unwrap_or(Zxid::ZERO),
         };
         Some((leading, source))
     }
 
     /// Have so many that they are a quorum, with the leader itself, come so far?
-    fn quorum_has_come(&self, leading: &Leading, step: Step) -> bool {
+    fn quorum_has_come(&self, leading: &Leading, step: SyncState) -> bool {
         self.ensemble().is_quorum(|node| {
             let peer = leading.peers.get(&node);
             node == self.config.me || peer.is_some_and(|peer| peer.step >= step)
@@ -109,7 +115,7 @@ impl Zab {
     }
 
     /// A node wants to be led (CEPOCH, paper phase 1, step f.1.1).
-    pub(super) fn follower_came(&mut self, from: NodeId, accepted: Accepted, effects: &mut Effects) {
+    pub(super) fn receive_current_epoch(&mut self, from: NodeId, accepted: Accepted, effects: &mut Effects) {
         let voter = self.ensemble().contains(from);
         let me = self.config.me;
         let State::Leading(leading) = &mut self.state else {
@@ -124,7 +130,7 @@ impl Zab {
             }
             return;
         }
-        if leading.stage == Stage::Broadcast {
+        if leading.phase == Phase::Broadcast {
             // One that was removed, and has not heard of it, is told like any other, for a while.
             leading.peers.entry(from).or_insert_with(Peer::new);
         }
@@ -134,7 +140,7 @@ impl Zab {
         let Some(peer) = leading.peers.get_mut(&from) else {
             return;
         };
-        if voter && accepted.epoch < leading.epoch && peer.step >= Step::Promised {
+        if voter && accepted.epoch < leading.epoch && peer.step >= SyncState::Promised {
             // It has promised this epoch since, durably: the message is a late one. (One that is no member may have
             // lost its disk, with what it promised; nothing rests on that.)
             return;
@@ -154,7 +160,7 @@ impl Zab {
         let State::Leading(leading) = &self.state else {
             return;
         };
-        if leading.epoch > 0 || !self.quorum_has_come(leading, Step::Informed) {
+        if leading.epoch > 0 || !self.quorum_has_come(leading, SyncState::Informed) {
             return;
         }
         let theirs = leading
@@ -168,7 +174,7 @@ impl Zab {
             leading.epoch = epoch;
         }
         self.accept_epoch(epoch, self.config.me, effects);
-        self.promise(Promise::OwnEpoch(epoch), effects);
+        self.when_durable(Deferred::OwnEpoch(epoch), effects);
     }
 
     /// Promises to take part in this epoch, and in none before it.
@@ -191,7 +197,7 @@ impl Zab {
         }
         leading.promised = true;
         for (&to, peer) in &mut leading.peers {
-            if peer.step == Step::Informed {
+            if peer.step == SyncState::Informed {
                 peer.propose_epoch(to, &source, effects);
             }
         }
@@ -210,7 +216,7 @@ impl Zab {
         peer.heard |= body.is_of_follower();
         match body {
             Body::AckEpoch { recency } => self.follower_promised(from, recency, effects),
-            _ if peer.step < Step::Promised => {}
+            _ if peer.step < SyncState::Promised => {}
             Body::Lacks { last } => peer.align(from, last, &source, effects),
             Body::WantChunk { index, offset } => peer.want_chunk(from, index, offset, &source, effects),
             Body::AckNewLeader { last } => self.follower_synchronized(from, last, effects),
@@ -219,7 +225,7 @@ impl Zab {
                     peer.acknowledged(index);
                     peer.pump(from, &source, effects);
                     self.advance_commit(effects);
-                    self.pursue_change(effects);
+                    self.advance_change(effects);
                 }
             }
             Body::Pong { round } => {
@@ -244,11 +250,11 @@ impl Zab {
         let Some((leading, source)) = self.leading() else {
             return;
         };
-        let discovering = leading.stage == Stage::Discovery;
+        let discovering = leading.phase == Phase::Discovery;
         let Some(peer) = leading
             .peers
             .get_mut(&from)
-            .filter(|peer| peer.step == Step::Informed)
+            .filter(|peer| peer.step == SyncState::Informed)
         else {
             return;
         };
@@ -256,7 +262,7 @@ impl Zab {
             self.look(effects);
             return;
         }
-        peer.step = Step::Promised;
+        peer.step = SyncState::Promised;
         peer.last = recency.last;
         if discovering {
             self.begin_synchronization(effects);
@@ -271,17 +277,17 @@ impl Zab {
         let State::Leading(leading) = &self.state else {
             return;
         };
-        let ready = leading.stage == Stage::Discovery && leading.promised;
-        if !ready || !self.quorum_has_come(leading, Step::Promised) {
+        let ready = leading.phase == Phase::Discovery && leading.promised;
+        if !ready || !self.quorum_has_come(leading, SyncState::Promised) {
             return;
         }
         let epoch = leading.epoch;
         self.current = epoch;
         self.save_epochs(effects);
         if let Some((leading, source)) = self.leading() {
-            leading.stage = Stage::Synchronization;
+            leading.phase = Phase::Synchronization;
             for (&to, peer) in &mut leading.peers {
-                if peer.step == Step::Promised {
+                if peer.step == SyncState::Promised {
                     peer.align(to, peer.last, &source, effects);
                 }
             }
@@ -289,7 +295,7 @@ impl Zab {
         if self.config.has(&defects::EARLY_BROADCAST) {
             self.establish(effects);
         }
-        self.promise(Promise::OwnNewLeader(epoch), effects);
+        self.when_durable(Deferred::OwnNewLeader(epoch), effects);
     }
 
     pub(super) fn own_history_is_durable(&mut self, epoch: u64, effects: &mut Effects) {
@@ -310,14 +316,14 @@ impl Zab {
         let (Some(peer), Some(index)) = (leading.peers.get_mut(&from), source.history.index_of(last)) else {
             return;
         };
-        peer.step = Step::Synchronized;
+        peer.step = SyncState::Synchronized;
         peer.acknowledged(index);
         peer.pump(from, &source, effects);
-        if leading.stage == Stage::Broadcast {
+        if leading.phase == Phase::Broadcast {
             let commit = source.commit;
             source.send(from, Body::UpToDate { commit }, effects);
             self.advance_commit(effects);
-            self.pursue_change(effects);
+            self.advance_change(effects);
         } else {
             self.count_synchronized(effects);
         }
@@ -327,9 +333,9 @@ impl Zab {
         let State::Leading(leading) = &self.state else {
             return;
         };
-        if leading.stage == Stage::Synchronization
+        if leading.phase == Phase::Synchronization
             && leading.own.is_some()
-            && self.quorum_has_come(leading, Step::Synchronized)
+            && self.quorum_has_come(leading, SyncState::Synchronized)
         {
             self.establish(effects);
         }
@@ -342,19 +348,10 @@ impl Zab {
         let State::Leading(leading) = &mut self.state else {
             return;
         };
-        leading.stage = Stage::Broadcast;
+        leading.phase = Phase::Broadcast;
         leading.to_heartbeat = self.config.heartbeat_ticks;
         self.learn_commit(self.history.last_index(), effects);
-        if let Some((leading, source)) = self.leading() {
-            for (&to, _) in leading
-                .peers
-                .iter()
-                .filter(|(_, peer)| peer.step == Step::Synchronized)
-            {
-                let commit = source.commit;
-                source.send(to, Body::UpToDate { commit }, effects);
-            }
-        }
+        self.announce_commit(|commit| Body::UpToDate { commit }, effects);
         if self.ensemble().pending.is_some() {
             // The leader before did not come to say that its reconfiguration is committed.
             self.broadcast(vec![Payload::Activate], effects);
@@ -386,14 +383,14 @@ impl Zab {
         let Some((leading, source)) = self.leading() else {
             return;
         };
-        if leading.stage == Stage::Discovery {
+        if leading.phase == Phase::Discovery {
             return;
         }
         for &to in leading.peers.keys() {
             let ping = Body::Ping {
                 round: leading.reads.round(),
                 commit: source.commit,
-                established: leading.stage == Stage::Broadcast,
+                established: leading.phase == Phase::Broadcast,
             };
             source.send(to, ping, effects);
         }
@@ -418,7 +415,7 @@ impl Zab {
             self.look(effects);
             return false;
         }
-        self.forget_strangers();
+        self.untrack_removed();
         if let State::Leading(leading) = &mut self.state {
             leading.peers.values_mut().for_each(|peer| peer.heard = false);
         }

@@ -5,16 +5,16 @@
 //! its followers the outcome of the next election, with a round of its own. If the successor does not come to
 //! lead, they look for a leader as ever.
 
-use super::leader::Stage;
+use super::leader::Phase;
 use super::message::Body;
 use super::node::{Effects, State, Zab};
-use super::progress::Step;
+use super::progress::SyncState;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
 /// A leader that is about to hand over, and takes no proposals.
 #[derive(Debug)]
-pub(super) struct HandOver {
+pub(super) struct Handover {
     /// To whom.
     to: NodeId,
     /// The operator who asked for it; none where the leader was removed.
@@ -24,8 +24,8 @@ pub(super) struct HandOver {
 
 const TOO_SLOW: &str = "the successor did not catch up in time";
 
-impl HandOver {
-    pub(super) fn dismiss(self, effects: &mut Effects) {
+impl Handover {
+    pub(super) fn abandon(self, effects: &mut Effects) {
         effects.extend(self.request.map(Effect::Unknown));
     }
 }
@@ -50,7 +50,7 @@ impl Zab {
     pub(super) fn retire(&mut self, effects: &mut Effects) {
         match self.successor(None) {
             Some(to) if !self.is_handing_over() => self.hand_over_to(to, None, effects),
-            Some(_) => self.pursue_hand_over(effects),
+            Some(_) => self.advance_hand_over(effects),
             None => self.look(effects),
         }
     }
@@ -65,7 +65,7 @@ impl Zab {
             return None;
         };
         let able = leading.peers.iter().filter(|(node, peer)| {
-            peer.step == Step::Synchronized
+            peer.step == SyncState::Synchronized
                 && self.ensemble().members.contains(node)
                 && wanted.is_none_or(|wanted| wanted == **node)
         });
@@ -75,17 +75,17 @@ impl Zab {
 
     fn hand_over_to(&mut self, to: NodeId, request: Option<RequestId>, effects: &mut Effects) {
         if let State::Leading(leading) = &mut self.state {
-            leading.handover = Some(HandOver {
+            leading.handover = Some(Handover {
                 to,
                 request,
                 ticks_left: self.config.election_ticks,
             });
         }
-        self.pursue_hand_over(effects);
+        self.advance_hand_over(effects);
     }
 
     /// Hands over once all is committed, and the successor has it.
-    pub(super) fn pursue_hand_over(&mut self, effects: &mut Effects) {
+    pub(super) fn advance_hand_over(&mut self, effects: &mut Effects) {
         let last = self.history.last_index();
         let State::Leading(leading) = &mut self.state else {
             return;
@@ -136,7 +136,7 @@ impl Zab {
         let State::Following(following) = &self.state else {
             return;
         };
-        if following.stage != Stage::Broadcast || round <= self.round {
+        if following.phase != Phase::Broadcast || round <= self.round {
             return;
         }
         self.round = round;

@@ -12,9 +12,9 @@ use std::collections::btree_map::Entry;
 
 use super::defects;
 use super::history::Payload;
-use super::leader::Stage;
+use super::leader::Phase;
 use super::node::{Effects, State, Zab};
-use super::progress::{Peer, Step};
+use super::progress::{Peer, SyncState};
 use crate::config::NodeId;
 use crate::protocol::{Administration, Effect, RequestId};
 
@@ -23,7 +23,7 @@ const CATCH_UP_ELECTIONS: u32 = 20;
 
 /// A change of members under way.
 #[derive(Debug)]
-pub(super) enum Change {
+pub(super) enum MembershipChange {
     /// The new member is being synchronized.
     CatchingUp {
         request: RequestId,
@@ -34,14 +34,14 @@ pub(super) enum Change {
     Proposed { request: RequestId },
 }
 
-impl Change {
-    pub(super) fn dismiss(self, effects: &mut Effects) {
+impl MembershipChange {
+    pub(super) fn abandon(self, effects: &mut Effects) {
         effects.push(match self {
-            Change::CatchingUp { request, .. } => Effect::Reject {
+            MembershipChange::CatchingUp { request, .. } => Effect::Reject {
                 request,
                 why: "the node that was asked leads no more",
             },
-            Change::Proposed { request } => Effect::Unknown(request),
+            MembershipChange::Proposed { request } => Effect::Unknown(request),
         });
     }
 }
@@ -49,8 +49,7 @@ impl Change {
 impl Zab {
     pub(super) fn administer(&mut self, request: RequestId, what: Administration, effects: &mut Effects) {
         if what == Administration::Snapshot {
-            self.snapshot_asked(request, effects);
-            return;
+            return self.snapshots.request(request, self.applied, (), effects);
         }
         let leader = self.leader();
         if leader != Some(self.config.me) {
@@ -103,7 +102,7 @@ impl Zab {
                 peer.propose_epoch(node, &source, effects);
             }
         }
-        leading.change = Some(Change::CatchingUp {
+        leading.change = Some(MembershipChange::CatchingUp {
             request,
             node,
             ticks_left,
@@ -120,24 +119,24 @@ impl Zab {
             return;
         }
         if let State::Leading(leading) = &mut self.state {
-            leading.change = Some(Change::Proposed { request });
+            leading.change = Some(MembershipChange::Proposed { request });
         }
         self.broadcast(vec![Payload::Reconfigure(members)], effects);
     }
 
     /// Goes on with the change of members or the handing over that is under way, as far as the followers have
     /// come.
-    pub(super) fn pursue_change(&mut self, effects: &mut Effects) {
+    pub(super) fn advance_change(&mut self, effects: &mut Effects) {
         let State::Leading(leading) = &mut self.state else {
             return;
         };
-        if leading.stage != Stage::Broadcast {
+        if leading.phase != Phase::Broadcast {
             return;
         }
-        if let Some(Change::CatchingUp { request, node, .. }) = leading.change {
+        if let Some(MembershipChange::CatchingUp { request, node, .. }) = leading.change {
             let peer = leading.peers.get(&node);
             // It is sent what is new like any other: what is under way will not be much.
-            if peer.is_some_and(|peer| peer.step == Step::Synchronized && peer.held >= self.commit) {
+            if peer.is_some_and(|peer| peer.step == SyncState::Synchronized && peer.held >= self.commit) {
                 let mut members = self.ensemble().members.clone();
                 members.push(node);
                 members.sort_unstable();
@@ -148,7 +147,8 @@ impl Zab {
                 self.broadcast(vec![Payload::Activate], effects);
             }
         } else if self.commit >= self.ensembles.changed_at() {
-            if let Some(Change::Proposed { request }) = leading.change.take_if(|change| change.is_proposed())
+            if let Some(MembershipChange::Proposed { request }) =
+                leading.change.take_if(|change| change.is_proposed())
             {
                 effects.push(Effect::Done(request));
             }
@@ -157,7 +157,7 @@ impl Zab {
                 return;
             }
         }
-        self.pursue_hand_over(effects);
+        self.advance_hand_over(effects);
     }
 
     /// Counts the ticks of what is under way. Says whether this node goes on to lead.
@@ -165,7 +165,7 @@ impl Zab {
         let State::Leading(leading) = &mut self.state else {
             return false;
         };
-        if let Some(Change::CatchingUp {
+        if let Some(MembershipChange::CatchingUp {
             request, ticks_left, ..
         }) = &mut leading.change
         {
@@ -185,11 +185,11 @@ impl Zab {
 
     /// Feeds no more who is neither a member nor about to be one: it has had its time to hear that it was
     /// removed.
-    pub(super) fn forget_strangers(&mut self) {
+    pub(super) fn untrack_removed(&mut self) {
         let ensemble = self.ensembles.current();
         if let State::Leading(leading) = &mut self.state {
             let joining = match leading.change {
-                Some(Change::CatchingUp { node, .. }) => Some(node),
+                Some(MembershipChange::CatchingUp { node, .. }) => Some(node),
                 _ => None,
             };
             leading
@@ -204,8 +204,8 @@ impl Zab {
     }
 }
 
-impl Change {
+impl MembershipChange {
     fn is_proposed(&self) -> bool {
-        matches!(self, Change::Proposed { .. })
+        matches!(self, MembershipChange::Proposed { .. })
     }
 }

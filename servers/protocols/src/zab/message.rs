@@ -1,8 +1,10 @@
 //! What nodes say to each other, and its binary form.
 
-use super::history::{Transaction, put_transactions, transactions};
+use super::history::Transaction;
 use super::zxid::{Recency, Vote, Zxid};
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_optional, put_unsigned};
+use crate::codec::formats::Batch;
+use crate::codec::{Decode, DecodeError, Encode, Reader};
+use crate::coded;
 use crate::config::NodeId;
 use crate::snapshot_transfer::Chunk;
 
@@ -167,21 +169,36 @@ impl Body {
     }
 }
 
-impl Encode for Accepted {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.epoch);
-        put_optional(out, self.leader.as_ref(), |out, node| node.encode(out));
-    }
-}
+coded!(Accepted { epoch, leader });
 
-impl Decode for Accepted {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Accepted {
-            epoch: input.unsigned("an epoch")?,
-            leader: input.optional("a leader", NodeId::decode)?,
-        })
-    }
-}
+// `Standing`, `CurrentEpoch` and `Body` share the tags of a message.
+const CURRENT_EPOCH: u8 = 3;
+
+coded!(enum Standing, "a message" {
+    0 => Looking,
+    1 => Following,
+    2 => Leading,
+});
+
+coded!(enum Body, "a message" {
+    4 => NewEpoch,
+    5 => AckEpoch { recency },
+    6 => Truncate { to },
+    7 => Snapshot(chunk),
+    8 => WantChunk { index, offset },
+    9 => Propose { previous, commit, transactions as Batch },
+    10 => Ack { last },
+    11 => Lacks { last },
+    12 => NewLeader { last },
+    13 => AckNewLeader { last },
+    14 => UpToDate { commit },
+    15 => Commit { last },
+    16 => Ping { round, commit, established },
+    17 => Pong { round },
+    18 => Sync { number },
+    19 => Synced { number, commit },
+    20 => HandOver { to, round },
+});
 
 impl Encode for Message {
     fn encode(&self, out: &mut Vec<u8>) {
@@ -190,22 +207,14 @@ impl Encode for Message {
                 round,
                 vote,
                 standing,
-            } => {
-                out.push(match standing {
-                    Standing::Looking => 0,
-                    Standing::Following => 1,
-                    Standing::Leading => 2,
-                });
-                put_unsigned(out, *round);
-                vote.encode(out);
-            }
+            } => (*standing, (*round, *vote)).encode(out),
             Message::CurrentEpoch { accepted } => {
-                out.push(3);
+                out.push(CURRENT_EPOCH);
                 accepted.encode(out);
             }
             Message::Epoch { epoch, body } => {
-                out.push(4 + body.tag());
-                put_unsigned(out, *epoch);
+                out.push(body.tag());
+                epoch.encode(out);
                 body.encode_fields(out);
             }
         }
@@ -214,159 +223,19 @@ impl Encode for Message {
 
 impl Decode for Message {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let notification = |standing, input: &mut Reader<'_>| {
-            Ok(Message::Notification {
+        Ok(match input.byte("a message")? {
+            tag @ ..CURRENT_EPOCH => Message::Notification {
+                standing: Standing::decode_fields(tag, input)?,
                 round: input.unsigned("a round")?,
                 vote: Vote::decode(input)?,
-                standing,
-            })
-        };
-        match input.byte("a message")? {
-            0 => notification(Standing::Looking, input),
-            1 => notification(Standing::Following, input),
-            2 => notification(Standing::Leading, input),
-            3 => Ok(Message::CurrentEpoch {
+            },
+            CURRENT_EPOCH => Message::CurrentEpoch {
                 accepted: Accepted::decode(input)?,
-            }),
-            tag => Ok(Message::Epoch {
+            },
+            tag => Message::Epoch {
                 epoch: input.unsigned("an epoch")?,
                 body: Body::decode_fields(tag, input)?,
-            }),
-        }
-    }
-}
-
-impl Body {
-    fn tag(&self) -> u8 {
-        match self {
-            Body::NewEpoch => 0,
-            Body::AckEpoch { .. } => 1,
-            Body::Truncate { .. } => 2,
-            Body::Snapshot(_) => 3,
-            Body::WantChunk { .. } => 4,
-            Body::Propose { .. } => 5,
-            Body::Ack { .. } => 6,
-            Body::Lacks { .. } => 7,
-            Body::NewLeader { .. } => 8,
-            Body::AckNewLeader { .. } => 9,
-            Body::UpToDate { .. } => 10,
-            Body::Commit { .. } => 11,
-            Body::Ping { .. } => 12,
-            Body::Pong { .. } => 13,
-            Body::Sync { .. } => 14,
-            Body::Synced { .. } => 15,
-            Body::HandOver { .. } => 16,
-        }
-    }
-
-    fn encode_fields(&self, out: &mut Vec<u8>) {
-        match self {
-            Body::NewEpoch => {}
-            Body::AckEpoch { recency } => recency.encode(out),
-            Body::Snapshot(chunk) => chunk.encode(out),
-            Body::WantChunk { index, offset } => {
-                put_unsigned(out, *index);
-                put_unsigned(out, *offset);
-            }
-            Body::Propose {
-                previous,
-                transactions,
-                commit,
-            } => {
-                previous.encode(out);
-                commit.encode(out);
-                put_transactions(out, transactions);
-            }
-            Body::Truncate { to: zxid }
-            | Body::Ack { last: zxid }
-            | Body::Lacks { last: zxid }
-            | Body::NewLeader { last: zxid }
-            | Body::AckNewLeader { last: zxid }
-            | Body::UpToDate { commit: zxid }
-            | Body::Commit { last: zxid } => zxid.encode(out),
-            Body::Ping {
-                round,
-                commit,
-                established,
-            } => {
-                put_unsigned(out, *round);
-                commit.encode(out);
-                out.push(u8::from(*established));
-            }
-            Body::Pong { round: number } | Body::Sync { number } => put_unsigned(out, *number),
-            Body::Synced { number, commit } => {
-                put_unsigned(out, *number);
-                commit.encode(out);
-            }
-            Body::HandOver { to, round } => {
-                to.encode(out);
-                put_unsigned(out, *round);
-            }
-        }
-    }
-
-    fn decode_fields(tag: u8, input: &mut Reader<'_>) -> Result<Body, DecodeError> {
-        Ok(match tag - 4 {
-            0 => Body::NewEpoch,
-            1 => Body::AckEpoch {
-                recency: Recency::decode(input)?,
             },
-            2 => Body::Truncate {
-                to: Zxid::decode(input)?,
-            },
-            3 => Body::Snapshot(Chunk::decode(input)?),
-            4 => Body::WantChunk {
-                index: input.unsigned("an index")?,
-                offset: input.unsigned("an offset")?,
-            },
-            5 => Body::Propose {
-                previous: Zxid::decode(input)?,
-                commit: Zxid::decode(input)?,
-                transactions: transactions(input)?,
-            },
-            6 => Body::Ack {
-                last: Zxid::decode(input)?,
-            },
-            7 => Body::Lacks {
-                last: Zxid::decode(input)?,
-            },
-            8 => Body::NewLeader {
-                last: Zxid::decode(input)?,
-            },
-            9 => Body::AckNewLeader {
-                last: Zxid::decode(input)?,
-            },
-            10 => Body::UpToDate {
-                commit: Zxid::decode(input)?,
-            },
-            11 => Body::Commit {
-                last: Zxid::decode(input)?,
-            },
-            12 => Body::Ping {
-                round: input.unsigned("a round")?,
-                commit: Zxid::decode(input)?,
-                established: input.boolean("a ping")?,
-            },
-            13 => Body::Pong {
-                round: input.unsigned("a round")?,
-            },
-            14 => Body::Sync {
-                number: input.unsigned("a number")?,
-            },
-            15 => Body::Synced {
-                number: input.unsigned("a number")?,
-                commit: Zxid::decode(input)?,
-            },
-            16 => Body::HandOver {
-                to: NodeId::decode(input)?,
-                round: input.unsigned("a round")?,
-            },
-            _ => {
-                return Err(DecodeError::UnknownTag {
-                    what: "a message",
-                    tag,
-                });
-            }
         })
     }
 }

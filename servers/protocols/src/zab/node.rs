@@ -6,17 +6,18 @@ use super::election::Election;
 use super::ensemble::{Ensemble, Ensembles};
 use super::follower::Following;
 use super::history::{History, Transaction};
-use super::leader::{Leading, Stage};
+use super::leader::{Leading, Phase};
 use super::message::{Accepted, Body, Message};
 use super::record::{Record, Recovered};
-use super::snapshot::Snapshots;
-use super::zxid::{Recency, Vote};
+use super::zxid::{Recency, Vote, Zxid};
 use super::{defects, invariants};
 use crate::Random;
 use crate::codec::Encode;
+use crate::common::acknowledgements::coalesce;
+use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
 use crate::durable::Writes;
-use crate::facts::{Facts, Serves};
+use crate::facts::Facts;
 use crate::invariant::Invariant;
 use crate::protocol::{Effect, Input, OnDisk, Protocol, RecoverError, RequestId, Role, Status, WriteId};
 
@@ -35,7 +36,7 @@ pub struct Zab {
     pub(super) history: History,
     pub(super) ensembles: Ensembles,
     pub(super) snapshots: Snapshots,
-    pub(super) writes: Writes<Promise>,
+    pub(super) writes: Writes<Deferred>,
 
     // What does not.
     pub(super) commit: u64,
@@ -64,7 +65,7 @@ pub(super) enum State {
 
 /// What may not happen before some write is durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Promise {
+pub(super) enum Deferred {
     /// The message leaves.
     Send { to: NodeId, message: Message },
     /// The leader's own promise of the epoch that it proposes counts.
@@ -78,15 +79,9 @@ pub(super) enum Promise {
 impl Protocol for Zab {
     const NAME: &'static str = "zab";
     const FACTS: Facts = Facts {
-        summary: "our own Zab: fast leader election, reads by SYNC at every node, reconfiguration",
-        serves: Serves::Store,
-        has_one_log: true,
-        has_one_leader_a_term: true,
-        has_leases: false,
         is_administered: true,
-        recovers_lost_disks: false,
         defects: defects::DEFECTS,
-        lease_defects: &[],
+        ..Facts::one_log("our own Zab: fast leader election, reads by SYNC at every node, reconfiguration")
     };
     type Message = Message;
 
@@ -119,7 +114,7 @@ impl Protocol for Zab {
             current: recovered.current,
             history: recovered.history,
             ensembles: recovered.ensembles,
-            snapshots: Snapshots::recovered(recovered.snapshot.map(|it| (it.index, it.to_bytes().into()))),
+            snapshots: Snapshots::new(recovered.snapshot.map(|it| (it.index, it.to_bytes().into()))),
             writes: Writes::recovered(&disk),
             // What is committed beyond the snapshot is not kept: the next leader tells.
             commit: applied,
@@ -148,7 +143,7 @@ impl Protocol for Zab {
     fn status(&self) -> Status {
         Status {
             role: match &self.state {
-                State::Leading(leading) if leading.stage == Stage::Broadcast => Role::Leader,
+                State::Leading(leading) if leading.phase == Phase::Broadcast => Role::Leader,
                 State::Looking(_) | State::Leading(_) => Role::Candidate,
                 State::Following(_) if self.ensemble().contains(self.config.me) => Role::Follower,
                 State::Following(_) | State::Waiting => Role::Learner,
@@ -190,7 +185,7 @@ impl Zab {
     /// The established leader that it knows of.
     pub(super) fn leader(&self) -> Option<NodeId> {
         match &self.state {
-            State::Leading(leading) if leading.stage == Stage::Broadcast && leading.handover.is_none() => {
+            State::Leading(leading) if leading.phase == Phase::Broadcast && leading.handover.is_none() => {
                 Some(self.config.me)
             }
             State::Following(following) if following.established => Some(following.leader),
@@ -224,7 +219,7 @@ impl Zab {
                 vote,
                 standing,
             } => self.notified(from, round, vote, standing, effects),
-            Message::CurrentEpoch { accepted } => self.follower_came(from, accepted, effects),
+            Message::CurrentEpoch { accepted } => self.receive_current_epoch(from, accepted, effects),
             Message::Epoch { epoch, body } => match &self.state {
                 State::Leading(leading) if leading.epoch == epoch => {
                     self.hear_follower(from, body, effects);
@@ -250,37 +245,33 @@ impl Zab {
     }
 
     /// Sends when all that was written so far is durable.
-    pub(super) fn promise_message(&mut self, to: NodeId, body: Body, effects: &mut Effects) {
+    pub(super) fn send_when_durable(&mut self, to: NodeId, body: Body, effects: &mut Effects) {
         let message = Message::Epoch {
             epoch: self.accepted.epoch,
             body,
         };
-        self.promise(Promise::Send { to, message }, effects);
+        self.when_durable(Deferred::Send { to, message }, effects);
     }
 
     /// Does what is promised when all that was written so far is durable.
-    pub(super) fn promise(&mut self, promise: Promise, effects: &mut Effects) {
+    pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         if let Some(promise) = self.writes.promise(promise) {
-            self.keep(promise, effects);
+            self.perform(promise, effects);
         }
     }
 
-    fn keep(&mut self, promise: Promise, effects: &mut Effects) {
+    fn perform(&mut self, promise: Deferred, effects: &mut Effects) {
         match promise {
-            Promise::Send { to, message } => effects.push(Effect::Send { to, message }),
-            Promise::OwnEpoch(epoch) => self.own_epoch_is_durable(epoch, effects),
-            Promise::OwnNewLeader(epoch) => self.own_history_is_durable(epoch, effects),
-            Promise::OwnAck { epoch, index } => self.own_copy_is_durable(epoch, index, effects),
+            Deferred::Send { to, message } => effects.push(Effect::Send { to, message }),
+            Deferred::OwnEpoch(epoch) => self.own_epoch_is_durable(epoch, effects),
+            Deferred::OwnNewLeader(epoch) => self.own_history_is_durable(epoch, effects),
+            Deferred::OwnAck { epoch, index } => self.own_copy_is_durable(epoch, index, effects),
         }
     }
 
     fn persisted(&mut self, write: WriteId, effects: &mut Effects) {
-        let mut due = self.writes.persisted(write).into_iter().peekable();
-        while let Some(promise) = due.next() {
-            // Of acknowledgements that one fsync released together, the last says all.
-            if !due.peek().is_some_and(|next| supersedes(next, &promise)) {
-                self.keep(promise, effects);
-            }
+        for promise in coalesce(self.writes.persisted(write), acknowledges) {
+            self.perform(promise, effects);
         }
     }
 
@@ -345,35 +336,24 @@ impl Zab {
         // What was promised to an earlier leader, or on one's own behalf, is of use to nobody.
         self.writes.forget_promises();
         match std::mem::replace(&mut self.state, State::Waiting) {
-            State::Leading(leading) => leading.dismiss(effects),
-            State::Following(following) => following.dismiss(effects),
+            State::Leading(leading) => leading.abandon(effects),
+            State::Following(following) => following.abandon(effects),
             State::Looking(_) | State::Waiting => {}
         }
     }
 }
 
-/// Do both acknowledge proposals to the same leader, the later one at least as far?
-fn supersedes(later: &Promise, earlier: &Promise) -> bool {
-    match (earlier, later) {
-        (
-            Promise::Send {
-                to: first,
-                message:
-                    Message::Epoch {
-                        body: Body::Ack { last: before },
-                        epoch: in_first,
-                    },
-            },
-            Promise::Send {
-                to: second,
-                message:
-                    Message::Epoch {
-                        body: Body::Ack { last: after },
-                        epoch: in_second,
-                    },
-            },
-        ) => first == second && in_first == in_second && before <= after,
-        (Promise::OwnAck { .. }, Promise::OwnAck { .. }) => true,
-        _ => false,
+/// If the promise is an acknowledgement: the leader with its epoch (none for the leader's own copy), and the last zxid.
+fn acknowledges(promise: &Deferred) -> Option<(Option<(NodeId, u64)>, Zxid)> {
+    match promise {
+        Deferred::Send { to, message } => match message {
+            Message::Epoch {
+                epoch,
+                body: Body::Ack { last },
+            } => Some((Some((*to, *epoch)), *last)),
+            _ => None,
+        },
+        Deferred::OwnAck { .. } => Some((None, Zxid::ZERO)),
+        _ => None,
     }
 }

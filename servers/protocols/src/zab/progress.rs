@@ -31,7 +31,7 @@ const LOST_AFTER_HEARTBEATS: u32 = 2;
 
 /// How far a follower has come in this epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Step {
+pub(super) enum SyncState {
     /// Nothing was heard of it.
     Absent,
     /// It wants to be led (CEPOCH).
@@ -45,7 +45,7 @@ pub(super) enum Step {
 /// A follower, as its leader sees it.
 #[derive(Debug)]
 pub(super) struct Peer {
-    pub(super) step: Step,
+    pub(super) step: SyncState,
     /// The last index up to which it holds the leader's history durably.
     pub(super) held: u64,
     /// The epoch that it had accepted when it came.
@@ -62,7 +62,7 @@ pub(super) struct Peer {
     /// The next index to send.
     next: u64,
     /// The last indexes of the proposals under way.
-    under_way: VecDeque<u64>,
+    in_flight: VecDeque<u64>,
     /// Heartbeats since something that is under way was last answered.
     unanswered: u32,
 }
@@ -83,7 +83,7 @@ enum Link {
 }
 
 /// What there is to send.
-pub(super) struct Source<'a> {
+pub(super) struct SendContext<'a> {
     pub(super) epoch: u64,
     pub(super) history: &'a History,
     /// The index and the bytes of the leader's newest snapshot.
@@ -91,7 +91,7 @@ pub(super) struct Source<'a> {
     pub(super) commit: Zxid,
 }
 
-impl Source<'_> {
+impl SendContext<'_> {
     pub(super) fn send(&self, to: NodeId, body: Body, effects: &mut Effects) {
         let epoch = self.epoch;
         effects.push(Effect::Send {
@@ -104,7 +104,7 @@ impl Source<'_> {
 impl Peer {
     pub(super) fn new() -> Peer {
         Peer {
-            step: Step::Absent,
+            step: SyncState::Absent,
             held: 0,
             accepted: 0,
             last: Zxid::ZERO,
@@ -113,7 +113,7 @@ impl Peer {
             link: Link::Idle,
             agreed: 0,
             next: 0,
-            under_way: VecDeque::new(),
+            in_flight: VecDeque::new(),
             unanswered: 0,
         }
     }
@@ -121,7 +121,7 @@ impl Peer {
     /// It asks to be led, for the first time or again: all that was known of its history is forgotten.
     pub(super) fn inform(&mut self, accepted: u64) {
         *self = Peer {
-            step: Step::Informed,
+            step: SyncState::Informed,
             accepted,
             heard: true,
             round: self.round,
@@ -130,7 +130,7 @@ impl Peer {
     }
 
     /// Proposes the epoch to it (NEWEPOCH). It can promise the epoch any number of times.
-    pub(super) fn propose_epoch(&mut self, to: NodeId, source: &Source<'_>, effects: &mut Effects) {
+    pub(super) fn propose_epoch(&mut self, to: NodeId, source: &SendContext<'_>, effects: &mut Effects) {
         self.link = Link::Epoch;
         self.unanswered = 0;
         source.send(to, Body::NewEpoch, effects);
@@ -139,7 +139,7 @@ impl Peer {
     /// The last index up to which its history counts: none before it goes by the leader's (it would not win
     /// an election by what it holds until this epoch is its current one).
     pub(super) fn counted(&self) -> u64 {
-        if self.step == Step::Synchronized {
+        if self.step == SyncState::Synchronized {
             self.held
         } else {
             0
@@ -149,8 +149,8 @@ impl Peer {
     /// Begins to make its history, which ends there, the leader's (paper section 4.2; Medeiros, section 3.3):
     /// by what it lacks (DIFF) if its end is in the leader's history; by having it cut what the leader does
     /// not have (TRUNC), and looking again at what then is its end; or else by a snapshot (SNAP).
-    pub(super) fn align(&mut self, to: NodeId, last: Zxid, source: &Source<'_>, effects: &mut Effects) {
-        self.under_way.clear();
+    pub(super) fn align(&mut self, to: NodeId, last: Zxid, source: &SendContext<'_>, effects: &mut Effects) {
+        self.in_flight.clear();
         self.unanswered = 0;
         let floor = source.history.floor(last);
         let common = floor.and_then(|index| Some((index, source.history.zxid_at(index)?)));
@@ -170,12 +170,12 @@ impl Peer {
     }
 
     /// Sends what there is to send and may be sent now; and NEWLEADER, once it has been sent all there is.
-    pub(super) fn pump(&mut self, to: NodeId, source: &Source<'_>, effects: &mut Effects) {
+    pub(super) fn pump(&mut self, to: NodeId, source: &SendContext<'_>, effects: &mut Effects) {
         let Link::Proposing { told } = self.link else {
             return;
         };
         let history = source.history;
-        while self.next <= history.last_index() && self.under_way.len() < PROPOSALS_MAX {
+        while self.next <= history.last_index() && self.in_flight.len() < PROPOSALS_MAX {
             let Some(previous) = history.zxid_at(self.next - 1) else {
                 // It was so slow that what it lacks is gone.
                 self.send_chunk(to, 0, source, effects);
@@ -183,10 +183,10 @@ impl Peer {
             };
             let transactions = history.batch_from(self.next, BATCH_COUNT_MAX, BATCH_BYTES_MAX);
             self.next += transactions.len() as u64;
-            if self.under_way.is_empty() {
+            if self.in_flight.is_empty() {
                 self.unanswered = 0;
             }
-            self.under_way.push_back(self.next - 1);
+            self.in_flight.push_back(self.next - 1);
             let body = Body::Propose {
                 previous,
                 transactions,
@@ -194,19 +194,25 @@ impl Peer {
             };
             source.send(to, body, effects);
         }
-        if self.step < Step::Synchronized && !told && self.next > history.last_index() {
+        if self.step < SyncState::Synchronized && !told && self.next > history.last_index() {
             self.link = Link::Proposing { told: true };
             source.send(to, Body::NewLeader { last: history.last() }, effects);
         }
     }
 
     /// Sends the snapshot, from this byte on.
-    pub(super) fn send_chunk(&mut self, to: NodeId, offset: u64, source: &Source<'_>, effects: &mut Effects) {
+    pub(super) fn send_chunk(
+        &mut self,
+        to: NodeId,
+        offset: u64,
+        source: &SendContext<'_>,
+        effects: &mut Effects,
+    ) {
         let Some((index, bytes)) = source.snapshot else {
             return;
         };
         self.link = Link::Snapshot { offset };
-        self.under_way.clear();
+        self.in_flight.clear();
         self.unanswered = 0;
         let chunk = snapshot_transfer::chunk(bytes, *index, offset);
         source.send(to, Body::Snapshot(chunk), effects);
@@ -218,7 +224,7 @@ impl Peer {
         to: NodeId,
         index: u64,
         offset: u64,
-        source: &Source<'_>,
+        source: &SendContext<'_>,
         effects: &mut Effects,
     ) {
         if matches!(self.link, Link::Snapshot { .. }) {
@@ -234,18 +240,18 @@ impl Peer {
         self.agreed = self.agreed.max(index);
         self.next = self.next.max(index + 1);
         self.unanswered = 0;
-        while self.under_way.front().is_some_and(|&last| last <= index) {
-            self.under_way.pop_front();
+        while self.in_flight.front().is_some_and(|&last| last <= index) {
+            self.in_flight.pop_front();
         }
     }
 
     /// A heartbeat is due: sends again what was not answered for too long.
-    pub(super) fn beat(&mut self, to: NodeId, source: &Source<'_>, effects: &mut Effects) {
+    pub(super) fn beat(&mut self, to: NodeId, source: &SendContext<'_>, effects: &mut Effects) {
         let waits = match self.link {
             Link::Idle => false,
-            Link::Epoch => self.step == Step::Informed,
+            Link::Epoch => self.step == SyncState::Informed,
             Link::Truncating(_) | Link::Snapshot { .. } => true,
-            Link::Proposing { .. } => !self.under_way.is_empty() || self.step < Step::Synchronized,
+            Link::Proposing { .. } => !self.in_flight.is_empty() || self.step < SyncState::Synchronized,
         };
         if !waits {
             self.unanswered = 0;
@@ -263,7 +269,7 @@ impl Peer {
             Link::Snapshot { offset } => self.send_chunk(to, offset, source, effects),
             Link::Proposing { .. } => {
                 self.link = Link::Proposing { told: false };
-                self.under_way.clear();
+                self.in_flight.clear();
                 self.next = self.agreed + 1;
                 self.pump(to, source, effects);
             }

@@ -13,44 +13,28 @@
 //! been replaced may answer it (ZOOKEEPER-1675, "make sync a quorum operation").
 
 use super::defects;
-use super::leader::Stage;
+use super::leader::Phase;
 use super::message::Body;
 use super::node::{Effects, State, Zab};
 use super::zxid::Zxid;
+use crate::common::{refusal, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, Query, RequestId};
 
 /// Who waits for a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reader {
+pub(super) enum PendingRead {
     /// A client of the leader's own.
     Client(RequestId),
     /// A follower, with all that it has asked up to this number.
     Follower { node: NodeId, number: u64 },
 }
 
-/// The reads that a leader has not answered.
-#[derive(Debug, Default)]
-pub(super) struct Reads {
-    /// The last round that was begun.
-    round: u64,
-    in_round: Vec<Reader>,
-    waiting: Vec<Reader>,
-}
-
-impl Reads {
-    pub(super) fn round(&self) -> u64 {
-        self.round
-    }
-
-    pub(super) fn dismiss(self, effects: &mut Effects) {
-        for reader in self.in_round.into_iter().chain(self.waiting) {
-            if let Reader::Client(request) = reader {
-                effects.push(Effect::Refuse {
-                    request,
-                    leader: None,
-                });
-            }
+impl PendingRead {
+    pub(super) fn client(self) -> Option<RequestId> {
+        match self {
+            PendingRead::Client(request) => Some(request),
+            PendingRead::Follower { .. } => None,
         }
     }
 }
@@ -70,13 +54,10 @@ impl FollowerReads {
         self.asked.last().map(|(number, _)| *number)
     }
 
-    pub(super) fn dismiss(self, effects: &mut Effects) {
+    pub(super) fn abandon(self, effects: &mut Effects) {
         let asked = self.asked.into_iter().map(|(_, request)| request);
         let applying = self.applying.into_iter().map(|(_, request)| request);
-        effects.extend(asked.chain(applying).map(|request| Effect::Refuse {
-            request,
-            leader: None,
-        }));
+        effects.extend(asked.chain(applying).map(refusal));
     }
 }
 
@@ -85,8 +66,8 @@ impl Zab {
         let requests = queries.into_iter().map(|query| query.request);
         let leader = self.leader();
         match &mut self.state {
-            State::Leading(leading) if leading.stage == Stage::Broadcast => {
-                leading.reads.waiting.extend(requests.map(Reader::Client));
+            State::Leading(leading) if leading.phase == Phase::Broadcast => {
+                leading.reads.waiting.extend(requests.map(PendingRead::Client));
                 self.begin_read_round(effects);
             }
             State::Following(following) if following.established => {
@@ -103,19 +84,19 @@ impl Zab {
                 let leader = following.leader;
                 self.send(leader, Body::Sync { number }, effects);
             }
-            _ => effects.extend(requests.map(|request| Effect::Refuse { request, leader })),
+            _ => refuse(requests, leader, effects),
         }
     }
 
     /// A follower asks how far it must have applied.
     pub(super) fn synced_asked(&mut self, node: NodeId, number: u64, effects: &mut Effects) {
         if let State::Leading(leading) = &mut self.state
-            && leading.stage == Stage::Broadcast
+            && leading.phase == Phase::Broadcast
         {
             // One place a follower: its later questions cover its earlier ones.
-            let same = |reader: &Reader| matches!(reader, Reader::Follower { node: of, .. } if *of == node);
+            let same = |reader: &PendingRead| matches!(reader, PendingRead::Follower { node: of, .. } if *of == node);
             leading.reads.waiting.retain(|reader| !same(reader));
-            leading.reads.waiting.push(Reader::Follower { node, number });
+            leading.reads.waiting.push(PendingRead::Follower { node, number });
             self.begin_read_round(effects);
         }
     }
@@ -125,14 +106,11 @@ impl Zab {
         let State::Leading(leading) = &mut self.state else {
             return;
         };
-        let reads = &mut leading.reads;
-        if leading.stage != Stage::Broadcast || reads.waiting.is_empty() || !reads.in_round.is_empty() {
-            return;
+        if leading.phase == Phase::Broadcast && leading.reads.begin_batch() {
+            leading.reads.next_round();
+            self.send_pings(effects);
+            self.answer_reads(effects);
         }
-        reads.round += 1;
-        reads.in_round = std::mem::take(&mut reads.waiting);
-        self.send_pings(effects);
-        self.answer_reads(effects);
     }
 
     /// Answers the reads whose round a quorum has answered. What was committed when they came was applied in
@@ -142,24 +120,26 @@ impl Zab {
         let State::Leading(leading) = &self.state else {
             return;
         };
-        let round = leading.reads.round;
+        let Some(round) = leading.reads.awaited() else {
+            return;
+        };
         let answered = |node| {
             let peer = leading.peers.get(&node);
             node == me || peer.is_some_and(|peer| peer.round >= round)
         };
         let confirmed = self.ensemble().is_quorum(answered);
         let confirmed = self.config.bug(&defects::LOCAL_SYNC, confirmed, || true);
-        if leading.reads.in_round.is_empty() || !confirmed {
+        if !confirmed {
             return;
         }
         let Some((leading, source)) = self.leading() else {
             return;
         };
         let commit = source.commit;
-        for reader in leading.reads.in_round.drain(..) {
+        for reader in leading.reads.take_batch() {
             match reader {
-                Reader::Client(request) => effects.push(Effect::ReadReady(request)),
-                Reader::Follower { node, number } => {
+                PendingRead::Client(request) => effects.push(Effect::ReadReady(request)),
+                PendingRead::Follower { node, number } => {
                     source.send(node, Body::Synced { number, commit }, effects);
                 }
             }

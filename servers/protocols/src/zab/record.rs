@@ -4,10 +4,12 @@
 use std::sync::Arc;
 
 use super::ensemble::{Ensemble, Ensembles};
-use super::history::{History, Transaction, put_transactions, transactions};
+use super::history::{History, Transaction};
 use super::message::Accepted;
 use super::zxid::Zxid;
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
+use crate::codec::Decode;
+use crate::codec::formats::{Batch, Bytes};
+use crate::coded;
 use crate::protocol::{OnDisk, RecoverError};
 
 /// One change.
@@ -102,64 +104,9 @@ impl Recovered {
     }
 }
 
-impl Encode for Record {
-    fn encode(&self, out: &mut Vec<u8>) {
-        match self {
-            Record::Epochs { accepted, current } => {
-                out.push(0);
-                accepted.encode(out);
-                put_unsigned(out, *current);
-            }
-            Record::History {
-                index,
-                previous,
-                transactions,
-            } => {
-                out.push(1);
-                put_unsigned(out, *index);
-                previous.encode(out);
-                put_transactions(out, transactions);
-            }
-        }
-    }
-}
+coded!(Snapshot { index, zxid, ensemble, state as Bytes });
 
-impl Decode for Record {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        match input.byte("a record")? {
-            0 => Ok(Record::Epochs {
-                accepted: Accepted::decode(input)?,
-                current: input.unsigned("an epoch")?,
-            }),
-            1 => Ok(Record::History {
-                index: input.unsigned("an index")?,
-                previous: Zxid::decode(input)?,
-                transactions: transactions(input)?,
-            }),
-            tag => Err(DecodeError::UnknownTag {
-                what: "a record",
-                tag,
-            }),
-        }
-    }
-}
-
-impl Encode for Snapshot {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.index);
-        self.zxid.encode(out);
-        self.ensemble.encode(out);
-        put_bytes(out, &self.state);
-    }
-}
-
-impl Decode for Snapshot {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Snapshot {
-            index: input.unsigned("an index")?,
-            zxid: Zxid::decode(input)?,
-            ensemble: Ensemble::decode(input)?,
-            state: input.bytes("a state", usize::MAX)?.into(),
-        })
-    }
-}
+coded!(enum Record, "a record" {
+    0 => Epochs { accepted, current },
+    1 => History { index, previous, transactions as Batch },
+});

@@ -9,72 +9,27 @@ use super::message::{Accepted, Body};
 use super::node::{Effects, State, Zab};
 use super::record::{Record, Snapshot};
 use crate::codec::{Decode, Encode};
-use crate::compaction::RECORD_BYTES_MAX;
+use crate::common::compaction::RECORD_BYTES_MAX;
 use crate::config::NodeId;
-use crate::protocol::{Effect, RequestId};
+use crate::protocol::Effect;
 use crate::snapshot_transfer::{Arrived, Chunk};
 
 /// The most transactions in one record of a log that was cut.
 const RECORD_COUNT_MAX: usize = 1024;
-
-/// The newest snapshot, and the one that is being taken.
-#[derive(Debug, Default)]
-pub(super) struct Snapshots {
-    /// Its index and its bytes.
-    latest: Option<(u64, Arc<[u8]>)>,
-    taking: bool,
-    /// Operators who wait for the one that is being taken.
-    asked: Vec<RequestId>,
-}
-
-impl Snapshots {
-    pub(super) fn recovered(latest: Option<(u64, Arc<[u8]>)>) -> Snapshots {
-        Snapshots {
-            latest,
-            ..Snapshots::default()
-        }
-    }
-
-    pub(super) fn latest(&self) -> Option<&(u64, Arc<[u8]>)> {
-        self.latest.as_ref()
-    }
-
-    /// The last index of the newest; 0 without one.
-    pub(super) fn index(&self) -> u64 {
-        self.latest.as_ref().map_or(0, |(index, _)| *index)
-    }
-}
 
 impl Zab {
     /// Takes a snapshot if enough was applied since the last.
     pub(super) fn consider_snapshot(&mut self, effects: &mut Effects) {
         let since = self.applied.saturating_sub(self.snapshots.index());
         if self.config.wants_snapshot(since, &self.writes) {
-            self.take_snapshot(effects);
+            self.snapshots.take(|| (), effects);
         }
-    }
-
-    fn take_snapshot(&mut self, effects: &mut Effects) {
-        if !self.snapshots.taking {
-            self.snapshots.taking = true;
-            effects.push(Effect::TakeSnapshot);
-        }
-    }
-
-    /// An operator wants a snapshot now.
-    pub(super) fn snapshot_asked(&mut self, request: RequestId, effects: &mut Effects) {
-        if self.applied == self.snapshots.index() {
-            effects.push(Effect::Done(request));
-            return;
-        }
-        self.snapshots.asked.push(request);
-        self.take_snapshot(effects);
     }
 
     /// The copy of the state is here: it takes the place of the transactions before it, but for some that are
     /// kept for followers that lack but a few.
     pub(super) fn snapshot_taken(&mut self, index: u64, state: Arc<[u8]>, effects: &mut Effects) {
-        self.snapshots.taking = false;
+        self.snapshots.taking = None;
         let index = self
             .config
             .bug(&defects::SNAPSHOT_AHEAD_OF_STATE, index, || self.applied);
@@ -92,7 +47,7 @@ impl Zab {
             self.ensembles.forget_before(index);
             self.replace_log(index, snapshot.to_bytes().into(), effects);
         }
-        effects.extend(self.snapshots.asked.drain(..).map(Effect::Done));
+        effects.extend(self.snapshots.requests.drain(..).map(Effect::Done));
     }
 
     /// Replaces what is on disk by the snapshot, and the log by what is in memory. The records say what the
@@ -119,7 +74,7 @@ impl Zab {
             });
             at += count;
         }
-        self.snapshots.latest = Some((index, bytes.clone()));
+        self.snapshots.newest = Some((index, bytes.clone()));
         self.writes.compact(bytes, &records, effects);
     }
 

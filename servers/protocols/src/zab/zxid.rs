@@ -1,6 +1,6 @@
 //! Names of transactions, and what a vote compares.
 
-use crate::codec::{Decode, DecodeError, Encode, Reader, put_unsigned};
+use crate::coded;
 use crate::config::NodeId;
 
 /// The name of a transaction: the epoch of the leader that made it, and its number among that leader's
@@ -53,50 +53,6 @@ pub struct Vote {
     pub leader: NodeId,
 }
 
-impl Encode for Zxid {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.epoch);
-        put_unsigned(out, self.counter);
-    }
-}
-
-impl Decode for Zxid {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Zxid {
-            epoch: input.unsigned("an epoch")?,
-            counter: input.unsigned("a counter")?,
-        })
-    }
-}
-
-impl Encode for Recency {
-    fn encode(&self, out: &mut Vec<u8>) {
-        put_unsigned(out, self.epoch);
-        self.last.encode(out);
-    }
-}
-
-impl Decode for Recency {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Recency {
-            epoch: input.unsigned("an epoch")?,
-            last: Zxid::decode(input)?,
-        })
-    }
-}
-
-impl Encode for Vote {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.recency.encode(out);
-        self.leader.encode(out);
-    }
-}
-
-impl Decode for Vote {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Vote {
-            recency: Recency::decode(input)?,
-            leader: NodeId::decode(input)?,
-        })
-    }
-}
+coded!(Zxid { epoch, counter });
+coded!(Recency { epoch, last });
+coded!(Vote { recency, leader });

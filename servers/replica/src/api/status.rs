@@ -5,7 +5,7 @@ use partita_protocols::{Defect, NodeId};
 use serde::Serialize;
 
 use super::json::Response;
-use crate::event::View;
+use crate::event::StatusView;
 
 #[derive(Serialize)]
 struct Body<'a> {
@@ -30,8 +30,8 @@ struct Body<'a> {
     defect: Option<&'static str>,
 }
 
-pub(super) fn response(me: NodeId, defect: Option<&'static Defect>, view: &View) -> Response {
-    let View {
+pub(super) fn response(me: NodeId, defect: Option<&'static Defect>, view: &StatusView) -> Response {
+    let StatusView {
         status,
         members,
         log,

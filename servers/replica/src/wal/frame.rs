@@ -70,7 +70,7 @@ pub(super) fn read(bytes: &[u8], salt: u64, may_have: impl Fn(u64) -> bool) -> O
 }
 
 /// How long the frame at the start of `bytes` says that it is, as far as that is here; 0 if it can not be.
-pub(super) fn said_bytes(bytes: &[u8]) -> usize {
+pub(super) fn declared_bytes(bytes: &[u8]) -> usize {
     let Some(length) = bytes.first_chunk::<4>() else {
         return FRAME_HEADER_BYTES;
     };

@@ -94,7 +94,7 @@ pub(super) fn scan(path: &Path, number: u64, last: bool, sink: &mut impl Sink) -
             next_sequence += 1;
         }
         let rest = &piece.bytes[good..];
-        let wanted = frame::said_bytes(rest);
+        let wanted = frame::declared_bytes(rest);
         // One that is here in full and is not good is the end, or damage.
         if !more || rest.len() >= wanted {
             break;

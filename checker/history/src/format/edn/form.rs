@@ -57,7 +57,7 @@ impl Form {
 }
 
 /// As EDN, but for a string or a name that stands alone: these are shown bare.
-pub(super) fn in_words(form: &Form) -> String {
+pub(super) fn to_text(form: &Form) -> String {
     match form {
         Form::Text(text) | Form::Name(text) => text.clone(),
         other => other.to_string(),

@@ -17,7 +17,7 @@ use std::io::BufRead;
 pub(super) use form::Reader;
 pub use write::write;
 
-use form::{Form, in_words};
+use form::{Form, to_text};
 
 use super::builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
 use super::byte_reader::{ByteReader, Location};
@@ -183,7 +183,7 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
             "time" => &mut fields.time,
             "index" => &mut fields.index,
             _ => {
-                others.push((name, in_words(&value.1)));
+                others.push((name, to_text(&value.1)));
                 continue;
             }
         };
@@ -195,7 +195,7 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
     reader.leave();
     let (index, event) = event(fields, begin, builder)?;
     if let Event::Op(event) = &event {
-        builder.pass_over(&Record::from(event), &others);
+        builder.note_unknown_fields(&Record::from(event), &others);
     }
     Ok((index, event))
 }
@@ -216,7 +216,7 @@ fn event(fields: Fields, begin: Location, builder: &mut Builder) -> Result<(Opti
         _ => return Err(place.error("expected a number from 0 or a name such as :nemesis")),
     };
     let (place, kind) = fields.kind.ok_or_else(|| missing("type"))?;
-    let name = in_words(&kind);
+    let name = to_text(&kind);
     let kind = event_type(&name).ok_or_else(|| {
         place.error(format!(
             "unknown type `{name}`, expected :invoke, :ok, :fail or :info"
@@ -291,7 +291,7 @@ fn natural((place, form): (Location, Form)) -> Result<Option<u64>, ReadError> {
 fn words(form: &Form) -> Option<String> {
     match form {
         Form::Nil => None,
-        other => Some(in_words(other)),
+        other => Some(to_text(other)),
     }
 }
 

@@ -1,6 +1,6 @@
 //! What stands in one place of a table, or of a JSON object.
 
-use super::time::is_rounded;
+use super::time::refuse_rounded;
 use crate::Value;
 use crate::format::byte_reader::Location;
 
@@ -58,13 +58,7 @@ impl Cell {
                     return Ok(list);
                 }
             }
-            _ if is_rounded(text) => {
-                return Err(format!(
-                    "`{text}` was rounded, as spreadsheets do with long numbers: save the column as text, or take \
-                     the original file"
-                ));
-            }
-            _ => {}
+            _ => refuse_rounded(text)?,
         }
         Ok(integer(text).map_or_else(|| Value::from(text), Value::Int))
     }

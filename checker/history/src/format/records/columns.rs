@@ -332,7 +332,7 @@ impl Column {
 }
 
 /// A name as it is compared: people write `client_id`, `ClientId` and `Client ID`.
-fn plain(name: &str) -> String {
+pub(super) fn plain(name: &str) -> String {
     name.chars()
         .filter(|character| character.is_alphanumeric())
         .flat_map(char::to_lowercase)
@@ -437,21 +437,20 @@ impl Name {
 
     /// Is it part of an argument or of a result?
     pub(super) fn is_inner(&self) -> bool {
-        let around = self
-            .around
-            .as_ref()
-            .and_then(|around| Column::called(&plain(around)));
-        matches!(around, Some((Column::Input | Column::Output | Column::Value, ..)))
+        matches!(
+            self.outer_column(),
+            Some(Column::Input | Column::Output | Column::Value)
+        )
+    }
+
+    fn outer_column(&self) -> Option<Column> {
+        Column::called(&plain(self.around.as_ref()?)).map(|(column, ..)| column)
     }
 
     /// What it is taken for if the user does not say otherwise.
     pub(super) fn meaning(&self) -> Option<(Column, usize, Option<Unit>)> {
         let (column, rank, unit) = Column::called(&plain(&self.name))?;
-        let around = self
-            .around
-            .as_ref()
-            .and_then(|around| Column::called(&plain(around)));
-        let column = match (around.map(|(column, ..)| column), column) {
+        let column = match (self.outer_column(), column) {
             (Some(Column::Input), Column::Value | Column::Output) => Column::Input,
             (Some(Column::Output), Column::Value | Column::Output | Column::Input) => Column::Output,
             // A result's key is that of the argument.
@@ -486,7 +485,7 @@ pub(super) struct Assignment {
     /// They are not those of the first record, of which a note tells.
     pub(super) has_new_names: bool,
     /// The user said which is the outcome.
-    pub(super) is_status_told: bool,
+    pub(super) is_status_explicit: bool,
 }
 
 impl Assignment {
@@ -504,7 +503,7 @@ impl Assignment {
             }
         }
         let is_told = |column| told.named.iter().any(|(told, ..)| *told == column);
-        assignment.is_status_told = is_told(Column::Status);
+        assignment.is_status_explicit = is_told(Column::Status);
         let mut best = [usize::MAX; COLUMNS];
         for (place, name) in names.iter().enumerate().filter(|&(place, _)| !taken[place]) {
             if let Some((column, rank, unit)) = name.meaning()

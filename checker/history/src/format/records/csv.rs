@@ -9,7 +9,7 @@ use super::Records;
 use super::cell::Cell;
 use super::columns::{Assignment, Columns, Name};
 use crate::format::byte_reader::{ByteReader, Location};
-use crate::format::{Format, Options, ReadError};
+use crate::format::{Format, Options, ReadError, unreadable};
 
 pub(in crate::format) const FORMAT: Format = Format {
     name: "csv",
@@ -93,8 +93,7 @@ pub(in crate::format) fn read(
     options: &Options,
     records: &mut Records<'_>,
 ) -> Result<(), ReadError> {
-    let fail = |error: std::io::Error| super::ordering::at(1, format!("can't be read: {error}"));
-    let first_bytes = input.fill_buf().map_err(fail)?;
+    let first_bytes = input.fill_buf().map_err(unreadable)?;
     let found = layout(first_bytes, &options.columns);
     let layout = found.unwrap_or_else(|| guess(first_bytes));
     let mut input = input;

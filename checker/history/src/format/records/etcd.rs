@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 
 use super::Records;
-use super::ordering::{Details, Row, Rows, When};
+use super::ordering::{Details, Row, Rows, Timestamp};
 use crate::{Outcome, Value};
 
 #[derive(Deserialize)]
@@ -206,7 +206,7 @@ struct Part {
 }
 
 fn push(rows: &mut Rows, frame: Frame, part: Part, error: Option<String>) -> Result<(), String> {
-    let when = |time: i64| When {
+    let when = |time: i64| Timestamp {
         time: super::time::parts(time),
         position: 0,
     };

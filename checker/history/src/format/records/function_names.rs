@@ -1,18 +1,14 @@
 //! What functions are called, and what numbers stand for.
 
 use super::super::Functions;
+use super::columns::plain;
 
 /// The name that all of Partita uses for a function.
-pub(in crate::format) fn usual(name: &str) -> &str {
+pub(in crate::format) fn canonical(name: &str) -> &str {
     if matches!(name, "read" | "write" | "cas" | "append" | "txn") {
         return name;
     }
-    let plain: String = name
-        .chars()
-        .filter(|character| character.is_alphanumeric())
-        .flat_map(char::to_lowercase)
-        .collect();
-    match plain.as_str() {
+    match plain(name).as_str() {
         "read" | "r" | "get" | "load" | "fetch" | "lookup" => "read",
         "write" | "w" | "put" | "set" | "store" | "update" => "write",
         "cas" | "compareandset" | "compareandswap" | "compareexchange" => "cas",
@@ -86,7 +82,7 @@ pub(super) fn names(
                 guessed.push(format!("{number} for {name}"));
                 name
             }
-            (None, None) => usual(&function.name),
+            (None, None) => canonical(&function.name),
         };
         if name != function.name && !is_number(function) {
             changed.push(format!("`{}` counts as {name}", function.name));
@@ -123,12 +119,12 @@ mod tests {
 
     #[test]
     fn numbers_are_guessed_where_the_values_agree() {
-        let usual = [
+        let canonical = [
             function("1", true, false),
             function("0", false, true),
             function("2", true, false),
         ];
-        let (found, note) = names(&usual, &Functions::default()).unwrap();
+        let (found, note) = names(&canonical, &Functions::default()).unwrap();
         assert_eq!(found, ["write", "read", "append"]);
         assert!(
             note.unwrap()

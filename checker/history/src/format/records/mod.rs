@@ -30,7 +30,7 @@ use rustc_hash::FxHashMap;
 
 use cell::Cell;
 use columns::{Assignment, Column, Name};
-use ordering::{Details, Row, Rows, When};
+use ordering::{Details, Row, Rows, Timestamp};
 use record::Record;
 use time::{Time, Unit};
 
@@ -39,6 +39,8 @@ use super::byte_reader::Location;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Options, ReadError};
 use crate::{History, Outcome, Value};
+
+const NO_FUNCTION: &str = "an operation has to have a function, such as read";
 
 /// Makes operations of records.
 pub(super) struct Records<'o> {
@@ -85,14 +87,14 @@ impl<'o> Records<'o> {
     /// The history of all records.
     pub(super) fn finish(mut self) -> Result<History, ReadError> {
         if let Some(theirs) = &self.missing {
-            return Err(ordering::at(
+            return Err(ReadError::at(
                 1,
                 format!("--columns names `{theirs}`, and nothing here is called that"),
             ));
         }
         self.etcd
             .finish(&mut self.rows)
-            .map_err(|message| ordering::at(1, message))?;
+            .map_err(|message| ReadError::at(1, message))?;
         if let Some((word, line)) = &self.doubtful {
             self.rows.notes.push(format!(
                 "outcomes: `{word}` counts as unknown, because the operation may have happened (line {line}); `fail` \
@@ -146,25 +148,25 @@ impl<'o> Records<'o> {
             None => Err(place.error(unclear(names))),
         };
         if let Ok(Some(row)) = added {
-            self.pass_over(&record, row);
+            self.note_unknown_fields(&record, row);
         }
         self.known = Some((known, assignment));
         added.map(drop)
     }
 
     /// The name that we have for a function, if it has one.
-    fn usual<'a>(&'a self, f: &'a str) -> &'a str {
+    fn canonical<'a>(&'a self, f: &'a str) -> &'a str {
         self.options
             .functions
             .get(f)
-            .unwrap_or_else(|| function_names::usual(f))
+            .unwrap_or_else(|| function_names::canonical(f))
     }
 
     /// Takes note of what a record of this operation has that nothing was taken from.
-    fn pass_over(&mut self, record: &Record<'_>, row: usize) {
+    fn note_unknown_fields(&mut self, record: &Record<'_>, row: usize) {
         let row = &self.rows.rows[row];
         let is_ok = row.outcome == Outcome::Ok;
-        let f = self.usual(&self.rows.functions.names[row.f]);
+        let f = self.canonical(&self.rows.functions.names[row.f]);
         let beside = RecordContext {
             is_ok,
             is_write: f == "write",
@@ -230,12 +232,7 @@ impl<'o> Records<'o> {
         let kind = record.cell(Column::Type);
         let f = match record.cell(Column::Function).or(kind) {
             Some(f) if !f.is_absent() => function_name(f),
-            _ => {
-                return Err(record.error(
-                    Column::Function,
-                    "an operation has to have a function, such as read",
-                ));
-            }
+            _ => return Err(record.error(Column::Function, NO_FUNCTION)),
         };
         // Beside a function, a type may say how it ended.
         let by_type = kind
@@ -246,28 +243,37 @@ impl<'o> Records<'o> {
             Some(_) => by_type.filter(|_| said == Outcome::Ok).unwrap_or(said),
         };
         self.remember_doubt(record);
-        let when = |time| When {
+        let when = |time| Timestamp {
             time,
             position: self.position,
         };
+        let (start, end) = (when(start), end.map(when));
+        let id = self.invoke(record, &f, start)?;
+        let row = &mut self.rows.rows[id];
+        (row.output, row.end, row.outcome, row.error) = (output, end, outcome, record.problem());
+        Ok(Some(id))
+    }
+
+    /// Adds the operation that this record invokes, without an end so far. Returns its number.
+    fn invoke(&mut self, record: &Record<'_>, f: &str, start: Timestamp) -> Result<usize, ReadError> {
+        if f.is_empty() {
+            return Err(record.error(Column::Function, NO_FUNCTION));
+        }
         let row = Row {
             line: record.place.line,
             client: self.rows.clients.number(&record.text(Column::Process)),
-            f: self.rows.functions.number(&f),
+            f: self.rows.functions.number(f),
             key: Some(record.value(Column::Key)?).filter(|key| !key.is_null()),
-            input: record.input(self.usual(&f) == "cas")?,
-            output,
-            start: when(start),
-            end: end.map(when),
-            outcome,
+            input: record.input(self.canonical(f) == "cas")?,
+            output: None,
+            start,
+            end: None,
+            outcome: Outcome::Info,
             node: Some(record.text(Column::Node)).filter(|node| !node.is_empty()),
-            error: record.problem(),
+            error: None,
             details: record.details()?,
         };
-        self.rows
-            .push(row)
-            .map(Some)
-            .map_err(|message| record.place.error(message))
+        self.rows.push(row).map_err(|message| record.place.error(message))
     }
 
     /// When an operation ended, if anybody saw that.
@@ -326,7 +332,7 @@ impl<'o> Records<'o> {
         if client.trim_start_matches(':') == "nemesis" {
             return Ok(None);
         }
-        let when = When {
+        let when = Timestamp {
             time: match record.assignment.has(Column::Time) {
                 true => self
                     .time(record, Column::Time)?
@@ -344,30 +350,7 @@ impl<'o> Records<'o> {
         let f = f.map_or(String::new(), function_name);
         // Porcupine's events have a truth for a kind: is it a return?
         if outcome::begins(&kind) || kind == "false" {
-            if f.is_empty() {
-                return Err(record.error(
-                    Column::Function,
-                    "an operation has to have a function, such as read",
-                ));
-            }
-            let row = Row {
-                line: record.place.line,
-                client: self.rows.clients.number(&client),
-                f: self.rows.functions.number(&f),
-                key: Some(record.value(Column::Key)?).filter(|key| !key.is_null()),
-                input: record.input(self.usual(&f) == "cas")?,
-                output: None,
-                start: when,
-                end: None,
-                outcome: Outcome::Info,
-                node: Some(record.text(Column::Node)).filter(|node| !node.is_empty()),
-                error: None,
-                details: record.details()?,
-            };
-            let id = self
-                .rows
-                .push(row)
-                .map_err(|message| record.place.error(message))?;
+            let id = self.invoke(record, &f, when)?;
             if self.open.insert(common, id).is_some() {
                 let text = format!("{who} begins `{f}` while what it began before is still open");
                 return Err(record.place.error(text));
@@ -389,7 +372,7 @@ impl<'o> Records<'o> {
                 .error(format!("{who} ends `{f}`, which it had not begun")));
         };
         let (said, output) = record.outcome_and_output()?;
-        let is_cas = self.usual(&self.rows.functions.names[self.rows.rows[id].f]) == "cas";
+        let is_cas = self.canonical(&self.rows.functions.names[self.rows.rows[id].f]) == "cas";
         let row = &mut self.rows.rows[id];
         if !f.is_empty() && self.rows.functions.number(&f) != row.f {
             let open = &self.rows.functions.names[row.f];
@@ -422,7 +405,7 @@ impl<'o> Records<'o> {
 
     fn remember_doubt(&mut self, record: &Record<'_>) {
         let word = record.text(Column::Status);
-        if self.doubtful.is_none() && outcome::is_doubtful(&word) && !record.is_denied() {
+        if self.doubtful.is_none() && outcome::is_doubtful(&word) && !record.is_ok_false() {
             self.doubtful = Some((word, record.place.line));
         }
     }

@@ -3,7 +3,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::ordering::{Row, Rows, When, at};
+use super::ordering::{Row, Rows, Timestamp};
 use crate::format::ReadError;
 use crate::{Outcome, Value};
 
@@ -12,19 +12,19 @@ use crate::{Outcome, Value};
 /// # Errors
 /// If they don't tell, and a read may show a lost write.
 pub(super) fn settle(rows: &mut Rows, functions: &[String]) -> Result<(), ReadError> {
-    let is_denied = |row: &Row| row.details.is_denied && row.end.is_some();
-    if !rows.rows.iter().any(is_denied) {
+    let is_ok_false = |row: &Row| row.details.is_ok_false && row.end.is_some();
+    if !rows.rows.iter().any(is_ok_false) {
         return Ok(());
     }
     let f = |row: &Row| functions[row.f].to_lowercase();
     let is_write = |row: &Row| matches!(f(row).as_str(), "write" | "append" | "enqueue" | "push");
     let writes = || rows.rows.iter().filter(|row| is_write(row));
-    let denied = writes().filter(|row| is_denied(row)).count();
+    let denied = writes().filter(|row| is_ok_false(row)).count();
     let is_never_ok = writes().all(|row| row.outcome != Outcome::Ok);
     let is_blank = |found: &Value| found.is_null() || *found == Value::from("") || *found == Value::Int(0);
     let has_found = |row: &Row| f(row) == "read" && row.output.as_ref().is_some_and(|found| !is_blank(found));
     // A read that is not ok and has found a value was no failed call.
-    let is_unused = is_never_ok && rows.rows.iter().any(|row| is_denied(row) && has_found(row));
+    let is_unused = is_never_ok && rows.rows.iter().any(|row| is_ok_false(row) && has_found(row));
     if !is_unused
         && denied > 1
         && is_never_ok
@@ -32,13 +32,13 @@ pub(super) fn settle(rows: &mut Rows, functions: &[String]) -> Result<(), ReadEr
     {
         let message = "`Ok` is false for all writes, and yet a read found a value: --columns found=Ok says that it only tells \
                        whether something was found, --columns status=Ok that the writes failed";
-        return Err(at(read.line, message));
+        return Err(ReadError::at(read.line, message));
     }
     if !is_unused && (denied == 0 || is_never_ok) {
         refuse_losses(&rows.rows, functions)?;
     }
     let mut is_used = false;
-    for row in rows.rows.iter_mut().filter(|row| is_denied(row)) {
+    for row in rows.rows.iter_mut().filter(|row| is_ok_false(row)) {
         row.outcome = match f(row).as_str() {
             "dequeue" | "pop" if denied == 0 => Outcome::Ok,
             "read" | "dequeue" | "pop" | "delete" if is_unused => Outcome::Ok,
@@ -66,7 +66,7 @@ pub(super) fn settle(rows: &mut Rows, functions: &[String]) -> Result<(), ReadEr
 
 /// Before a key is known to have a value, both meanings come to the same.
 fn refuse_losses(rows: &[Row], functions: &[String]) -> Result<(), ReadError> {
-    let mut filled: FxHashMap<&Option<Value>, When> = FxHashMap::default();
+    let mut filled: FxHashMap<&Option<Value>, Timestamp> = FxHashMap::default();
     for row in rows.iter().filter(|row| row.outcome == Outcome::Ok) {
         if let Some(end) = row.end {
             let first = filled.entry(&row.key).or_insert(end);
@@ -74,7 +74,7 @@ fn refuse_losses(rows: &[Row], functions: &[String]) -> Result<(), ReadError> {
         }
     }
     let may_show_loss = |row: &&Row| {
-        row.details.is_denied
+        row.details.is_ok_false
             && row.details.found.is_none()
             && functions[row.f] == "read"
             && row.end.is_some()
@@ -84,5 +84,5 @@ fn refuse_losses(rows: &[Row], functions: &[String]) -> Result<(), ReadError> {
                    that the key was not there, --columns status=Ok that the read failed";
     rows.iter()
         .find(may_show_loss)
-        .map_or(Ok(()), |row| Err(at(row.line, message)))
+        .map_or(Ok(()), |row| Err(ReadError::at(row.line, message)))
 }

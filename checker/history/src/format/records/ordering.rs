@@ -26,7 +26,7 @@ const OPERATIONS_MAX: usize = 20_000_000;
 
 /// When something was said to happen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct When {
+pub(super) struct Timestamp {
     /// In parts, as [`Unit::convert`] has them; or of a unit that nothing tells.
     pub(super) time: i128,
     /// The place of its record among all.
@@ -45,9 +45,9 @@ pub(super) struct Row {
     pub(super) input: Value,
     /// None if it has none beside its argument.
     pub(super) output: Option<Value>,
-    pub(super) start: When,
+    pub(super) start: Timestamp,
     /// None if nobody saw its end.
-    pub(super) end: Option<When>,
+    pub(super) end: Option<Timestamp>,
     pub(super) outcome: Outcome,
     pub(super) node: Option<String>,
     pub(super) error: Option<String>,
@@ -60,7 +60,7 @@ pub(super) struct Details {
     /// Whether a read found its key.
     pub(super) found: Option<bool>,
     /// Its result has `Ok: false`, and nothing says why.
-    pub(super) is_denied: bool,
+    pub(super) is_ok_false: bool,
     /// `found` is from `Ok`, which also tells whether a compare-and-set found what it wanted.
     pub(super) is_found_ok: bool,
     /// The version that it found or made, and the one that it required.
@@ -144,7 +144,7 @@ impl Rows {
         let since = |time: i128| nanoseconds(unit.convert(time.saturating_sub(first)));
 
         let mut events: Vec<(i128, bool, usize)> = Vec::with_capacity(2 * self.rows.len());
-        let moment = |when: When| {
+        let moment = |when: Timestamp| {
             if in_order {
                 i128::from(when.position)
             } else {
@@ -175,11 +175,10 @@ impl Rows {
                     .filter(|_| ends)
                     .map_or_else(|| since(row.start.time), |end| since(end.time)),
                 process: processes[id],
-                kind: match row.outcome {
-                    _ if !ends => EventType::Invoke,
-                    Outcome::Ok => EventType::Ok,
-                    Outcome::Fail => EventType::Fail,
-                    Outcome::Info => EventType::Info,
+                kind: if ends {
+                    row.outcome.into()
+                } else {
+                    EventType::Invoke
                 },
                 f: &functions[row.f],
                 key: row.key.as_ref(),
@@ -190,7 +189,7 @@ impl Rows {
             };
             builder
                 .add_op(None, record)
-                .map_err(|message| at(row.line, message))?;
+                .map_err(|message| ReadError::at(row.line, message))?;
             if ends {
                 clients.end(row, processes[id]);
             }
@@ -279,7 +278,7 @@ impl Rows {
                         "versions are checked for reads, and for writes that may name one, and this is a `{f}`: --columns \
                          ignore=NAME checks the values alone"
                     );
-                    return Err(at(row.line, message));
+                    return Err(ReadError::at(row.line, message));
                 }
             }
         }
@@ -305,8 +304,8 @@ impl Rows {
             known.is_text &= matches!(row.input, Value::Str(_) | Value::Null);
         }
         let line = self.rows.first().map_or(1, |row| row.line);
-        let (names, note) =
-            function_names::names(&evidence, &options.functions).map_err(|message| at(line, message))?;
+        let (names, note) = function_names::names(&evidence, &options.functions)
+            .map_err(|message| ReadError::at(line, message))?;
         self.notes.extend(note);
         Ok(names)
     }
@@ -355,14 +354,6 @@ impl Rows {
     }
 }
 
-pub(super) fn at(line: u64, message: impl Into<String>) -> ReadError {
-    ReadError {
-        line,
-        column: None,
-        message: message.into(),
-    }
-}
-
 /// Gives argument and result the places that they have in events.
 fn settle(row: &mut Row, f: &str) -> Result<(), ReadError> {
     let refused = |output: &Value| output.to_string() == "false";
@@ -398,7 +389,7 @@ fn settle(row: &mut Row, f: &str) -> Result<(), ReadError> {
                 || *output == row.input
                 || matches!(output.to_string().to_lowercase().as_str(), "true" | "ok" | "");
             if !says_yes {
-                return Err(at(
+                return Err(ReadError::at(
                     row.line,
                     format!(
                         "a compare-and-set returned `{output}`, which does not say whether it changed anything: expected \

@@ -4,16 +4,13 @@
 //! operation was refused are a `fail`; an error, a timeout and whatever else went wrong may still take effect. A read of
 //! unknown outcome says nothing, and neither does one that failed: for reads nothing is lost.
 
+use super::columns::plain;
 use crate::Outcome;
 use crate::format::missing_key::words;
 
 /// The outcome that a word stands for; none if it is not known.
 pub(in crate::format) fn named(word: &str) -> Option<Outcome> {
-    let word: String = word
-        .chars()
-        .filter(|character| character.is_alphanumeric())
-        .flat_map(char::to_lowercase)
-        .collect();
+    let word = plain(word);
     match word.as_str() {
         "ok" | "okay" | "success" | "succeeded" | "successful" | "true" | "yes" | "done" | "committed"
         | "complete" | "completed" => Some(Outcome::Ok),

@@ -138,13 +138,13 @@ impl Record<'_> {
     }
 
     /// Whether its result has `Ok: false` and no error, and nobody said what that means.
-    pub(super) fn is_denied(&self) -> bool {
+    pub(super) fn is_ok_false(&self) -> bool {
         let name = self.assignment.places[Column::Status as usize].map(|(place, _)| &self.names[place]);
         // A plain `ok` says how it went, unless the record has another place for failures.
         let may_be_other =
             |name: &Name| name.name != "ok" || name.is_inner() || self.assignment.has(Column::Error);
         name.is_some_and(|name| name.name.eq_ignore_ascii_case("ok") && may_be_other(name))
-            && !self.assignment.is_status_told
+            && !self.assignment.is_status_explicit
             && self.flag(Column::Status) == Some(false)
             && self.flag(Column::Unknown) != Some(true)
             && self.problem().is_none()
@@ -162,7 +162,7 @@ impl Record<'_> {
         let word = word.filter(|word| !self.assignment.has(Column::Status) && outcome::named(word).is_some());
         Ok(Details {
             found: self.flag(Column::Found),
-            is_denied: self.is_denied(),
+            is_ok_false: self.is_ok_false(),
             is_found_ok: self.assignment.places[Column::Found as usize]
                 .is_some_and(|(place, _)| self.names[place].name.eq_ignore_ascii_case("ok")),
             version: version(Column::Version)?,

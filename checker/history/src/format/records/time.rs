@@ -151,12 +151,7 @@ fn decimal(text: &str) -> Result<Option<i128>, String> {
     if whole.is_empty() || digits.len() > 30 || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Ok(None);
     }
-    if is_rounded(text) {
-        return Err(format!(
-            "`{text}` was rounded, as spreadsheets do with long numbers: save the column as text, or take the \
-             original file"
-        ));
-    }
+    refuse_rounded(text)?;
     let digits: i128 = digits.parse().unwrap_or(0);
     // Digits count parts of a unit if there are nine of them after the point.
     let shift = exponent + 9 - fraction.len() as i32;
@@ -169,9 +164,18 @@ fn decimal(text: &str) -> Result<Option<i128>, String> {
     Ok(scaled.map(|scaled| sign * scaled))
 }
 
+/// Refuses a number that a spreadsheet has rounded.
+pub(super) fn refuse_rounded(text: &str) -> Result<(), String> {
+    let advice = "as spreadsheets do with long numbers: save the column as text, or take the original file";
+    match is_rounded(text) {
+        true => Err(format!("`{text}` was rounded, {advice}")),
+        false => Ok(()),
+    }
+}
+
 /// Is this a number that a spreadsheet shortened, such as 1.71888E+12? It writes so what has more than eleven digits,
 /// and keeps six.
-pub(super) fn is_rounded(text: &str) -> bool {
+fn is_rounded(text: &str) -> bool {
     let Some((number, exponent)) = text.split_once("E+") else {
         return false;
     };

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::multi_paxos::{Ballot, Message, MultiPaxos};
-use crate::{Effect, NodeId};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// A proposer's next ballot is later than all for which it has asked for promises, whatever crashes come between
 /// (Lamport 2001, 2.5).
@@ -26,12 +24,8 @@ impl Invariant<MultiPaxos> for BallotsGrow {
 
     fn check(&mut self, observed: &Observed<'_, MultiPaxos>) -> Result<(), String> {
         let Observed { node, core, .. } = *observed;
-        for effect in observed.effects {
-            if let Effect::Send {
-                message: Message::Prepare { ballot, .. },
-                ..
-            } = effect
-            {
+        for (_, message) in observed.sent() {
+            if let Message::Prepare { ballot, .. } = message {
                 self.begun.insert(node, *ballot);
             }
         }

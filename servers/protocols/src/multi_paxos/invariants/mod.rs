@@ -14,23 +14,14 @@ mod one_value_per_ballot;
 mod p2c;
 mod promises_kept;
 
-pub use ballots_grow::BallotsGrow;
-pub use one_leader_per_ballot::OneLeaderPerBallot;
-pub use one_value_per_ballot::OneValuePerBallot;
-pub use p2c::P2c;
-pub use promises_kept::PromisesKept;
-
+use crate::invariant::invariants;
 use crate::multi_paxos::MultiPaxos;
 
-use crate::invariant::Invariant;
-
-/// All of them, as at the start of a run.
-pub(super) fn all() -> Vec<Box<dyn Invariant<MultiPaxos>>> {
-    vec![
-        Box::new(OneLeaderPerBallot::default()),
-        Box::new(OneValuePerBallot::default()),
-        Box::new(PromisesKept::default()),
-        Box::new(P2c::default()),
-        Box::new(BallotsGrow::default()),
-    ]
+invariants! {
+    MultiPaxos:
+    one_leader_per_ballot::OneLeaderPerBallot,
+    one_value_per_ballot::OneValuePerBallot,
+    promises_kept::PromisesKept,
+    p2c::P2c,
+    ballots_grow::BallotsGrow,
 }

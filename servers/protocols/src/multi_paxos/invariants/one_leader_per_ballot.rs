@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::multi_paxos::{Ballot, MultiPaxos};
-use crate::{NodeId, Role};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed, Role};
 
 /// At most one node leads in a ballot, and not a second time once it has ceased to: a proposer never uses a
 /// number again (Lamport 2001, 2.5).

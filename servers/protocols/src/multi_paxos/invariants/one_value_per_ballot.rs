@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::Effect;
 use crate::multi_paxos::{Ballot, Message, MultiPaxos, Value};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, Observed};
 
 /// A ballot and a slot determine the value: that is what lets acceptances be counted (Lamport 2001, 2.2).
 #[derive(Debug, Default)]
@@ -19,17 +17,13 @@ impl Invariant<MultiPaxos> for OneValuePerBallot {
     }
 
     fn check(&mut self, observed: &Observed<'_, MultiPaxos>) -> Result<(), String> {
-        for effect in observed.effects {
-            let Effect::Send {
-                message:
-                    Message::Accept {
-                        ballot,
-                        first,
-                        values,
-                        ..
-                    },
+        for (_, message) in observed.sent() {
+            let Message::Accept {
+                ballot,
+                first,
+                values,
                 ..
-            } = effect
+            } = message
             else {
                 continue;
             };

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::NodeId;
 use crate::multi_paxos::{Ballot, MultiPaxos, Slot, Value};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// If a value is chosen for a slot, every proposal with a greater number that any acceptor accepts has that
 /// value (P2b, which P2c is there to keep: Lamport 2001, 2.2). So there is one value chosen for a slot, too.

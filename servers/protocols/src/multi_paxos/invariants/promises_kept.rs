@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::multi_paxos::{Ballot, Message, MultiPaxos};
-use crate::{Effect, NodeId};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// An acceptor can accept a proposal only if it has not answered a request with a greater number (P1a, Lamport
 /// 2001, 2.2); not in any later life of its process either.
@@ -26,10 +24,7 @@ impl Invariant<MultiPaxos> for PromisesKept {
 
     fn check(&mut self, observed: &Observed<'_, MultiPaxos>) -> Result<(), String> {
         let node = observed.node;
-        for effect in observed.effects {
-            let Effect::Send { message, .. } = effect else {
-                continue;
-            };
+        for (_, message) in observed.sent() {
             match message {
                 Message::Promise { ballot, .. } => {
                     let promised = self.promised.entry(node).or_insert(*ballot);

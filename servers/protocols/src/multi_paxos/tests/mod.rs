@@ -1,6 +1,7 @@
 //! The core, one step at a time.
 
 mod acceptor;
+mod encoding;
 mod leader;
 
 use rand::SeedableRng;

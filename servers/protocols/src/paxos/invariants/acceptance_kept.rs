@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::NodeId;
+use super::{sent_bodies, to_recover};
 use crate::paxos::{Ballot, Body, Key, Paxos};
-
-use super::{said, to_recover};
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// "An acceptor needs to remember only the highest-numbered proposal that it has ever accepted" (paper 2.2),
 /// "even if it fails and then restarts": what it says later is never less than what it said before.
@@ -34,7 +32,7 @@ impl Invariant<Paxos> for AcceptanceKept {
                 ));
             }
         }
-        for body in said(observed) {
+        for body in sent_bodies(observed) {
             let (key, told) = match body {
                 Body::Accepted { key, ballot } => {
                     let accepted = self.accepted.entry((observed.node, Key::clone(key)));

@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::paxos::{Ballot, Body, Key, Paxos};
-use crate::{Command, NodeId};
-
-use super::{said, shown};
+use super::{sent_bodies, shown};
 use crate::config::listed;
-use crate::invariant::Observed;
+use crate::paxos::{Ballot, Body, Key, Paxos};
+use crate::{Command, NodeId, Observed};
 
 /// All proposals and acceptances that were seen. An acceptance counts from when it is durable.
 #[derive(Debug, Default)]
@@ -44,7 +42,7 @@ impl Acceptances {
         if self.quorum == 0 {
             self.quorum = observed.core.members().len() / 2 + 1;
         }
-        for body in said(observed) {
+        for body in sent_bodies(observed) {
             match body {
                 Body::Accept { key, proposal } => {
                     let history = self.instances.entry(Key::clone(key)).or_default();

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::paxos::{Key, Paxos};
-use crate::{Command, NodeId};
-
 use super::{decisions, shown};
-use crate::invariant::{Invariant, Observed};
+use crate::paxos::{Key, Paxos};
+use crate::{Command, Invariant, NodeId, Observed};
 
 /// "Only a single value is chosen" (paper 2.1): no two nodes, and no two lives of one, decide differently.
 #[derive(Debug, Default)]

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::NodeId;
+use super::{sent_bodies, to_recover};
 use crate::paxos::{Ballot, Body, Key, Paxos};
-
-use super::{said, to_recover};
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// A proposer "begins phase 1 with a higher proposal number than any it has already used" (paper 2.5), whatever
 /// crashes there are between. It may ask for the same promise again as long as it has not gone on to phase 2.
@@ -30,7 +28,7 @@ impl Invariant<Paxos> for BallotsGrow {
                 ));
             }
         }
-        for body in said(observed) {
+        for body in sent_bodies(observed) {
             let (key, ballot, proposed) = match body {
                 Body::Prepare { key, ballot } => (key, *ballot, false),
                 Body::Accept { key, proposal } => (key, proposal.ballot, true),

@@ -21,42 +21,27 @@ mod p2b;
 mod p2c;
 mod promise_kept;
 
-pub use acceptance_kept::AcceptanceKept;
-pub use agreement::Agreement;
-pub use ballots_grow::BallotsGrow;
-pub use only_chosen_learned::OnlyChosenLearned;
-pub use p2b::P2b;
-pub use p2c::P2c;
-pub use promise_kept::PromiseKept;
-
 use std::collections::BTreeMap;
 
+use crate::invariant::{Observed, invariants};
 use crate::paxos::{Body, Key, Paxos};
 use crate::store::{self, Operation};
 use crate::{Command, Decode as _, Effect, NodeId};
 
-use crate::invariant::{Invariant, Observed};
-
-/// All of them, as at the start of a run.
-pub(super) fn all() -> Vec<Box<dyn Invariant<Paxos>>> {
-    vec![
-        Box::new(Agreement::default()),
-        Box::new(OnlyChosenLearned::default()),
-        Box::new(BallotsGrow::default()),
-        Box::new(PromiseKept::default()),
-        Box::new(AcceptanceKept::default()),
-        Box::new(P2b::default()),
-        Box::new(P2c::default()),
-    ]
+invariants! {
+    Paxos:
+    agreement::Agreement,
+    only_chosen_learned::OnlyChosenLearned,
+    ballots_grow::BallotsGrow,
+    promise_kept::PromiseKept,
+    acceptance_kept::AcceptanceKept,
+    p2b::P2b,
+    p2c::P2c,
 }
 
 /// All that a node says in a step.
-fn said<'a>(observed: &Observed<'a, Paxos>) -> impl Iterator<Item = &'a Body> + use<'a> {
-    let effects = observed.effects.iter();
-    effects.flat_map(|effect| match effect {
-        Effect::Send { message, .. } => &message.0[..],
-        _ => &[],
-    })
+fn sent_bodies<'a>(observed: &Observed<'a, Paxos>) -> impl Iterator<Item = &'a Body> + use<'a> {
+    observed.sent().flat_map(|(_, message)| &message.0)
 }
 
 /// Of what all nodes have said, what this one must have recovered if it has just started: its own word on each key that

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::paxos::{Key, Paxos};
-
 use super::acceptances::Acceptances;
 use super::{decisions, shown};
-use crate::invariant::{Invariant, Observed};
+use crate::paxos::{Key, Paxos};
+use crate::{Invariant, Observed};
 
 /// "A process never learns that a value has been chosen unless it actually has been" (paper 2.1): by a
 /// majority that accepted it in one ballot.

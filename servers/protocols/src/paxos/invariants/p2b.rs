@@ -1,10 +1,9 @@
 //! Once a value is chosen, no other is proposed with a higher ballot.
 
-use crate::paxos::Paxos;
-
 use super::acceptances::Acceptances;
 use super::shown;
-use crate::invariant::{Invariant, Observed};
+use crate::paxos::Paxos;
+use crate::{Invariant, Observed};
 
 /// "If a proposal with value v is chosen, then every higher-numbered proposal issued by any proposer has value
 /// v" (paper 2.2, P2b).

@@ -1,11 +1,9 @@
 //! What is proposed follows from what some majority has accepted.
 
-use crate::paxos::{Ballot, Paxos};
-use crate::{NodeId, Protocol as _};
-
 use super::acceptances::{Acceptances, History};
 use super::shown;
-use crate::invariant::{Invariant, Observed};
+use crate::paxos::{Ballot, Paxos};
+use crate::{Invariant, NodeId, Observed, Protocol as _};
 
 /// "For any v and n, if a proposal with value v and number n is issued, then there is a set S consisting of a
 /// majority of acceptors such that either (a) no acceptor in S has accepted any proposal numbered less than n,

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::NodeId;
+use super::{sent_bodies, to_recover};
 use crate::paxos::{Ballot, Body, Key, Paxos};
-
-use super::{said, to_recover};
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// "An acceptor can accept a proposal numbered n iff it has not responded to a prepare request having a number
 /// greater than n" (paper 2.2, P1a), whatever crashes there are between.
@@ -29,7 +27,7 @@ impl Invariant<Paxos> for PromiseKept {
                 ));
             }
         }
-        for body in said(observed) {
+        for body in sent_bodies(observed) {
             match body {
                 Body::Promise { key, ballot, .. } => {
                     let promised = self.promised.entry((observed.node, Key::clone(key)));

@@ -80,3 +80,22 @@ fn damaged_messages_are_errors_or_messages_but_never_worse() {
         let _ = Message::from_bytes(&noise);
     }
 }
+
+#[test]
+fn messages_records_and_snapshots_keep_their_format() {
+    use crate::codec::golden_tests;
+    golden_tests::check::<crate::paxos::Message>(include_str!("../../../tests/golden/paxos_message.txt"));
+    golden_tests::check::<crate::paxos::record::Record>(include_str!(
+        "../../../tests/golden/paxos_record.txt"
+    ));
+    golden_tests::check_with(
+        include_str!("../../../tests/golden/paxos_snapshot.txt"),
+        |bytes| {
+            let it = crate::paxos::snapshot::Snapshot::from_bytes(bytes)?;
+            Ok((
+                format!("{it:?}"),
+                crate::paxos::snapshot::encode(it.reserved, &it.acceptor, &it.decisions),
+            ))
+        },
+    );
+}

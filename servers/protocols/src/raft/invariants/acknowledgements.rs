@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::raft::{Body, Message, Raft};
-use crate::{Effect, NodeId};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// Whoever acknowledged an entry to the leader of a term has it for as long as that term lasts, whatever
 /// crashes come between (Raft paper, figure 2: persistent state, and when entries are removed). Only the leader
@@ -35,15 +33,8 @@ impl Invariant<Raft> for Acknowledgements {
     fn check(&mut self, observed: &Observed<'_, Raft>) -> Result<(), String> {
         let Observed { node, core, .. } = *observed;
         let log = core.log();
-        for effect in observed.effects {
-            if let Effect::Send {
-                message:
-                    Message {
-                        term,
-                        body: Body::Appended { matched },
-                    },
-                ..
-            } = effect
+        for (_, Message { term, body }) in observed.sent() {
+            if let Body::Appended { matched } = body
                 && let Some(entry_term) = log.term_at(*matched)
                 && self
                     .given

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::raft::{Membership, Position, Raft};
-use crate::{NodeId, Role};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed, Role};
 
 /// A leader takes for committed only what a majority has, up to an entry of its own term (Raft paper 5.3 and
 /// 5.4.2); while members change, what a majority of the old and one of the new has (section 6).

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::Role;
 use crate::raft::{Membership, Payload, Raft};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, Observed, Role};
 
 /// A node uses the latest membership in its log, whether it is committed or not; or, of what is gone from its
 /// log, the latest that was committed (Raft paper 6 and 7).

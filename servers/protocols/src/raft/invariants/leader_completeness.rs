@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::raft::Raft;
-use crate::{NodeId, Role};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed, Role};
 
 /// An entry that was committed in some term is in the log of whoever leads a later one (Raft paper 5.4.3).
 ///

@@ -1,9 +1,7 @@
 //! While a leader may read by its lease, nobody else leads.
 
 use crate::raft::Raft;
-use crate::{Effect, NodeId, Role};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Effect, Invariant, NodeId, Observed, Role};
 
 /// A leader that holds a lease when it answers reads is the newest there is (Ongaro's thesis, 6.4.1).
 ///

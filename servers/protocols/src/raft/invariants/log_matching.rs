@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::NodeId;
 use crate::raft::{Log, Payload, Raft};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// If two logs hold an entry with the same index and term, they are the same up to it (Raft paper 5.3).
 ///

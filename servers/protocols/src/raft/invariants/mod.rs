@@ -21,27 +21,16 @@ mod lease;
 mod log_matching;
 mod votes;
 
-pub use acknowledgements::Acknowledgements;
-pub use commitment::Commitment;
-pub use configuration::Configuration;
-pub use leader_completeness::LeaderCompleteness;
-pub use lease::Lease;
-pub use log_matching::LogMatching;
-pub use votes::Votes;
-
+use crate::invariant::invariants;
 use crate::raft::Raft;
 
-use crate::invariant::Invariant;
-
-/// All of them, as at the start of a run.
-pub(super) fn all() -> Vec<Box<dyn Invariant<Raft>>> {
-    vec![
-        Box::new(Votes::default()),
-        Box::new(LogMatching::default()),
-        Box::new(Acknowledgements::default()),
-        Box::new(Commitment::default()),
-        Box::new(Configuration::default()),
-        Box::new(LeaderCompleteness::default()),
-        Box::new(Lease::default()),
-    ]
+invariants! {
+    Raft:
+    votes::Votes,
+    log_matching::LogMatching,
+    acknowledgements::Acknowledgements,
+    commitment::Commitment,
+    configuration::Configuration,
+    leader_completeness::LeaderCompleteness,
+    lease::Lease,
 }

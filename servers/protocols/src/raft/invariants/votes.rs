@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::raft::{Body, Message, Raft};
-use crate::{Effect, NodeId, Role};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed, Role};
 
 /// A node votes for at most one candidate in a term, and remembers it in all its lives; and whoever leads has
 /// the votes of a majority in its term, of two majorities while members change (Raft paper 5.2 and 6, figure 2).
@@ -31,13 +29,9 @@ impl Invariant<Raft> for Votes {
 
     fn check(&mut self, observed: &Observed<'_, Raft>) -> Result<(), String> {
         let Observed { node, core, .. } = *observed;
-        for effect in observed.effects {
-            let Effect::Send { to, message } = effect else {
-                continue;
-            };
-            let Message { term, body } = message;
+        for (to, Message { term, body }) in observed.sent() {
             let candidate = match body {
-                Body::Vote { granted: true } => *to,
+                Body::Vote { granted: true } => to,
                 // Whoever asks for votes has given itself its own.
                 Body::RequestVote { .. } => node,
                 _ => continue,

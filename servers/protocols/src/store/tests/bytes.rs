@@ -132,3 +132,19 @@ fn a_number_of_items_is_not_believed_beyond_its_input() {
         assert!(Store::from_bytes(&[1, 0, tag, 0xff, 0xff, 3]).is_err(), "{tag}");
     }
 }
+
+#[test]
+fn commands_answers_and_snapshots_keep_their_format() {
+    use crate::codec::golden_tests;
+    golden_tests::check::<Command>(include_str!("../../../tests/golden/store_command.txt"));
+    golden_tests::check::<Answer>(include_str!("../../../tests/golden/store_answer.txt"));
+    golden_tests::check_with(
+        include_str!("../../../tests/golden/store_snapshot.txt"),
+        |bytes| {
+            let store = Store::from_bytes(bytes)?;
+            let objects = store.snapshot().objects;
+            let text = format!("{:?}", objects.iter().collect::<Vec<_>>());
+            Ok((text, store.to_bytes()))
+        },
+    );
+}

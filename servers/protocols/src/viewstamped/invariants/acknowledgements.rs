@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::viewstamped::node::Standing;
+use crate::viewstamped::node::ReplicaState;
 use crate::viewstamped::{Body, Position, View, Viewstamped};
-use crate::{Effect, NodeId};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// A replica that has sent PrepareOK has all operations up to that one, until it takes the log of a later view (section 4.1),
 /// or what a later view has committed in their place. One that has lost them has no vote until it has
@@ -40,15 +38,13 @@ impl Invariant<Viewstamped> for Acknowledgements {
             }
             *outline = core.log().outline(last.op);
         }
-        for effect in observed.effects {
-            if let Effect::Send { message, .. } = effect
-                && let Body::PrepareOk { op } = message.body
-            {
+        for (_, message) in observed.sent() {
+            if let Body::PrepareOk { op } = message.body {
                 *given = (*given).max((message.view, op));
             }
         }
         let (view, op) = *given;
-        let has_vote = core.has_vote() && !matches!(core.standing, Standing::Unstarted(_));
+        let has_vote = core.has_vote() && !matches!(core.state, ReplicaState::Unstarted(_));
         if has_vote && (core.normal_view(), last.op) < (view, op) && last.view <= view {
             return Err(format!(
                 "{node} acknowledged operation {op} in {view}, but its log ends at {last}"

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::viewstamped::Viewstamped;
-use crate::{NodeId, Role};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed, Role};
 
 /// A backup takes for committed only what a primary has committed before (section 4.1, steps 5 to 7).
 #[derive(Debug, Default)]

@@ -12,21 +12,13 @@ mod commitment;
 mod no_step_back;
 mod view_change_safety;
 
-pub use acknowledgements::Acknowledgements;
-pub use commitment::Commitment;
-pub use no_step_back::NoStepBack;
-pub use view_change_safety::ViewChangeSafety;
-
+use crate::invariant::invariants;
 use crate::viewstamped::Viewstamped;
 
-use crate::invariant::Invariant;
-
-/// All of them, as at the start of a run.
-pub(super) fn all() -> Vec<Box<dyn Invariant<Viewstamped>>> {
-    vec![
-        Box::new(ViewChangeSafety::default()),
-        Box::new(NoStepBack::default()),
-        Box::new(Acknowledgements::default()),
-        Box::new(Commitment::default()),
-    ]
+invariants! {
+    Viewstamped:
+    view_change_safety::ViewChangeSafety,
+    no_step_back::NoStepBack,
+    acknowledgements::Acknowledgements,
+    commitment::Commitment,
 }

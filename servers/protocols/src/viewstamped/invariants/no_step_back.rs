@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::viewstamped::{Body, View, Viewstamped};
-use crate::{Effect, NodeId};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// A replica that has sent DoViewChange for a view sends no PrepareOK, and no DoViewChange, for an earlier
 /// one, in no later life either. The argument of section 8.1 rests on it: what is not in the log that the
@@ -27,10 +25,7 @@ impl Invariant<Viewstamped> for NoStepBack {
 
     fn check(&mut self, observed: &Observed<'_, Viewstamped>) -> Result<(), String> {
         let node = observed.node;
-        for effect in observed.effects {
-            let Effect::Send { to, message } = effect else {
-                continue;
-            };
+        for (to, message) in observed.sent() {
             let gives_word = matches!(message.body, Body::DoViewChange { .. });
             if !gives_word && !matches!(message.body, Body::PrepareOk { .. }) {
                 continue;

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::viewstamped::{View, Viewstamped};
-use crate::{NodeId, Role};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed, Role};
 
 /// Every committed operation survives into all later views, at the same place in the order (section 8.1, on the
 /// correctness of view changes).

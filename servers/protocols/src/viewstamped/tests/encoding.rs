@@ -126,3 +126,17 @@ fn messages_records_and_snapshots_survive_the_round_trip() {
         state: b"state"[..].into(),
     });
 }
+
+#[test]
+fn messages_records_and_snapshots_keep_their_format() {
+    use crate::codec::golden_tests;
+    golden_tests::check::<crate::viewstamped::Message>(include_str!(
+        "../../../tests/golden/viewstamped_message.txt"
+    ));
+    golden_tests::check::<crate::viewstamped::record::Record>(include_str!(
+        "../../../tests/golden/viewstamped_record.txt"
+    ));
+    golden_tests::check::<crate::viewstamped::record::Snapshot>(include_str!(
+        "../../../tests/golden/viewstamped_snapshot.txt"
+    ));
+}

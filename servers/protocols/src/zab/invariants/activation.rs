@@ -1,10 +1,8 @@
 //! The old members decide until a reconfiguration is committed.
 
-use crate::Role;
 use crate::config::listed;
 use crate::zab::Zab;
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, Observed, Role};
 
 /// A leader does without a quorum of the old members only when the reconfiguration is committed (Shraer et al. 2012,
 /// section 3.2).

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::zab::Zab;
-use crate::{NodeId, Role};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed, Role};
 
 /// A leader begins to broadcast only when a quorum has taken over its history (paper phase 2, step l.2.2).
 #[derive(Debug, Default)]

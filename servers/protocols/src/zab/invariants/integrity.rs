@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::zab::{Payload, Zab, Zxid};
-use crate::{NodeId, Role};
-
 use super::delivered;
-use crate::invariant::{Invariant, Observed};
+use crate::zab::{Payload, Zab, Zxid};
+use crate::{Invariant, NodeId, Observed, Role};
 
 /// If a process delivers a transaction, then some process has broadcast it (paper 3.1, integrity): under that
 /// zxid, with that content, and once.

@@ -21,30 +21,19 @@ mod primary_order;
 mod promises_kept;
 mod total_order;
 
-pub use activation::Activation;
-pub use establishment::Establishment;
-pub use integrity::Integrity;
-pub use primary_integrity::PrimaryIntegrity;
-pub use primary_order::PrimaryOrder;
-pub use promises_kept::PromisesKept;
-pub use total_order::TotalOrder;
-
 use crate::Effect;
+use crate::invariant::{Observed, invariants};
 use crate::zab::{Transaction, Zab};
 
-use crate::invariant::{Invariant, Observed};
-
-/// All of them, as at the start of a run.
-pub(super) fn all() -> Vec<Box<dyn Invariant<Zab>>> {
-    vec![
-        Box::new(Integrity::default()),
-        Box::new(TotalOrder::default()),
-        Box::new(PrimaryOrder::default()),
-        Box::new(PrimaryIntegrity::default()),
-        Box::new(PromisesKept::default()),
-        Box::new(Establishment::default()),
-        Box::new(Activation),
-    ]
+invariants! {
+    Zab:
+    integrity::Integrity,
+    total_order::TotalOrder,
+    primary_order::PrimaryOrder,
+    primary_integrity::PrimaryIntegrity,
+    promises_kept::PromisesKept,
+    establishment::Establishment,
+    activation::Activation,
 }
 
 /// The transactions that a step delivered, with their indexes. (A log is cut only by a later step.)

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::zab::{Zab, Zxid};
-use crate::{NodeId, Role};
-
 use super::delivered;
-use crate::invariant::{Invariant, Observed};
+use crate::zab::{Zab, Zxid};
+use crate::{Invariant, NodeId, Observed, Role};
 
 /// If a primary broadcasts a transaction, and some process delivers one of an earlier epoch, then the primary
 /// has delivered that one before it broadcast (paper 3.2, primary integrity).

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::NodeId;
-use crate::zab::{Zab, Zxid};
-
 use super::delivered;
-use crate::invariant::{Invariant, Observed};
+use crate::zab::{Zab, Zxid};
+use crate::{Invariant, NodeId, Observed};
 
 /// If a primary broadcasts a before b, then whoever delivers b has delivered a before it (paper 3.2, local
 /// primary order); and what a later primary broadcast is delivered after what an earlier one did (global

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::zab::{Body, Message, Zab, Zxid};
-use crate::{Effect, NodeId};
-
-use crate::invariant::{Invariant, Observed};
+use crate::{Invariant, NodeId, Observed};
 
 /// A follower that has acknowledged an epoch never goes back to an earlier one, and keeps the transactions that it
 /// acknowledged while that epoch lasts, whatever crashes come between (paper 4.1, persistent variables).
@@ -27,12 +25,8 @@ impl Invariant<Zab> for PromisesKept {
     fn check(&mut self, observed: &Observed<'_, Zab>) -> Result<(), String> {
         let Observed { node, core, .. } = *observed;
         let given = self.given.entry(node).or_default();
-        for effect in observed.effects {
-            let Effect::Send {
-                message: Message::Epoch { epoch, body },
-                ..
-            } = effect
-            else {
+        for (_, message) in observed.sent() {
+            let Message::Epoch { epoch, body } = message else {
                 continue;
             };
             let last = match body {

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::NodeId;
-use crate::zab::{Zab, Zxid};
-
 use super::delivered;
-use crate::invariant::{Invariant, Observed};
+use crate::zab::{Zab, Zxid};
+use crate::{Invariant, NodeId, Observed};
 
 /// If one process delivers a before b, then any that delivers b has delivered a before it (paper 3.1, total
 /// order); and of two that have delivered different transactions, one has delivered the other's, too
