@@ -1,12 +1,12 @@
-//! How moments, numbers and the words of others are written: the same everywhere, so that a time in a text is found again in a picture.
+//! Formats times, counts and untrusted text, and parses durations. Text and pictures use the same forms, so a time in
+//! one can be found in the other.
 
 use std::borrow::Cow;
 use std::time::Duration;
 
 /// `12.858 s`: the time of an event, in nanoseconds, with so many digits behind the point (9 at most).
 ///
-/// It is read as a clock is read: 12.8589 s is within the millisecond 12.858, not in the next one. So fewer digits are
-/// always the beginning of more digits.
+/// It is truncated, not rounded: 12.8589 s becomes 12.858 s. So fewer digits are always a prefix of more digits.
 ///
 /// ```
 /// assert_eq!(partita_history::clock(12_858_900_000, 3), "12.858 s");
@@ -27,7 +27,7 @@ pub fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-/// The text on one line, with all that is not [printable](is_printable) written as Rust escapes it.
+/// The text on one line, with Rust's escapes for every character that is not [printable](is_printable).
 ///
 /// ```
 /// assert_eq!(partita_history::printable("a\n\u{1b}[2J"), r"a\n\u{1b}[2J");
@@ -46,8 +46,8 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// Whether a character only shows itself. Controls other than the tab don't, nor do line separators and the marks that
-/// change the direction of text.
+/// Whether a character is safe to print. Control characters other than the tab are not, nor are line separators and the
+/// marks that change the direction of text.
 pub fn is_printable(char: char) -> bool {
     let turns = matches!(char, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let other = matches!(char, '\u{2028}' | '\u{2029}' | '\u{fffe}' | '\u{ffff}');
@@ -57,7 +57,7 @@ pub fn is_printable(char: char) -> bool {
 /// Reads `30s`, `500ms`, `2m`, `1h` or `1.5s`.
 ///
 /// # Errors
-/// What was expected.
+/// A description of the expected form.
 ///
 /// ```
 /// assert_eq!(partita_history::duration("1.5s"), Ok(std::time::Duration::from_millis(1500)));

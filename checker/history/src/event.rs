@@ -14,8 +14,7 @@ pub enum Event {
     Op(OpEvent),
     /// A fault entered a phase.
     Fault(FaultEvent),
-    /// A line of some process that is not a client, as Jepsen's nemesis writes them. It has no bearing on a
-    /// verdict.
+    /// An event of a process that is not a client, such as Jepsen's nemesis. It does not affect verdicts.
     Other,
 }
 
@@ -29,7 +28,7 @@ pub enum EventType {
     Ok,
     /// It certainly did not happen.
     Fail,
-    /// We can't know whether it happened, or will.
+    /// It is unknown whether it happened, or will.
     Info,
 }
 
@@ -64,7 +63,7 @@ pub struct OpEvent {
 }
 
 impl OpEvent {
-    /// A client began or ended an operation. Whatever else is known can be set afterwards.
+    /// An event with only the required fields. The others can be set afterwards.
     pub fn new(process: u64, kind: EventType, f: &str, value: impl Into<Value>) -> OpEvent {
         OpEvent {
             index: 0,
@@ -110,7 +109,7 @@ pub enum FaultPhase {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FaultOutcome {
-    /// The fault (or its healing) was seen to be in force.
+    /// The probe confirmed the fault, or its healing.
     Took,
     /// It was not applied, for example because there was no leader to hit.
     Skipped,
@@ -129,7 +128,7 @@ pub struct FaultValue {
     /// What the probe found; absent in [`FaultPhase::Planned`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<FaultOutcome>,
-    /// What was asked for, in words: `isolate the leader`, `a minority`, ...
+    /// What was asked for, as text: `isolate the leader`, `a minority`, ...
     #[serde(default)]
     pub what: String,
     /// Nanoseconds since the start of the run at which applying (or undoing) began.
@@ -144,15 +143,15 @@ pub struct FaultValue {
     /// For network faults: the directed links that were hit, each as `n1>n2`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<String>,
-    /// What it did, as data. Only an injection has it, and in histories of older builds none.
+    /// What it did, as data. Only injections have it, and only in histories of newer builds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<FaultEffect>,
-    /// What the probe saw, in words.
+    /// What the probe saw, as text.
     #[serde(default)]
     pub evidence: String,
 }
 
-/// What an injected fault did to the cluster. The fault itself says so, so that readers need no list of faults.
+/// What an injected fault did to the cluster. The fault reports this itself, so readers need no list of faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FaultEffect {
@@ -170,12 +169,12 @@ pub struct FaultEffect {
     pub clocks: Vec<ClockChange>,
 }
 
-/// The way from one node, or from the clients, to another.
+/// A one-way link from a node, or from the clients, to another.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct DirectedLink {
-    /// Who sends.
+    /// The sender.
     pub from: String,
-    /// Who receives.
+    /// The receiver.
     pub to: String,
 }
 

@@ -1,4 +1,4 @@
-//! What must be so of every reader, whatever bytes it is given.
+//! Properties that every reader must have on any input.
 //!
 //! `checker/fuzz` lets a fuzzer choose the bytes; a test here replays the seeds beside it, and thousands of mutations of
 //! them.
@@ -10,11 +10,11 @@ use crate::{Event, History, OpEvent, Value};
 /// The deepest values that every format takes.
 const DEPTH_MAX: usize = 90;
 
-/// Reads bytes in the format of that name, or in the one that they seem to have. A mistake must have a place and words;
-/// a history must be no larger than what it was read from, and the same when it is written and read again.
+/// Reads bytes in the named format, or in the detected one. An error must have a position and a message. A history must
+/// be no larger than its input, and must survive being written and read again.
 ///
 /// # Panics
-/// If anything of this is not so, or if there is no such format.
+/// If one of these properties is violated, or there is no such format.
 pub fn read(name: Option<&str>, bytes: &[u8]) {
     let format = name.map(|name| format::find(name).expect("a format"));
     for (cut_short, independent) in [(false, false), (true, true)] {

@@ -56,11 +56,11 @@ impl<'a> From<&'a OpEvent> for Record<'a> {
     }
 }
 
-/// What a reader knows of the program that wrote a history, and the operations don't show.
+/// What a reader found out about the program that wrote a history, beyond its operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Dialect {
-    /// It is written in Go, where what was never set is `""` or 0.
+    /// It is written in Go, where unset values are `""` or 0.
     pub has_zero_values: bool,
     /// Reads return `[version, value]`, and a compare-and-set is given `[version, value]`.
     pub has_versions: bool,
@@ -77,17 +77,18 @@ struct Client {
 
 /// Operations, in the order of their invocations, and the faults between them.
 ///
-/// It is kept in columns, and every value once: an operation takes some fifty bytes, and what was never said before.
+/// It is stored in columns, with each distinct value stored once. An operation takes about fifty bytes, plus its new
+/// values.
 #[derive(Clone, Default)]
 pub struct History {
     /// All phases of all faults, in order.
     pub faults: Vec<FaultEvent>,
-    /// What its reader took for what, in sentences for people.
+    /// Notes for the user on how the reader interpreted the input.
     pub notes: Vec<String>,
     pub(crate) dialect: Dialect,
     events: u32,
     clients: FxHashMap<u64, Client>,
-    /// Of processes that were given by name.
+    /// The names of processes that had one.
     process_names: BTreeMap<u64, String>,
     /// What the columns know by number.
     processes: Vec<u64>,
@@ -271,24 +272,24 @@ impl History {
         Some(self.operation(id))
     }
 
-    /// The name of a process that was given one, as `alice`, and a number only by us.
+    /// The name of a process that had one in the input, such as `alice`.
     pub fn process_name(&self, process: u64) -> Option<&str> {
         self.process_names.get(&process).map(String::as_str)
     }
 
-    /// The processes that were given names, each with the number that it has here.
+    /// The processes that had names in the input, with the numbers that they were given.
     pub fn process_names(&self) -> impl Iterator<Item = (u64, &str)> {
         self.process_names
             .iter()
             .map(|(&process, name)| (process, name.as_str()))
     }
 
-    /// All values that occur, each once, in no order that means anything.
+    /// All distinct values, in arbitrary order.
     pub fn values(&self) -> impl Iterator<Item = &Value> {
         self.values.all()
     }
 
-    /// Gives processes that have names, and a number that stood for each until now, the numbers after all others.
+    /// Replaces the placeholder numbers of named processes by numbers above all others.
     pub(crate) fn name_processes(&mut self, names: FxHashMap<String, u64>) {
         if names.is_empty() {
             return;
@@ -330,7 +331,7 @@ impl History {
         self.f.len()
     }
 
-    /// Are there no operations?
+    /// Whether there are no operations.
     pub fn is_empty(&self) -> bool {
         self.f.is_empty()
     }
@@ -373,7 +374,7 @@ impl History {
         (id < self.len()).then(|| self.operation(id))
     }
 
-    /// All operations, in the order of their invocations; each has its [`OpId`] as its place.
+    /// All operations, in the order of their invocations. An operation's position is its [`OpId`].
     pub fn operations(&self) -> impl ExactSizeIterator<Item = Operation<'_>> + DoubleEndedIterator + Clone {
         (0..self.len()).map(|id| self.operation(id))
     }
@@ -402,7 +403,7 @@ impl Client {
     }
 }
 
-/// The same events, whatever they are known by within.
+/// Compares the events, whatever their internal numbering.
 impl PartialEq for History {
     fn eq(&self, other: &Self) -> bool {
         self.events == other.events && self.faults == other.faults && self.operations().eq(other.operations())

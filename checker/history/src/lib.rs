@@ -1,18 +1,19 @@
-//! The contract that all of Partita shares: what a history is.
+//! Histories of operations and faults: the data that all of Partita shares.
 //!
-//! - [`Value`]: what operations carry: whatever JSON or EDN can say.
+//! - [`Value`]: an argument or result; any JSON or EDN value.
 //! - [`Event`]: one line of a history: a client's invocation or completion ([`OpEvent`]), or a phase of a
 //!   fault ([`FaultEvent`]).
-//! - [`History`]: the events paired into operations, in columns; an [`Operation`] is a view of one. A
-//!   [`Call`] is one to be put in.
+//! - [`History`]: the events paired into operations, stored in columns. An [`Operation`] is a view of one, and a
+//!   [`Call`] describes one to add.
 //! - [`object`]: the types of objects that operations act on, and their functions.
-//! - [`jsonl`]: our file format, one event a line, read with the line and column of every mistake.
-//! - [`mod@format`]: every format that can be read, found by looking; and a writer of Jepsen's EDN
+//! - [`jsonl`]: our file format, one event per line.
+//! - [`mod@format`]: readers for all supported formats, with format detection; and a writer of Jepsen's EDN
 //!   ([`format::edn`]).
-//! - [`clock`], [`counted`], [`printable`]: how moments, numbers and the words of others are written.
+//! - [`clock`], [`counted`], [`printable`], [`duration`]: times, counts and untrusted text, formatted the same
+//!   everywhere.
 //!
-//! Outcomes are the field's: `ok` means that the operation happened, `fail` that it certainly did not, and
-//! `info` that nobody can know: it may take effect at any later time, or never.
+//! Outcomes are Jepsen's: `ok` means that the operation happened, `fail` that it certainly did not, and `info` that it
+//! is unknown: the operation may take effect at any later time, or never.
 
 mod display;
 pub mod event;

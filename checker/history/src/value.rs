@@ -1,4 +1,4 @@
-//! The values that operations carry.
+//! The arguments and results of operations.
 //!
 //! To most models a value is opaque: all that matters is whether two are equal. Numbers are equal if they are the same
 //! number, so that 1 is 1.0; otherwise values of different kinds differ, as do 5 and "5".
@@ -51,7 +51,7 @@ impl Map {
 }
 
 impl Value {
-    /// Is this [`Value::Null`]?
+    /// Whether this is [`Value::Null`].
     pub fn is_null(&self) -> bool {
         matches!(self, Value::Null)
     }
@@ -72,7 +72,7 @@ impl Value {
         Value::List(vec![first, second])
     }
 
-    /// The number that `text` says in decimal; none if it says none.
+    /// Parses a decimal number; `None` if `text` is not one.
     pub fn number(text: &str) -> Option<Value> {
         Number::parse(text)
     }
@@ -103,7 +103,7 @@ impl Value {
         Value::map([(UNREADABLE.into(), Value::Str(text))])
     }
 
-    /// The text of a [`Value::unreadable`]; none of any other value.
+    /// The text of a [`Value::unreadable`]; `None` for any other value.
     pub fn as_unreadable(&self) -> Option<&str> {
         match self {
             Value::Map(map) => match map.entries() {
@@ -114,15 +114,15 @@ impl Value {
         }
     }
 
-    /// The value that a JSON text says, every digit of it.
+    /// Parses JSON without losing digits.
     ///
     /// # Errors
-    /// If it is no JSON.
+    /// If it is not JSON.
     pub fn from_json(text: &str) -> serde_json::Result<Value> {
         json::read(text)
     }
 
-    /// The kind of value, in words, for error messages.
+    /// The kind of value, for error messages.
     pub fn kind(&self) -> &'static str {
         match self {
             Value::Null => "null",
@@ -130,7 +130,7 @@ impl Value {
             Value::Str(_) => "a string",
             Value::List(_) => "a list",
             Value::Bool(_) => "a boolean",
-            Value::Number(_) => "a number that is no 64-bit integer",
+            Value::Number(_) => "a number that is not a 64-bit integer",
             Value::Map(_) => "a map",
         }
     }

@@ -392,7 +392,7 @@ fn what_is_not_certain_stops_with_its_place() {
         ),
         (
             "0,write,1,,10\n",
-            "line 2, column 11: `start`: an operation has to begin at some time",
+            "line 2, column 11: `start`: an operation needs a start time",
         ),
         (
             "0,,1,5,10\n",

@@ -1,4 +1,4 @@
-//! What every core is told when it starts.
+//! The settings of a core, and the names of nodes.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -8,21 +8,21 @@ use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes};
 use crate::coded;
 use crate::defect::Defect;
 
-/// How many entries are applied after a snapshot before the next, if nothing else is said.
+/// The default of [`Config::snapshot_entries`].
 const SNAPSHOT_ENTRIES: u64 = 100_000;
-/// How many bytes of records are written after a snapshot before the next, if nothing else is said.
+/// The default of [`Config::snapshot_log_bytes`].
 const SNAPSHOT_LOG_BYTES: u64 = 64 << 20;
-/// How far a leader of Multi-Paxos proposes beyond what is chosen, if nothing else is said.
+/// The default of [`Config::window`].
 const WINDOW: u64 = 1024;
-/// By how much the fastest clock may outrun the slowest, where reads rest on leases.
+/// How much faster than the slowest clock the fastest may run if reads use leases.
 pub const CLOCK_DRIFT_PERCENT_MAX: u32 = 10;
 /// The longest name of a node, in bytes.
 const NAME_BYTES_MAX: usize = 15;
 
 /// A member of the cluster, by its name.
 ///
-/// The name itself is the identity, on disk and on the wire, so that no numbering has to be agreed on, and so
-/// that a log or a trace can be read. It is held in line: a node's id is copied as cheaply as a number.
+/// The name is the identity on disk and on the wire, so nodes need not agree on a numbering, and logs and traces are
+/// readable. It is stored inline, so an id is as cheap to copy as a number.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct NodeId {
     /// The name, padded with zeros, and its length in the last byte.
@@ -30,7 +30,7 @@ pub struct NodeId {
 }
 
 impl Ord for NodeId {
-    /// By name. As one number, since maps by node are on the path of every message.
+    /// Orders by name, compared as one number, because every message involves a map by node.
     fn cmp(&self, other: &NodeId) -> Ordering {
         u128::from_be_bytes(self.bytes).cmp(&u128::from_be_bytes(other.bytes))
     }
@@ -100,43 +100,39 @@ impl Encode for NodeId {
 impl Decode for NodeId {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let name = input.string("a node's name", NAME_BYTES_MAX)?;
-        NodeId::new(name)
-            .map_err(|_| DecodeError::Impossible("a node's name has characters that none may have"))
+        NodeId::new(name).map_err(|_| DecodeError::Impossible("a node's name has invalid characters"))
     }
 }
 
-/// The names of these nodes, as in a sentence.
+/// The names of these nodes, separated by commas.
 pub(crate) fn listed(nodes: &[NodeId]) -> String {
     let names: Vec<_> = nodes.iter().map(NodeId::as_str).collect();
     names.join(", ")
 }
 
-/// What a core is told when it starts. Time is in ticks, whose length is the driver's business.
+/// The settings of a core. Time is counted in ticks, whose length the driver chooses.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// This node.
     pub me: NodeId,
-    /// Every member of the cluster when it began, in order of name.
+    /// The initial members, sorted by name.
     members: Vec<NodeId>,
-    /// How often a leader shows that it lives.
+    /// The interval between a leader's heartbeats.
     pub heartbeat_ticks: u32,
-    /// The shortest silence after which a follower takes the leader for lost; each waits for a random time
-    /// between this and its double.
+    /// The minimum election timeout. Each node draws its timeout between this and twice this.
     pub election_ticks: u32,
-    /// How many entries are applied after a snapshot before the next is taken, and the log cut.
+    /// How many entries are applied between two snapshots.
     pub snapshot_entries: u64,
-    /// How many bytes of records are written after a snapshot before the next is taken, and the log cut,
-    /// however few entries they hold. It bounds the log in memory, too. After a snapshot that is longer than
-    /// this, as many bytes as that has.
+    /// How many bytes of records are written between two snapshots at most, which also bounds the log in memory. If the
+    /// last snapshot is larger than this, its size is the limit.
     pub snapshot_log_bytes: u64,
-    /// May a leader answer reads without asking a majority each time, for as long as a majority has lately
-    /// promised not to help elect another? That is safe only while no node's clock runs faster than another's
-    /// by more than [`CLOCK_DRIFT_PERCENT_MAX`].
+    /// Whether a leader may answer reads without asking a majority while it holds a lease. This is safe only if no
+    /// clock runs faster than another by more than [`CLOCK_DRIFT_PERCENT_MAX`].
     pub lease_reads: bool,
-    /// How many slots a leader of Multi-Paxos proposes for beyond those that are chosen, and after how many a
-    /// change of members takes effect: alpha. At least 1, and the same for all nodes, always.
+    /// Alpha of Multi-Paxos: how many slots beyond the chosen ones a leader may propose, and after how many slots a
+    /// membership change takes effect. At least 1, and the same on all nodes at all times.
     pub window: u64,
-    /// The deliberate bug to have, if any.
+    /// The deliberate bug to switch on, if any.
     pub defect: Option<&'static Defect>,
 }
 
@@ -145,16 +141,16 @@ coded!(Config {
     window as Word, defect,
 });
 
-/// Why a configuration can not be.
+/// Why a configuration is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// A node's name has a character that none may have, is empty, or too long.
-    #[error("{0:?} is no name for a node: 1 to 15 letters, digits, '-', '_' or '.' are wanted")]
+    /// A node's name is empty, too long, or has a forbidden character.
+    #[error("{0:?} is not a valid node name: expected 1 to 15 letters, digits, '-', '_' or '.'")]
     BadName(String),
-    /// Two members of one name.
-    #[error("{0} is a member twice")]
+    /// Two members have the same name.
+    #[error("{0} is listed twice as a member")]
     MemberTwice(NodeId),
-    /// A heartbeat comes too seldom to keep followers quiet.
+    /// Heartbeats are too rare for the election timeout.
     #[error(
         "the election timeout ({election} ticks) must be at least twice the heartbeat ({heartbeat} ticks, at least 1)"
     )]
@@ -198,7 +194,7 @@ impl Config {
         })
     }
 
-    /// A node that is no member yet, and waits until these make it one.
+    /// The configuration of a node that is not a member yet, and waits for the others to add it.
     pub fn joining(self) -> Config {
         let me = self.me;
         let members = self.members.into_iter().filter(|&member| member != me).collect();
@@ -210,8 +206,8 @@ impl Config {
         Config { defect, ..self }
     }
 
-    /// Every member of the cluster when it began, in order of name. What a log or a snapshot says of later
-    /// changes holds in its stead. This node is among them, unless it was started to join.
+    /// The initial members, sorted by name. Changes in the log or a snapshot override them. This node is one of them
+    /// unless it was started to join.
     pub fn members(&self) -> &[NodeId] {
         &self.members
     }
@@ -226,13 +222,13 @@ impl Config {
         self.members.len() / 2 + 1
     }
 
-    /// Is this the deliberate bug to have?
+    /// Whether this deliberate bug is switched on.
     pub(crate) fn has(&self, defect: &Defect) -> bool {
         self.defect.is_some_and(|its| its.name == defect.name)
     }
 
-    /// What the protocol's rule gives; something else only if this deliberate bug is switched on. Lines with a call of
-    /// this can be skipped by whoever reads a protocol to learn it.
+    /// Returns `right`, the result of the protocol's rule, unless this deliberate bug is switched on. To learn a
+    /// protocol, skip the lines that call this.
     pub(crate) fn bug<T>(&self, defect: &Defect, right: T, wrong: impl FnOnce() -> T) -> T {
         if self.has(defect) { wrong() } else { right }
     }

@@ -1,8 +1,8 @@
 //! The catalogue of deliberate bugs.
 //!
-//! A tester that never saw a bug proves nothing. Each defect is one that real systems have had, is one
-//! decision in the code (look for the name of its constant), and must be found by a run with faults. A
-//! protocol's defects stand in its own folder, in `defects.rs`; here are those that any protocol can have.
+//! A tester that has never found a bug proves nothing. Each defect has occurred in real systems, changes one decision
+//! in the code (search for the name of its constant), and must be found by a run with faults. A protocol's own defects
+//! are in its `defects.rs`; this file has those that any protocol can have.
 
 use std::fmt;
 
@@ -16,11 +16,11 @@ use crate::store;
 pub struct Defect {
     /// Its name on the command line.
     pub name: &'static str,
-    /// The protocol that has it, or nothing if any can.
+    /// The protocol that has it, or `None` if any can.
     pub protocol: Option<&'static str>,
     /// What is wrong, in one sentence without its full stop.
     pub summary: &'static str,
-    /// The property that it breaks, by its name in the paper, and where that stands.
+    /// The property that it breaks, with its name and place in the paper.
     pub breaks: &'static str,
     /// Where it, or its like, was seen: a paper, an issue, a report.
     pub seen: &'static str,
@@ -28,19 +28,16 @@ pub struct Defect {
     pub workload: &'static str,
     /// The faults that should expose it, of which one is enough.
     pub faults: &'static [&'static str],
-    /// The anomalies to expect, as the verdict on what clients saw names them: any of these. None if clients
-    /// see nothing but that they are not served.
+    /// The anomalies that a verdict may name for it. Empty if clients only see that they are not served.
     pub anomalies: &'static [&'static str],
-    /// The property that whoever looks at the nodes themselves sees broken, if that is how it shows first.
+    /// The invariant that it violates, if that is how it shows first.
     pub invariant: Option<&'static str>,
 }
 
-/// How it shows in a register that reads are of the past. Which name it is depends on whether somebody else saw
-/// the newer value.
+/// The anomalies of stale reads on a register. The name depends on whether another client saw the newer value.
 pub(crate) const READS: &[&str] = &["stale read", "new/old inversion", "lost write"];
 
-/// How it shows in a register that a write is gone, or that nodes differ in what they applied: as reads of the
-/// past, too, when they had been seen; or as two compare-and-sets of which only one could succeed.
+/// The anomalies of a lost write or of diverging replicas on a register.
 pub(crate) const FORKS: &[&str] = &[
     "lost write",
     "stale read",
@@ -50,11 +47,11 @@ pub(crate) const FORKS: &[&str] = &[
     "two leaders in one term",
 ];
 
-/// How it shows in a register that is written once that nodes differ in what was decided, or whether.
+/// The anomalies of nodes that disagree on a write-once register.
 pub(crate) const DECISIONS: &[&str] = &["two decisions", "stale read"];
 
-/// Writes are reported durable while they are still only in the memory of the process. It is the disk that
-/// lies, not the protocol: so it is the drivers (`replica`, `simulator`) that have this defect.
+/// Writes are reported as durable while they are only in memory. The fault is in the storage, so the drivers
+/// (`replica`, `simulator`) implement this defect.
 pub const UNSYNCED_ACKS: Defect = Defect {
     name: "unsynced-acks",
     protocol: None,
@@ -107,20 +104,20 @@ impl Defect {
             .ok_or_else(|| UnknownDefect(name.to_owned()))
     }
 
-    /// Does it show only where reads rest on leases (`Config::lease_reads`)?
+    /// Whether it shows only if reads use leases (`Config::lease_reads`).
     pub fn needs_leases(&self) -> bool {
         let mut facts = ProtocolKind::ALL.iter().map(|kind| kind.facts());
         facts.any(|facts| facts.lease_defects.contains(&self))
     }
 
-    /// Can nodes of this protocol have it?
+    /// Whether nodes of this protocol can have it.
     pub fn fits(&self, protocol: &str) -> bool {
         let Ok(kind) = protocol.parse::<ProtocolKind>() else {
             return false;
         };
         match self.protocol {
             Some(its) => its == protocol,
-            // The store's are bugs of its sessions.
+            // The store's defects are in its sessions.
             None => kind.facts().serves == Serves::Store || !store::DEFECTS.contains(&self),
         }
     }

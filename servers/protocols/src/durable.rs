@@ -1,11 +1,10 @@
-//! What was written, how much of it is durable, and what waits for it.
+//! Tracks which writes are durable, and the actions that wait for them.
 //!
-//! "Before responding to RPCs", says Raft of the persistent state (figure 2), and every other protocol says
-//! it in its own words. Here that is one rule for every promise: it leaves when all writes issued before it
-//! are durable. That is more than some promises need, but the writes are durable in order and a driver
-//! commits them in groups, so the wait is for one fsync in any case; and it covers the promise that is easily
-//! forgotten: the acknowledgement of something that came twice, which was written at the first and may not be
-//! durable at the second.
+//! Raft updates its persistent state "before responding to RPCs" (figure 2), and every other protocol has the same
+//! rule. Here a *promise* is any action that vouches for persistent state, and it is carried out once all writes issued
+//! before it are durable. Some promises need less, but writes become durable in order and in groups, so the wait is one
+//! fsync either way. The rule also covers a case that is easy to miss: acknowledging a duplicate whose first copy is
+//! not durable yet.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,8 +12,7 @@ use std::sync::Arc;
 use crate::codec::Encode;
 use crate::protocol::{Effect, OnDisk, WriteId};
 
-/// The writes of this life of the process, and the promises (`T`: whatever a protocol may promise) that wait
-/// for them.
+/// The writes since the process started, and the promises (of the protocol's type `T`) that wait for them.
 #[derive(Debug)]
 pub struct Writes<T> {
     issued: WriteId,
@@ -37,7 +35,7 @@ impl<T> Default for Writes<T> {
 }
 
 impl<T> Writes<T> {
-    /// Goes on with what this disk held, all of whose records have been read.
+    /// Continues from this disk, after all its records were read.
     pub fn recovered(disk: &OnDisk<'_>) -> Writes<T> {
         Writes {
             log_bytes: disk.records.bytes(),
@@ -46,12 +44,12 @@ impl<T> Writes<T> {
         }
     }
 
-    /// How many bytes of records were written since the log was last cut.
+    /// How many bytes of records were written since the log was last compacted.
     pub fn log_bytes(&self) -> u64 {
         self.log_bytes
     }
 
-    /// How long the snapshot is that took the place of what was cut; 0 without one.
+    /// The size of the last snapshot in bytes; 0 without one.
     pub fn snapshot_bytes(&self) -> u64 {
         self.snapshot_bytes
     }
@@ -61,7 +59,7 @@ impl<T> Writes<T> {
         self.issued
     }
 
-    /// Would this write survive a crash?
+    /// Whether this write would survive a crash.
     pub fn is_durable(&self, write: WriteId) -> bool {
         write <= self.durable
     }
@@ -86,8 +84,8 @@ impl<T> Writes<T> {
         effects: &mut Vec<Effect<M>>,
     ) -> WriteId {
         self.issued.0 += 1;
-        // What was not cut, because it is not applied yet, does not count again: else it would be written again
-        // and again for as long as it waits.
+        // Entries that stay because they are not applied yet don't count again. Otherwise they would trigger one
+        // snapshot after another.
         (self.log_bytes, self.snapshot_bytes) = (0, snapshot.len() as u64);
         effects.push(Effect::Compact {
             write: self.issued,
@@ -97,7 +95,7 @@ impl<T> Writes<T> {
         self.issued
     }
 
-    /// Gives the promise back at once if all writes so far are durable; or else keeps it until they are.
+    /// Returns the promise if all writes so far are durable, and otherwise holds it until they are.
     pub fn promise(&mut self, promise: T) -> Option<T> {
         if self.durable == self.issued {
             return Some(promise);
@@ -106,7 +104,7 @@ impl<T> Writes<T> {
         None
     }
 
-    /// The same for a promise that stands on this write and those before it, but on none that came after.
+    /// Like [`Writes::promise`], but waits only for this write and those before it.
     pub fn promise_after(&mut self, write: WriteId, promise: T) -> Option<T> {
         if self.is_durable(write) {
             return Some(promise);
@@ -116,7 +114,7 @@ impl<T> Writes<T> {
         None
     }
 
-    /// The write and all before it are durable: what may be promised now, in the order it was to be?
+    /// Marks this write and all before it as durable, and returns the promises that are due, in order.
     pub fn persisted(&mut self, write: WriteId) -> Vec<T> {
         self.durable = self.durable.max(write.min(self.issued));
         let due = self
@@ -125,7 +123,7 @@ impl<T> Writes<T> {
         self.waiting.drain(..due).map(|(_, promise)| promise).collect()
     }
 
-    /// What waits is of use to nobody any more.
+    /// Drops all waiting promises.
     pub fn forget_promises(&mut self) {
         self.waiting.clear();
     }

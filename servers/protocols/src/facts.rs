@@ -1,4 +1,4 @@
-//! What others must know about a protocol to run, simulate, test and list it: as data, in its own folder.
+//! What a protocol supports, as far as the harness, the simulator and `partita list` must know.
 
 use crate::defect::Defect;
 use crate::store::{Operation, Value};
@@ -10,27 +10,27 @@ pub struct Facts {
     pub summary: &'static str,
     /// What clients can use it for.
     pub serves: Serves,
-    /// Do the nodes agree on one log, which one of them leads? Then no two nodes apply different commands at one index, and
-    /// nodes that have applied as much hold the same.
+    /// Whether the nodes agree on one log, with a leader. If so, no two nodes apply different commands at one index,
+    /// and nodes that have applied equally many have the same state.
     pub has_one_log: bool,
-    /// Does each [term](crate::Status::term) have at most one leader? Not where a term is the round of a ballot: only with
-    /// the node's name does that belong to one node.
+    /// Whether each [term](crate::Status::term) has at most one leader. False if a term is the round of a ballot, which
+    /// several nodes can use.
     pub has_one_leader_a_term: bool,
-    /// Can reads rest on leases ([`Config::lease_reads`](crate::Config::lease_reads))?
+    /// Whether reads can use leases ([`Config::lease_reads`](crate::Config::lease_reads)).
     pub has_leases: bool,
-    /// Can an operator change the members and the leader, and have a node take a snapshot
-    /// ([`Administration`](crate::Administration))?
+    /// Whether an operator can change the members, transfer leadership and request snapshots
+    /// ([`Administration`](crate::Administration)).
     pub is_administered: bool,
-    /// Can a member that lost its disk come back under the same name?
+    /// Whether a member that lost its disk can rejoin under the same name.
     pub recovers_lost_disks: bool,
     /// Its deliberate bugs, in the order they are listed.
     pub defects: &'static [&'static Defect],
-    /// Those of its bugs that show only where reads rest on leases.
+    /// The bugs that show only if reads use leases.
     pub lease_defects: &'static [&'static Defect],
 }
 
 impl Facts {
-    /// Those of a protocol that keeps one log, led by one node a term, and can do nothing else.
+    /// The facts of a protocol with one log, one leader per term, and no optional feature.
     pub const fn one_log(summary: &'static str) -> Facts {
         Facts {
             summary,
@@ -51,7 +51,7 @@ impl Facts {
 pub enum Serves {
     /// The whole [store](crate::store), with its client sessions.
     Store,
-    /// Registers that are written once, without sessions.
+    /// Write-once registers, without sessions.
     WriteOnceRegisters,
 }
 

@@ -1,6 +1,6 @@
-//! All that a core was given, as bytes. A core is deterministic, so whoever has these can repeat what it did.
+//! The recorded inputs of a core. A core is deterministic, so they are enough to replay it.
 //!
-//! Only the build that wrote them reads them, while the run goes on. So they have no version.
+//! The format has no version, because only the build that wrote it reads it, during the run.
 
 use std::sync::Arc;
 
@@ -13,18 +13,18 @@ use crate::protocol::{Administration, Input, Proposal, Query, RequestId, WriteId
 /// Steps of one node, whose effects are carried out together.
 #[derive(Debug)]
 pub struct Steps<M> {
-    /// Whose.
+    /// The node.
     pub node: NodeId,
-    /// How it started, if these are the first of a process.
+    /// How it started, if these are the first steps of a process.
     pub start: Option<Start>,
-    /// What it was given then.
+    /// Its inputs.
     pub inputs: Vec<Input<M>>,
 }
 
 /// What [`Protocol::recover`](crate::Protocol::recover) was given.
 #[derive(Debug)]
 pub struct Start {
-    /// What the node was told.
+    /// Its configuration.
     pub config: Config,
     /// The seed of its randomness.
     pub seed: [u8; 32],
@@ -35,7 +35,7 @@ pub struct Start {
 }
 
 impl Start {
-    /// Is this a node with an empty disk that waits to become a member?
+    /// Whether this is a node with an empty disk that waits to become a member.
     pub fn is_new(&self) -> bool {
         self.snapshot.is_none() && self.records.is_empty() && !self.config.members().contains(&self.config.me)
     }

@@ -1,7 +1,7 @@
-//! What must hold of a protocol after every step, one property a file in the protocol's folder `invariants`.
+//! Properties that must hold after every step. Each protocol has its own in its folder `invariants`, one per file.
 //!
-//! Properties are what the papers prove. They are checked from outside, by whoever runs all nodes at once: the simulator,
-//! in virtual time or on the [steps](crate::input_log) of real processes.
+//! They are the properties that the papers prove. The simulator checks them across all nodes, in virtual time or on the
+//! [recorded steps](crate::input_log) of real processes.
 
 use crate::config::NodeId;
 use crate::protocol::{Effect, Protocol, Status};
@@ -13,7 +13,7 @@ pub struct Observed<'a, P: Protocol> {
     pub node: NodeId,
     /// Its core.
     pub core: &'a P,
-    /// What the core shows of itself.
+    /// The core's status.
     pub status: Status,
     /// The effects of the step.
     pub effects: &'a [Effect<P::Message>],
@@ -46,16 +46,16 @@ pub trait Invariant<P: Protocol> {
     /// Its name.
     fn name(&self) -> &'static str;
 
-    /// Takes note of a step; or says how the property is violated.
+    /// Observes a step, and returns a description if it violates the property.
     fn check(&mut self, observed: &Observed<'_, P>) -> Result<(), String>;
 
-    /// The node was removed, and a new one with its name and an empty disk begins. That one has promised nothing.
+    /// The node was replaced by a new one with the same name and an empty disk, which has promised nothing.
     fn replaced(&mut self, node: NodeId) {
         let _ = node;
     }
 
-    /// Must it see the steps of all nodes in the order of time? Of real processes it is only known that a message was
-    /// sent before it came, so there it is not checked.
+    /// Whether it must see the steps of all nodes in real-time order. Recordings of real processes only have causal
+    /// order, so it is not checked on those.
     fn needs_time(&self) -> bool {
         false
     }

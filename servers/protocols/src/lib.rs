@@ -1,25 +1,25 @@
-//! Sans-IO consensus cores and the replicated store that they serve.
+//! Consensus protocols without I/O, and the replicated store that they serve.
 //!
-//! A core is a deterministic state machine: inputs go in, effects come out, and that is all. It has no
-//! socket, thread, clock or randomness of its own, so one and the same core runs as an operating-system
-//! process (`partita-replica`), in virtual time under any fault (`partita-simulator`), and in a unit test
-//! that compares its effects whole.
+//! A *core* is one node of a protocol as a deterministic state machine: inputs go in and effects come out. It has no
+//! socket, thread, clock or randomness of its own. So the same core runs as a process (`partita-replica`), in virtual
+//! time under faults (`partita-simulator`), and in unit tests that compare its effects.
 //!
-//! - [`protocol`]: the seam, [`Protocol`]: its inputs and its effects. A disk write is an effect and its
-//!   completion an input, so that a promise visibly waits for its fsync.
-//! - [`config`]: what every core is told when it starts: who the members are, and how long is long.
-//! - [`registry`]: which protocols there are. [`facts`]: what others must know about each, such as whether it has leaders.
+//! - [`protocol`]: the [`Protocol`] trait, with its inputs and effects. A disk write is an effect and its completion is
+//!   an input, so it is visible in the code that a reply waits for its fsync.
+//! - [`config`]: a core's settings: members, timeouts and snapshot thresholds.
+//! - [`registry`]: the list of protocols. [`facts`]: what each supports, such as leaders or leases.
 //! - [`invariant`]: properties that must hold after every step. Each protocol has its own, from its paper.
-//! - [`input_log`]: all that a core was given, so that somebody else can repeat what it did.
-//! - [`durable`], [`snapshot_transfer`]: what all protocols need: promises that wait for the disk, and snapshots sent
-//!   in chunks. `compaction`: how long a log may become.
-//! - [`raft`], [`multi_paxos`], [`viewstamped`], [`zab`]: the protocols, a folder each; all serve the same store.
-//! - [`paxos`]: single-decree Paxos, once for each key: registers that are written once.
-//! - [`store`]: the replicated state machine: registers, and the client sessions that make retries safe.
-//! - [`defect`]: the catalogue of deliberate bugs, by which the harness is itself tested. Each protocol decides by its
-//!   paper's rule first; a line that calls `Config::bug` or `Config::has` then spoils the decision, if that bug is on.
-//! - [`codec`]: the compact binary form of messages, records and commands, with limits when decoding. [`coded!`] gives it to a struct
-//!   of your own.
+//! - [`input_log`]: the recorded inputs of a core, from which its steps can be replayed.
+//! - [`durable`]: actions that wait for the disk. [`snapshot_transfer`]: snapshots sent in chunks. `common`: quorums,
+//!   read rounds, snapshot bookkeeping and log compaction, which several protocols share.
+//! - [`raft`], [`multi_paxos`], [`viewstamped`], [`zab`]: the protocols with a log, one folder each. All serve the same
+//!   store.
+//! - [`paxos`]: single-decree Paxos, one instance per key, which gives write-once registers.
+//! - [`store`]: the replicated state machine, with the client sessions that make retries safe.
+//! - [`defect`]: the deliberate bugs with which the harness is tested. Each protocol first applies its paper's rule; a
+//!   line that calls `Config::bug` or `Config::has` then overrides the result if that bug is on.
+//! - [`codec`]: the binary format of messages, records and commands, with limits on decoding. [`coded!`] implements it
+//!   for a struct or an enum.
 
 pub mod codec;
 mod common;
@@ -52,5 +52,5 @@ pub use protocol::{
 };
 pub use registry::{ProtocolKind, ProtocolVisitor, UnknownProtocol};
 
-/// The one source of randomness. Named, because its stream must not change between versions.
+/// The only source of randomness. The algorithm is fixed, because its stream must not change between versions.
 pub use rand_chacha::ChaCha12Rng as Random;

@@ -1,23 +1,23 @@
-//! The seam between a consensus protocol and whatever drives it.
+//! The interface between a consensus protocol and its driver.
 //!
-//! [`Protocol::step`] takes one input and appends its effects, which the driver carries out in order. Two
-//! rules of the contract carry the weight:
+//! [`Protocol::step`] takes one input and appends its effects, which the driver carries out in order. Two rules matter
+//! most:
 //!
-//! - **A disk write is an effect, its completion an input.** [`Effect::Persist`] starts a write and
-//!   [`Input::Persisted`] says that it would survive a crash. A core that promises something before it is
-//!   told so is wrong *in the protocol*, where a reader and a simulator can see it, and not in the order in
-//!   which some driver happens to work. Writes become durable in the order they were issued, as in one log.
-//! - **A request ends in exactly one way**: applied, ready to be read, done, refused, rejected, or unknown.
-//!   Refused and rejected mean that it certainly had no effect; unknown that it may have had, now or later.
+//! - **A disk write is an effect, and its completion is an input.** [`Effect::Persist`] starts a write, and
+//!   [`Input::Persisted`] reports that it would survive a crash. So a reply that leaves too early is a bug in the
+//!   protocol, where a reader and the simulator can see it, and doesn't depend on the driver. Writes become durable in
+//!   the order in which they were issued.
+//! - **A request ends in exactly one way**: applied, ready to be read, done, refused, rejected or unknown. Refused and
+//!   rejected requests certainly had no effect; unknown ones may take effect, now or later.
 //!
 //! # Snapshots
 //!
-//! The driver holds the store, so the core asks it for a copy ([`Effect::TakeSnapshot`]) and is given one
-//! ([`Input::SnapshotTaken`]); it keeps the newest, sends it to whoever is too far behind, and has it replace
-//! the log on disk ([`Effect::Compact`]). When a peer's snapshot comes, and at every start,
-//! [`Effect::Restore`] gives the store the state that it begins with.
+//! The driver owns the store, so the core asks it for a copy ([`Effect::TakeSnapshot`], [`Input::SnapshotTaken`]). The
+//! core keeps the newest snapshot, sends it to peers that are too far behind, and replaces the log on disk by it
+//! ([`Effect::Compact`]). At every start, and when a peer's snapshot arrives, [`Effect::Restore`] sets the store's
+//! state.
 //!
-//! Nothing here knows a term from a ballot: a protocol's messages, records and snapshots are its own.
+//! Messages, records and snapshots are opaque here: each protocol defines its own.
 
 use std::fmt::{self, Debug, Display, Formatter};
 use std::sync::Arc;
@@ -31,18 +31,18 @@ use crate::invariant::Invariant;
 /// A client's command, opaque to the protocol. Shared, because a leader hands one to every peer.
 pub type Command = Arc<[u8]>;
 
-/// Names a client's request between the driver and the core, within one life of the process.
+/// Identifies a client's request between driver and core, until the process restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
-/// Names a disk write, within one life of the process. Later writes have greater numbers.
+/// Identifies a disk write, until the process restarts. Later writes have greater numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WriteId(pub u64);
 
 /// A command that a client wants applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
-    /// To whom the answer goes.
+    /// The request to answer.
     pub request: RequestId,
     /// What to apply.
     pub command: Command,
@@ -51,25 +51,25 @@ pub struct Proposal {
 /// What a client wants to read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
-    /// To whom the answer goes.
+    /// The request to answer.
     pub request: RequestId,
-    /// What to read. Opaque, but to a protocol whose instances are keys.
+    /// The query. Opaque, except to a protocol that has one instance per key.
     pub command: Command,
 }
 
-/// What an operator wants.
+/// An operator's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Administration {
-    /// This node, running and without state of its own, shall become a member.
+    /// Add this node, which runs with an empty disk, to the members.
     AddMember(NodeId),
-    /// This node shall be a member no more.
+    /// Remove this node from the members.
     RemoveMember(NodeId),
-    /// The leader shall hand over to this node, or to whichever is best.
+    /// Transfer leadership to this node, or to the best candidate.
     Transfer {
-        /// To whom, if it matters.
+        /// The new leader, if it matters.
         to: Option<NodeId>,
     },
-    /// This node shall take a snapshot now, and cut its log.
+    /// Take a snapshot now, and compact the log.
     Snapshot,
 }
 
@@ -85,28 +85,28 @@ impl Display for Administration {
     }
 }
 
-/// What happens to a core.
+/// An event that a core reacts to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input<M> {
     /// A tick of time has passed. Ticks may come late, never early.
     Tick,
-    /// A message has come. Messages may be lost, doubled, delayed and reordered, but are not forged.
+    /// A message has arrived. Messages may be lost, duplicated, delayed and reordered, but not forged.
     Receive {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
-        /// What it says.
+        /// The message.
         message: M,
     },
     /// Clients want these commands applied, in this order. They come together so that one disk write and one
     /// message to each peer can carry them.
     Propose(Vec<Proposal>),
-    /// Clients want to read: for each, say when the applied state is one that may be read.
+    /// Clients want to read. The core reports for each when the applied state may be read.
     Read(Vec<Query>),
-    /// An operator wants something.
+    /// An operator's request.
     Administer {
-        /// To whom the answer goes.
+        /// The request to answer.
         request: RequestId,
-        /// What is wanted.
+        /// What to do.
         what: Administration,
     },
     /// This write, and every one issued before it, survives a crash from here on.
@@ -120,36 +120,33 @@ pub enum Input<M> {
     },
 }
 
-/// What a core wants done.
+/// An action that a core asks its driver for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect<M> {
-    /// Append the record to the log on disk, and say so by [`Input::Persisted`] when it would survive a
-    /// crash.
+    /// Append the record to the log on disk, and report [`Input::Persisted`] once it would survive a crash.
     Persist {
-        /// Names the write.
+        /// Identifies the write.
         write: WriteId,
         /// What to append. Given back to [`Protocol::recover`], in order.
         record: Vec<u8>,
     },
-    /// Replace all that the disk holds by this snapshot and these records, atomically, and say so by
-    /// [`Input::Persisted`].
+    /// Atomically replace the contents of the disk by this snapshot and these records, and report [`Input::Persisted`].
     ///
-    /// After a crash in the middle, recovery gives either what was there before *with these records appended*
-    /// or the snapshot with the records: they must mean the same in both places, as far as anything was
-    /// promised.
+    /// After a crash in the middle, recovery sees either the old contents *with these records appended*, or the
+    /// snapshot with the records. The records must keep all promises in both cases.
     Compact {
-        /// Names the write.
+        /// Identifies the write.
         write: WriteId,
         /// What [`Protocol::recover`] is given as the snapshot, from then on.
         snapshot: Arc<[u8]>,
-        /// What else must be remembered.
+        /// The records that follow the snapshot.
         records: Vec<Vec<u8>>,
     },
     /// Send the message; it may be lost.
     Send {
-        /// To whom.
+        /// The recipient.
         to: NodeId,
-        /// What to say.
+        /// The message.
         message: M,
     },
     /// Apply the command to the store. Indexes come in order, without gaps, from 1 after every start, or from
@@ -157,13 +154,13 @@ pub enum Effect<M> {
     Apply {
         /// Its position in the agreed order.
         index: u64,
-        /// The command, or nothing for an entry of the protocol's own.
+        /// The command, or `None` for an entry of the protocol itself.
         command: Option<Command>,
         /// The request of this node's client that the result answers, if any.
         request: Option<RequestId>,
     },
-    /// Copy the state of the store, as it is with all that has been applied up to here, and give it back, now
-    /// or later, by [`Input::SnapshotTaken`]. A second one is not asked for before.
+    /// Copy the store's state with everything applied so far, and return it, now or later, by [`Input::SnapshotTaken`].
+    /// The core asks for one copy at a time.
     TakeSnapshot,
     /// Replace the store's state by this one.
     Restore {
@@ -172,29 +169,29 @@ pub enum Effect<M> {
         /// The state, as [`Input::SnapshotTaken`] once gave it.
         state: Arc<[u8]>,
     },
-    /// The state with all that has been applied up to here may be read for this request.
+    /// This request may read the state with everything applied so far.
     ReadReady(RequestId),
     /// The request certainly had no effect: this node is not the one to ask.
     Refuse {
         /// Which request.
         request: RequestId,
-        /// Whom to ask, if that is known.
+        /// The leader, if it is known.
         leader: Option<NodeId>,
     },
-    /// What the operator wanted is done.
+    /// The operator's request is done.
     Done(RequestId),
-    /// What the operator wanted can not be done, or not now, and had no effect.
+    /// The request can't be carried out, or not now, and had no effect.
     Reject {
         /// Which request.
         request: RequestId,
         /// Why, as part of a sentence: "another change of members is under way".
         why: &'static str,
     },
-    /// The request may have an effect, or may never have: this node will not learn which in time to say.
+    /// The request may or may not take effect, and this node can't find out in time.
     Unknown(RequestId),
 }
 
-/// What a node is in its cluster, in words that every protocol has.
+/// A node's role, in terms common to all protocols.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// Follows, or looks for, a leader.
@@ -203,7 +200,7 @@ pub enum Role {
     Candidate,
     /// Leads.
     Leader,
-    /// Follows without a vote: not a member, or not yet.
+    /// Follows without a vote, because it is not a member or not yet.
     Learner,
 }
 
@@ -219,10 +216,10 @@ impl Role {
     }
 }
 
-/// What a core shows of itself.
+/// A core's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// What the node is.
+    /// Its role.
     pub role: Role,
     /// The term, ballot, view or epoch that it is in.
     pub term: u64,
@@ -270,17 +267,16 @@ pub trait Protocol: Sized {
     /// Its name on the command line, and between peers: nodes of different protocols do not talk.
     const NAME: &'static str;
 
-    /// What others must know about it.
+    /// What it supports.
     const FACTS: Facts;
 
-    /// What its nodes say to each other.
+    /// The messages between its nodes.
     type Message: Clone + Debug + PartialEq + Encode + Decode;
 
-    /// Starts from the snapshot and the records that survived, these in the order they were issued; from none
-    /// at all at first. So the path by which a node recovers is the one by which it always starts.
+    /// Starts from the snapshot and the records that survived, in the order in which they were issued. The first start
+    /// has none, so starting and recovering are the same code.
     ///
-    /// Randomness comes from `random` alone. What is to be done at once, such as [`Effect::Restore`], is
-    /// appended to `effects`.
+    /// All randomness comes from `random`. Immediate effects, such as [`Effect::Restore`], are appended to `effects`.
     fn recover(
         config: Config,
         disk: OnDisk<'_>,
@@ -288,17 +284,17 @@ pub trait Protocol: Sized {
         effects: &mut Vec<Effect<Self::Message>>,
     ) -> Result<Self, RecoverError>;
 
-    /// Takes one input, and appends what is to be done about it.
+    /// Handles one input, and appends the effects.
     fn step(&mut self, input: Input<Self::Message>, effects: &mut Vec<Effect<Self::Message>>);
 
-    /// What it shows of itself.
+    /// Its status.
     fn status(&self) -> Status;
 
-    /// Who has a vote, as far as this node knows, in order of name.
+    /// The voting members as far as this node knows, sorted by name.
     fn members(&self) -> Vec<NodeId>;
 
-    /// Properties of its own that must hold after every step, as at the start of a run; besides those that follow from
-    /// its [facts](Protocol::FACTS).
+    /// Its own invariants, in their initial state. Those that follow from its [facts](Protocol::FACTS) are checked
+    /// anyway.
     fn invariants() -> Vec<Box<dyn Invariant<Self>>> {
         Vec::new()
     }
@@ -321,10 +317,10 @@ impl<'a> OnDisk<'a> {
     }
 }
 
-/// Where the records of a log come from, each to be looked at before the next is asked for: so that a log
-/// need not be in memory twice, and one part of it is read while another is decoded.
+/// A stream of log records, each borrowed until the next call. So a log need not be in memory twice, and reading can
+/// overlap with decoding.
 pub trait RecordSource {
-    /// The next record; nothing after the last.
+    /// The next record; `None` after the last.
     fn next_record(&mut self) -> Option<&[u8]>;
 }
 
@@ -343,7 +339,7 @@ pub struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    /// All that the source has.
+    /// All records of the source.
     pub fn new(source: impl RecordSource + 'a) -> Records<'a> {
         Records {
             source: Some(Box::new(source)),
@@ -357,10 +353,10 @@ impl<'a> Records<'a> {
         self.bytes
     }
 
-    /// Reads the next record, and its number, from 1; nothing after the last.
+    /// Reads the next record with its number, from 1; `None` after the last.
     ///
     /// # Errors
-    /// When it is no record of this protocol.
+    /// If it is not a record of this protocol.
     pub fn read<R: Decode>(&mut self) -> Result<Option<(usize, R)>, RecoverError> {
         let next = self.source.as_mut().and_then(|source| source.next_record());
         let Some(bytes) = next else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! Which protocols there are. One line here is all that another one needs, besides its folder.
+//! The list of protocols. A new protocol needs its folder and one line here.
 
 use std::str::FromStr;
 
@@ -6,8 +6,8 @@ use crate::defect::Defect;
 use crate::facts::Facts;
 use crate::protocol::Protocol;
 
-/// Hands the list of protocols to another macro, for code that must be there for each of them. Whatever can wait until the
-/// program runs asks a [`ProtocolKind`].
+/// Passes the list of protocols to another macro, to generate code for each. Code that can decide at run time uses
+/// [`ProtocolKind`].
 #[macro_export]
 macro_rules! for_each_protocol {
     ($macro:ident) => {
@@ -45,14 +45,14 @@ macro_rules! kinds {
                 }
             }
 
-            /// What others must know about it.
+            /// What it supports.
             pub fn facts(self) -> &'static Facts {
                 match self {
                     $(ProtocolKind::$kind => &<crate::$module::$protocol as Protocol>::FACTS,)*
                 }
             }
 
-            /// Has the visitor visit the type that implements the protocol.
+            /// Calls the visitor with the type that implements the protocol.
             pub fn visit<V: ProtocolVisitor>(self, visitor: V) -> V::Output {
                 match self {
                     $(ProtocolKind::$kind => visitor.visit::<crate::$module::$protocol>(),)*
@@ -65,18 +65,18 @@ macro_rules! kinds {
 for_each_protocol!(kinds);
 
 impl ProtocolKind {
-    /// The deliberate bugs that are its own.
+    /// The protocol's own deliberate bugs.
     pub fn defects(self) -> &'static [&'static Defect] {
         self.facts().defects
     }
 }
 
-/// Something that can be done with any protocol: how a name on a command line becomes a type.
+/// Code that is generic over the protocol. It turns a name on the command line into a type.
 pub trait ProtocolVisitor {
-    /// What comes of it.
+    /// The result.
     type Output;
 
-    /// Does it with this one.
+    /// Runs the code for protocol `P`.
     fn visit<P>(self) -> Self::Output
     where
         P: Protocol<Message: Send> + Send + 'static;

@@ -1,8 +1,7 @@
-//! A snapshot on its way to a peer, in chunks: it may be larger than a message, and the cluster goes on
-//! meanwhile.
+//! Sends a snapshot to a peer in chunks, because it may be larger than a message and must not stall the cluster.
 //!
-//! The receiver asks for the bytes from an offset on, and the sender answers each such request by one chunk;
-//! so a lost, doubled or reordered message costs a repetition, and neither side is ever ahead of the other.
+//! The receiver asks for the bytes from an offset, and the sender answers with one chunk. A lost, duplicated or
+//! reordered message only costs a repetition, and neither side gets ahead of the other.
 
 use std::sync::Arc;
 
@@ -15,11 +14,11 @@ pub const CHUNK_BYTES_MAX: usize = 256 * 1024;
 /// Part of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chunk {
-    /// Names the snapshot, among all that the sender may be sending: its last index.
+    /// The snapshot's last index, which identifies it.
     pub index: u64,
-    /// Where in it the bytes belong.
+    /// The offset of the bytes in the snapshot.
     pub offset: u64,
-    /// How long the whole is, in bytes.
+    /// The size of the snapshot in bytes.
     pub total: u64,
     /// The bytes.
     pub bytes: Vec<u8>,
@@ -27,7 +26,7 @@ pub struct Chunk {
 
 coded!(Chunk { index, offset, total, bytes as Bytes<CHUNK_BYTES_MAX> });
 
-/// The chunk at an offset, with no bytes if there are none.
+/// The chunk at an offset; empty beyond the end.
 pub fn chunk(snapshot: &[u8], index: u64, offset: u64) -> Chunk {
     let start = usize::try_from(offset).unwrap_or(usize::MAX).min(snapshot.len());
     let end = snapshot.len().min(start + CHUNK_BYTES_MAX);
@@ -47,23 +46,23 @@ pub struct Arriving {
     bytes: Vec<u8>,
 }
 
-/// What a chunk led to.
+/// The result of receiving a chunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Arrived {
-    /// More is wanted: ask for the snapshot with this last index, from this offset on.
+    /// Incomplete: ask for the snapshot with this last index, from this offset.
     Wanted {
         /// The last index of the snapshot.
         index: u64,
         /// The first byte that is missing.
         offset: u64,
     },
-    /// The snapshot is whole.
+    /// The snapshot is complete.
     Whole(Arc<[u8]>),
 }
 
 impl Arriving {
-    /// Takes a chunk in. One of a newer snapshot begins anew; one of an older is ignored, as is one that does
-    /// not go on where the last ended.
+    /// Receives a chunk. A chunk of a newer snapshot starts over. Chunks of older snapshots and chunks out of order are
+    /// ignored.
     pub fn take(&mut self, chunk: Chunk) -> Arrived {
         let newer = chunk.index > self.index;
         let another = chunk.index == self.index && chunk.total != self.total;

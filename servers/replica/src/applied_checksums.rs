@@ -1,11 +1,11 @@
-//! Checksums of what a node applied, so that nodes can be compared while they work: their states are hardly ever at the
-//! same position, and a restart can undo a difference before anybody has seen it.
+//! Checksums of the commands that a node applied, for comparing nodes while they run. Their states are rarely at the
+//! same position, and a restart can undo a difference before it is seen.
 
 use std::collections::VecDeque;
 
 use crc32fast::Hasher;
 
-/// How many positions of the log a block has. Each node has the same blocks, whatever it began with.
+/// The number of log positions per block. Blocks are aligned, so all nodes have the same ones.
 const POSITIONS: u64 = 64;
 /// How many blocks are remembered: those of a second or more.
 const REMEMBERED: usize = 32;
@@ -26,7 +26,7 @@ pub(crate) struct Block {
 }
 
 impl AppliedChecksums {
-    /// A command was applied at a position, or there was none. Whoever applies one position twice has another sum.
+    /// Adds the command applied at a position; empty if there was none. Applying a position twice changes the checksum.
     pub(crate) fn applied(&mut self, position: u64, command: &[u8]) {
         if position % POSITIONS == 1 && self.open.is_none() {
             self.open = Some(Hasher::new());

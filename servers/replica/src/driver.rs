@@ -1,7 +1,7 @@
 //! The one task that owns the core and the store.
 //!
-//! It takes all inputs that are ready, steps the core through them, and then carries out the effects: so one
-//! write to the log, one message to each peer, and one round of heartbeats serve all of them.
+//! It steps the core through all inputs that are ready, and then carries out the effects. So they share one write to
+//! the log, one message to each peer and one round of heartbeats.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -45,7 +45,7 @@ pub(crate) struct Driver<P: Protocol> {
     applied: u64,
     blocks: AppliedChecksums,
     wal: Wal,
-    /// By which a snapshot that was taken beside the driver comes back.
+    /// The queue by which a background task returns an encoded snapshot.
     events: mpsc::WeakSender<Event<P::Message>>,
     messages_sent: u64,
     snapshots_installed: u64,
@@ -105,7 +105,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
         }
     }
 
-    /// The same, with no tick lost, as leases want it.
+    /// Sets whether missed ticks are all delivered, as leases require.
     pub(crate) fn with_leases(self, leases: bool) -> Self {
         Driver {
             ticks: Ticks::new(leases),
@@ -113,7 +113,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
         }
     }
 
-    /// The same, with its steps recorded.
+    /// Sets where its inputs are recorded.
     pub(crate) fn with_steps(self, steps: Option<input_log::Writer<P::Message>>) -> Self {
         Driver { steps, ..self }
     }
@@ -227,7 +227,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
         };
         // The core would send to it in vain, for ever.
         if named.is_some_and(|node| node != self.me && !self.links.contains_key(&node)) {
-            let why = "this node was not told where that one is (--peer)";
+            let why = "this node has no address for that one (--peer)";
             self.settle(request, Outcome::Rejected(why));
             return;
         }
@@ -313,7 +313,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
         Ok(())
     }
 
-    /// Encodes a copy of the store beside the driver, which goes on meanwhile.
+    /// Encodes a copy of the store in the background.
     fn take_snapshot(&mut self) {
         let (copy, index, events) = (self.store.snapshot(), self.applied, self.events.clone());
         tokio::task::spawn_blocking(move || {
@@ -326,7 +326,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
         });
     }
 
-    /// Sums a copy of the store up beside the driver, which goes on meanwhile.
+    /// Computes the checksum of a copy of the store in the background.
     fn sum_up(&self, outcome: oneshot::Sender<Outcome>, permit: OwnedSemaphorePermit) {
         let (copy, applied) = (self.store.snapshot().whole(), self.applied);
         tokio::task::spawn_blocking(move || {
@@ -352,21 +352,21 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
             return Ok(());
         };
         let Some(query) = waiting.query else {
-            bail!("request {} is no read", request.0)
+            bail!("request {} is not a read", request.0)
         };
         let answer = self.store.query_bytes(&query).context("failed to read")?;
         let _ = waiting.outcome.send(Outcome::Answer(answer));
         Ok(())
     }
 
-    /// The client may have given up; then nobody hears.
+    /// Answers a request, unless the client has given up.
     fn settle(&mut self, request: RequestId, outcome: Outcome) {
         if let Some(waiting) = self.waiting.remove(&request) {
             let _ = waiting.outcome.send(outcome);
         }
     }
 
-    /// Shows the status, and logs what changed of it.
+    /// Publishes the status, and logs its changes.
     fn show(&mut self) {
         let status = self.core.status();
         let now = StatusView {

@@ -1,4 +1,4 @@
-//! What the driver is told, and what it tells.
+//! The driver's inputs, its answers to clients, and its published status.
 
 use std::fmt;
 use std::io;
@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use crate::applied_checksums::Block;
 use crate::wal::Counters;
 
-/// What happens to the driver.
+/// An input of the driver.
 #[derive(Debug)]
 pub(crate) enum Event<M> {
     /// A peer's message.
@@ -28,7 +28,7 @@ pub(crate) enum Event<M> {
         index: u64,
         state: Arc<[u8]>,
     },
-    /// The log can not be written any more.
+    /// The log can't be written any more.
     DiskFailed(io::Error),
 }
 
@@ -51,7 +51,7 @@ pub(crate) enum Request {
     ReadLocal(Command),
     /// This command, applied.
     Apply(Command),
-    /// A number for all that this node has applied.
+    /// A checksum of this node's state.
     Checksum,
     /// Checksums of the operations that this node has applied lately.
     Applied,
@@ -66,20 +66,20 @@ pub(crate) enum Outcome {
     Answer(Answer),
     /// It had no effect: another node leads.
     NotLeader(Option<NodeId>),
-    /// A number for the state that commands up to an index lead to.
+    /// The checksum of the state at an index.
     Checksum { applied: u64, checksum: u32 },
     /// Checksums of the latest operations, in blocks.
     Applied(Vec<Block>),
     /// What the operator wanted is done.
     Done,
-    /// It had no effect, and why it can not be.
+    /// It had no effect, for this reason.
     Rejected(&'static str),
     /// It may have an effect.
     Unknown,
 }
 
-/// What a node logs when its role, its term or its leader changes: a JSON object, which reports read from the log to know to the
-/// microsecond who led.
+/// The JSON object that a node logs when its role, term or leader changes. Reports read it to know who led at which
+/// microsecond.
 #[derive(Serialize)]
 pub(crate) struct RoleChange<'a> {
     last_index: u64,
@@ -116,7 +116,7 @@ pub(crate) struct StatusView {
     pub(crate) messages_sent: u64,
     /// How many snapshots of peers took the place of the state since the start.
     pub(crate) snapshots_installed: u64,
-    /// The longest of late that the leader was not heard, by who follows one.
+    /// At a follower: the longest recent gap between messages of the leader.
     pub(crate) leader_silence: Option<Duration>,
 }
 

@@ -1,8 +1,7 @@
-//! Any bytes at whatever takes bytes from outside: the two ports and the disk. An error is a good answer; a
-//! panic is not.
+//! Fuzzing entry points for everything that parses untrusted bytes: the two ports and the disk. They may return errors,
+//! but must not panic.
 //!
-//! `servers/fuzz` lets a fuzzer choose the bytes; a test here replays random ones, and those that once did
-//! harm.
+//! `servers/fuzz` calls them from a fuzzer. A test here replays random inputs, and those that once caused a failure.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,8 +18,8 @@ use crate::api;
 use crate::recovery::recover;
 use crate::transport;
 
-/// A body that a client posts, for an operation or for an operator. What is understood must be something that
-/// the store can decode: else one request would stop every node.
+/// The body of an operation or of an operator's request. The store must be able to decode every command that the API
+/// accepts, or one request would stop every node.
 pub fn request(body: &[u8]) {
     if let Some(command) = api::parse(body) {
         let mut store = Store::default();
@@ -31,7 +30,7 @@ pub fn request(body: &[u8]) {
     }
 }
 
-/// What comes at the port for peers: frames, of which the first is a greeting.
+/// Bytes at the peer port: frames, of which the first is a hello.
 pub fn peer(bytes: &[u8]) {
     transport::read_frames(bytes, |content| {
         for kind in ProtocolKind::ALL {
@@ -40,7 +39,7 @@ pub fn peer(bytes: &[u8]) {
     });
 }
 
-/// One message of each protocol: what is understood is written as it was read.
+/// One message of each protocol. Whatever decodes must survive a round trip.
 pub fn message(bytes: &[u8]) {
     for kind in ProtocolKind::ALL {
         kind.visit(Message(bytes));

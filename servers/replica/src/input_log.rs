@@ -1,10 +1,11 @@
 //! The file in which all nodes of a cluster record their [`Steps`].
 //!
-//! A node appends its steps by one write, before it carries out their effects. So the step that sent a message stands before the
-//! one that received it, and no clock is needed.
+//! A node appends its steps in one write, before it carries out their effects. So the step that sent a message precedes
+//! the step that received it, and no clock is needed.
 //!
-//! A node may be killed in the middle of that write, and the others go on after the piece. So a frame has a checksum, and
-//! stands between two bytes that occur nowhere else (SLIP, RFC 1055). A piece is skipped: its steps had no effect.
+//! A node may be killed during that write, and the others append after the fragment. So each frame has a checksum and
+//! is delimited by a byte that occurs nowhere else (SLIP, RFC 1055). Fragments are skipped, since their steps had no
+//! effect.
 
 use std::fs::File;
 use std::io::{self, BufRead, Write as _};
@@ -18,7 +19,7 @@ const ESCAPE: u8 = 0xdb;
 const ESCAPED_END: u8 = 0xdc;
 const ESCAPED_ESCAPE: u8 = 0xdd;
 
-/// So many steps without any effect may wait for one that has some. Most ticks have none.
+/// How many steps without effects may be buffered. Most ticks have none.
 const WAITING_MAX: usize = 100;
 
 /// Records the steps of one process.
@@ -96,7 +97,7 @@ pub struct Reader<R> {
 }
 
 impl<R: BufRead> Reader<R> {
-    /// Begins where `file` stands.
+    /// Starts at the current position of `file`.
     pub fn new(file: R) -> Self {
         Reader {
             file,

@@ -1,8 +1,8 @@
-//! For how long a node heard nothing from the one that it follows: what its election timeout has to be longer than.
+//! The longest recent gap between messages of the leader, which an election timeout must exceed.
 
 use std::time::{Duration, Instant};
 
-/// What is told is the longest silence in the last one to two of these. Whoever asks more often misses none.
+/// The result covers the last one to two windows, so polling more often than this misses no gap.
 const WINDOW: Duration = Duration::from_millis(500);
 
 /// Silences between the messages of a leader.
@@ -10,7 +10,7 @@ const WINDOW: Duration = Duration::from_millis(500);
 pub(crate) struct LeaderSilence {
     /// When it was last heard.
     heard: Option<Instant>,
-    /// Of the window before, and of this one, which began then.
+    /// The longest gap in the previous window, and in the current one.
     longest: [Duration; 2],
     began: Option<Instant>,
 }
@@ -29,7 +29,7 @@ impl LeaderSilence {
         *self = LeaderSilence::default();
     }
 
-    /// The longest silence of late, that which goes on among them; nothing before the leader was heard.
+    /// The longest recent gap, including the current one; `None` before the leader was heard.
     pub(crate) fn longest(&mut self, now: Instant) -> Option<Duration> {
         let goes_on = now - self.heard?;
         self.turn(now);

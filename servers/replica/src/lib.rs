@@ -1,19 +1,19 @@
-//! Runs a protocol core as an OS process: sockets, write-ahead log, client API.
+//! Runs a protocol core as a process, with sockets, a write-ahead log and a client API.
 //!
-//! - `options`: what a node is told on its command line.
-//! - `run`: puts the parts together, and runs until something fails.
-//! - `driver`: the one task that owns the core and the store; everything else talks to it by one queue.
-//! - `event`: what it is told, and what it tells. `ticks`: when ticks are due.
-//! - `wal`: the write-ahead log and the snapshot: checksums, group commit by a thread of its own, recovery.
-//! - `recovery`: from what the disk holds to a core that goes on. [`offline`]: the same without a node.
-//! - [`input_log`]: on request, a record of all that the core is given.
-//! - [`fuzzing`]: any bytes at whatever takes bytes from outside.
+//! - `options`: a node's command-line options.
+//! - `run`: assembles the parts, and runs until something fails.
+//! - `driver`: the one task that owns the core and the store. Everything else reaches it through one queue.
+//! - `event`: the driver's inputs and results. `ticks`: when ticks are due.
+//! - `wal`: the write-ahead log and the snapshot, with checksums, group commit and recovery.
+//! - `recovery`: starts a core from the disk. [`offline`]: reads and writes the disk without a running node.
+//! - [`input_log`]: an optional recording of all inputs of the core, for checking invariants.
+//! - `applied_checksums`, `leader_silence`: measurements that the API reports. [`fuzzing`]: entry points for fuzzers.
 //! - `transport`: framed TCP between peers.
 //! - `api`: HTTP and JSON for clients.
 //!
-//! **Invariant.** The driver never waits for a disk, a socket or a client: what could make it wait is a queue
-//! with a limit, and a full queue drops (peers: the protocol repeats itself) or refuses (clients: they are
-//! told). Only steps that are recorded are written at once, and never synced.
+//! **Invariant.** The driver never waits for a disk, a socket or a client. Each of these has a bounded queue. A full
+//! queue drops messages to peers (the protocol retransmits) and refuses clients. Only the input log is written
+//! synchronously, and it is never synced.
 
 mod api;
 mod applied_checksums;

@@ -1,4 +1,4 @@
-//! A node's disk without the node: for those who measure recovery, and for those who try to break it.
+//! Reads and writes a node's disk without running the node, for benchmarks and tests of recovery.
 
 use std::path::Path;
 use std::sync::mpsc::channel;
@@ -9,8 +9,8 @@ use partita_protocols::{Config, Protocol, Random, Status, WriteId};
 use crate::recovery::recover;
 use crate::wal::{self, Wal, WalEvent, Write};
 
-/// Appends the records to the log of a node that does not run, as the node would, and waits until all are
-/// durable. Those that are given together are one group commit.
+/// Appends records to the log of a stopped node as the node would, and waits until they are durable. Each group is one
+/// group commit.
 pub fn append(data: &Path, groups: impl IntoIterator<Item = Vec<Vec<u8>>>) -> anyhow::Result<()> {
     let opened = wal::open(&data.join("wal"), wal::SEGMENT_BYTES)?.finish()?;
     let (report, events) = channel();
@@ -38,7 +38,7 @@ pub fn append(data: &Path, groups: impl IntoIterator<Item = Vec<Vec<u8>>>) -> an
     Ok(())
 }
 
-/// Does what a node does with its disk when it starts, up to where it would talk to others.
+/// Recovers from the disk as a starting node does, and returns its status.
 pub fn examine<P: Protocol>(data: &Path, config: Config, random: Random) -> anyhow::Result<Status> {
     Ok(recover::<P>(&data.join("wal"), config, random)?.core.status())
 }

@@ -1,4 +1,4 @@
-//! What a node is told on its command line.
+//! A node's command-line options.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -11,40 +11,38 @@ use partita_protocols::{Config, Defect, NodeId, ProtocolKind};
 /// The length of a tick.
 pub(crate) const TICK: Duration = Duration::from_millis(10);
 
-/// What a node is told on its command line.
+/// A node's command-line options.
 #[derive(Clone, Debug)]
 pub struct NodeOptions {
-    /// Which protocol it speaks.
+    /// The protocol to run.
     pub protocol: ProtocolKind,
     /// Its name.
     pub id: String,
-    /// Where it keeps its log. Made if it is not there; one process at a time can have it.
+    /// The directory of its log. It is created if needed, and locked by one process at a time.
     pub data: PathBuf,
     /// Where peers reach it.
     pub listen_peer: SocketAddr,
     /// Where clients reach it.
     pub listen_client: SocketAddr,
-    /// The address book: every other node that this one may ever talk to, by name, and where it listens for
-    /// peers (`host:port`). Who is not in it can not be made a member later.
+    /// Every other node that this one may ever talk to: its name, and the address where it listens for peers
+    /// (`host:port`). A node that is not listed can't become a member later.
     pub peers: BTreeMap<String, String>,
-    /// The members when the cluster began, by name, where these are not the node and all its peers.
+    /// The names of the initial members, if these are not this node and all its peers.
     pub members: BTreeSet<String>,
-    /// Is this node to be made a member later? It then waits, and its peers (or `members`) are the members.
+    /// Whether this node waits to be added later. Its peers (or `members`) are then the initial members.
     pub join: bool,
-    /// How many entries are applied after a snapshot before the next is taken; the protocol's own number if
-    /// nothing is said.
+    /// How many entries are applied between two snapshots; `None` for the protocol's default.
     pub snapshot_entries: Option<u64>,
-    /// How many bytes are logged after a snapshot before the next is taken, however few entries they hold; the
-    /// protocol's own number if nothing is said.
+    /// How many bytes are logged between two snapshots at most; `None` for the protocol's default.
     pub snapshot_log_bytes: Option<u64>,
-    /// May a leader answer reads on a lease? Safe only while clocks drift within
+    /// Whether a leader may answer reads under a lease. Safe only while clock drift is within
     /// [`partita_protocols::config::CLOCK_DRIFT_PERCENT_MAX`].
     pub lease_reads: bool,
-    /// How often a leader shows that it lives. Counted in ticks of 10 ms.
+    /// The interval between heartbeats, rounded up to ticks of 10 ms.
     pub heartbeat: Duration,
-    /// The shortest silence after which the leader is taken for lost. Counted in ticks of 10 ms.
+    /// The minimum election timeout, rounded up to ticks of 10 ms.
     pub election: Duration,
-    /// The deliberate bug to have, if any.
+    /// The deliberate bug to switch on, if any.
     pub defect: Option<&'static Defect>,
     /// How many requests of clients may wait at once; more are refused at once (503).
     pub requests_max: usize,
@@ -58,8 +56,8 @@ pub struct NodeOptions {
 }
 
 impl NodeOptions {
-    /// A node alone, with heartbeats every 50 ms, elections after 500 ms, 1024 requests at once of 5 s at
-    /// most.
+    /// A single node, with heartbeats every 50 ms, an election timeout of 500 ms, and at most 1024 concurrent requests
+    /// of at most 5 s.
     pub fn new(
         protocol: ProtocolKind,
         id: impl Into<String>,
@@ -89,24 +87,24 @@ impl NodeOptions {
         }
     }
 
-    /// What the core is told.
+    /// The core's configuration.
     pub(crate) fn config(&self) -> anyhow::Result<Config> {
         let me = NodeId::new(&self.id)?;
         ensure!(
             !self.peers.contains_key(&self.id),
-            "{me} is given an address as its own peer"
+            "{me} is listed as its own peer"
         );
         if !self.members.is_empty() {
             ensure!(
                 self.join || self.members.contains(&self.id),
-                "{me} is not among the members: a node that becomes one later is started to join"
+                "{me} is not among the members: start it with --join if it is to be added later"
             );
             let stranger = self
                 .members
                 .iter()
                 .find(|&name| *name != self.id && !self.peers.contains_key(name));
             if let Some(stranger) = stranger {
-                bail!("{stranger} is a member, and there is no address of it among the peers");
+                bail!("{stranger} is a member, but has no address among the peers");
             }
         }
         let others: Vec<&String> = match self.members.len() {
@@ -167,7 +165,7 @@ mod tests {
 
         let refused = |options| members(&options).expect_err("a refusal");
         assert!(refused(options(&["n2"])).contains("n1 is not among the members"));
-        assert!(refused(options(&["n1", "n9"])).contains("no address of it"));
+        assert!(refused(options(&["n1", "n9"])).contains("has no address"));
         let mut own_peer = options(&[]);
         own_peer.peers.insert("n1".into(), String::new());
         assert!(refused(own_peer).contains("as its own peer"));

@@ -1,4 +1,4 @@
-//! From what the disk holds to a core that goes on.
+//! Starts a core from the contents of its disk.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use partita_protocols::{Config, Effect, OnDisk, Protocol, Random, RecordSource a
 
 use crate::{input_log, wal};
 
-/// A core, and the log that it goes on with.
+/// A recovered core, and its open log.
 pub(crate) struct Recovered<P: Protocol> {
     pub(crate) core: P,
     /// What is to be done first.

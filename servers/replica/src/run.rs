@@ -1,4 +1,4 @@
-//! Puts the parts of a node together.
+//! Assembles a node from its parts, and runs it.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
@@ -25,8 +25,8 @@ use crate::wal::{Wal, WalEvent};
 /// How many events wait for the driver at most. Peers then wait in their sockets; clients are refused.
 const EVENTS_MAX: usize = 4096;
 
-/// Runs a node. Returns only when something failed: an address in use, a damaged or unwritable log. Dropping
-/// the future stops the node, as a crash would; what was given to the log's thread is still written.
+/// Runs a node. Returns only on failure, such as an address in use or a damaged or unwritable log. Dropping the future
+/// stops the node like a crash, except that queued writes still reach the disk.
 pub async fn run(options: NodeOptions) -> anyhow::Result<()> {
     let bind = async |address| {
         TcpListener::bind(address)

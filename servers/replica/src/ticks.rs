@@ -9,14 +9,12 @@ const MADE_UP_FOR_MAX: u32 = 5;
 
 /// A node's ticks.
 ///
-/// They follow the process's own monotonic clock, not the kernel's timers: a timer only says when to look at it. So
-/// a few that were missed are made up for. Else a node whose clock runs fast, whose timers come as they always do,
-/// would not see that it does.
+/// They follow the process's monotonic clock; a timer only says when to look at it. A few missed ticks are delivered
+/// late. Otherwise a node with a fast clock, whose timers fire as usual, would not run fast.
 ///
-/// A process that was stopped for a while has missed many. Normally they come as one: the node can not know
-/// what happened meanwhile, and a burst of them would only make it stand for election in haste. But where
-/// reads rest on leases none may be lost, since a lease is counted in ticks: a leader that was stopped would
-/// take an old one for a new one.
+/// A process that was paused has missed many. Normally they count as one, because a burst would only make it campaign
+/// too early. With lease reads none may be lost: a lease is counted in ticks, so a paused leader would take an expired
+/// lease for a valid one.
 #[derive(Debug)]
 pub(crate) struct Ticks {
     next: Instant,

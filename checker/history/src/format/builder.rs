@@ -1,4 +1,4 @@
-//! The history that a reader builds.
+//! Builds a history from the events that a reader parses.
 
 use rustc_hash::FxHashMap;
 
@@ -12,7 +12,7 @@ use crate::{Event, EventType, FaultEvent, History, Operation, Value};
 /// The function of an operation that names none, if its value can only be a transaction's: as Elle has it.
 pub(super) const TRANSACTION: &str = "txn";
 
-/// Is this a list of micro-operations, such as `["append", "x", 1]`?
+/// Whether this is a list of micro-operations, such as `["append", "x", 1]`.
 pub(super) fn is_transaction(value: &Value) -> bool {
     let is_micro_operation = |item: &Value| match item {
         Value::List(parts) => matches!(&parts[..], [Value::Str(_), _, _]),
@@ -34,7 +34,7 @@ pub(super) fn event_type(name: &str) -> Option<EventType> {
     known.map(|(_, kind)| *kind)
 }
 
-/// Whether a process of this name is no client.
+/// Whether a process of this name is not a client.
 pub(super) fn is_nemesis(name: &str) -> bool {
     name.get(..7)
         .is_some_and(|begin| begin.eq_ignore_ascii_case("nemesis"))
@@ -43,7 +43,7 @@ pub(super) fn is_nemesis(name: &str) -> bool {
 /// Whether a completion that names a key names that of its call.
 ///
 /// # Errors
-/// In words, if not.
+/// A description of the mismatch.
 pub(super) fn same_key(f: &str, called: Option<&Value>, completed: &Value) -> Result<(), String> {
     let called = match called {
         Some(called) if called == completed || called.to_string() == completed.to_string() => return Ok(()),
@@ -86,7 +86,7 @@ impl Builder {
     /// The history of all events so far.
     ///
     /// # Errors
-    /// If something was passed over that may carry meaning.
+    /// If an ignored field may carry meaning.
     pub(super) fn finish(self) -> Result<History, ReadError> {
         self.finish_with(|_| true)
     }
@@ -103,7 +103,7 @@ impl Builder {
         Ok(self.history)
     }
 
-    /// Takes note of the members of the next event that are none of ours, each with its value as text.
+    /// Records the unknown fields of the next event, each with its value as text.
     pub(super) fn note_unknown_fields(&mut self, record: &Record<'_>, members: &[(String, String)]) {
         if members.is_empty() {
             return;
@@ -130,7 +130,7 @@ impl Builder {
     /// Counts an event of a process with a name that has no type of ours: a remark, unless the process is a client.
     ///
     /// # Errors
-    /// In words, if it has an operation open, whose end this may be.
+    /// A description, if the process has an open operation that this event may complete.
     pub(super) fn add_remark(&mut self, name: &str, kind: &str) -> Result<(), String> {
         match self
             .named
@@ -161,7 +161,7 @@ impl Builder {
     /// Adds what a client did next.
     ///
     /// # Errors
-    /// In words, if it can't have come next.
+    /// A description, if the event is invalid at this point.
     pub(super) fn add_op(&mut self, index: Option<u64>, record: Record<'_>) -> Result<(), String> {
         let mut record: Record<'_> = record;
         if let Some(f) = self.functions.get(record.f) {
@@ -201,7 +201,7 @@ impl Builder {
         self.add(Event::Fault(fault))
     }
 
-    /// Counts an event that has no bearing.
+    /// Counts an event that does not affect the verdict.
     ///
     /// # Errors
     /// As [`Builder::add_op`].

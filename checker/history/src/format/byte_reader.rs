@@ -1,4 +1,4 @@
-//! Bytes with the line and column of each.
+//! A byte reader that tracks line and column.
 
 use std::io::{BufRead, Read};
 
@@ -7,14 +7,14 @@ use super::{LINE_BYTES_MAX, ReadError};
 /// How much is asked of the input at once, in bytes.
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// A place in the input: line and column, from 1.
+/// A position in the input: line and column, from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Location {
     pub(super) line: u64,
     pub(super) column: u64,
 }
 
-/// A mistake in a part of the input that was taken for itself: line and column within it, from 1.
+/// An error in a fragment that was parsed separately, with line and column within the fragment, from 1.
 pub(super) struct RelativeError {
     pub(super) line: u64,
     pub(super) column: Option<u64>,
@@ -30,7 +30,7 @@ impl Location {
         }
     }
 
-    /// The error for a mistake in the part that begins here.
+    /// Makes an error absolute, for a fragment that begins here.
     pub(super) fn plus(self, mistake: RelativeError) -> ReadError {
         let shift = if mistake.line == 1 { self.column - 1 } else { 0 };
         ReadError {
@@ -75,7 +75,7 @@ impl<'a> ByteReader<'a> {
         }
     }
 
-    /// Says that the input begins at this place of something larger.
+    /// Sets the position of the first byte, for a fragment of a larger input.
     pub(super) fn starting_at(mut self, place: Location) -> ByteReader<'a> {
         self.place = place;
         self
@@ -91,7 +91,7 @@ impl<'a> ByteReader<'a> {
         self.place.error(message)
     }
 
-    /// Was the end of the input seen?
+    /// Whether the end of the input was reached.
     pub(super) fn is_at_end(&self) -> bool {
         self.ended
     }

@@ -1,5 +1,5 @@
-//! Dates as ISO 8601 and RFC 3339 have them: `2024-05-31T09:30:00.125Z`. Only these: in others, nobody knows which is the
-//! month. (Crates for dates bring a clock, which has no place here.)
+//! Parses dates of ISO 8601 and RFC 3339: `2024-05-31T09:30:00.125Z`. Other forms are ambiguous about the month. (Date
+//! crates include a clock, which a pure crate must not have.)
 
 const SECONDS_A_DAY: i64 = 24 * 60 * 60;
 
@@ -11,7 +11,7 @@ pub(super) struct Date {
     pub(super) has_zone: bool,
 }
 
-/// Reads a date with a time; none if it is no such thing.
+/// Reads a date with a time; `None` if it is no such thing.
 pub(super) fn parse(text: &str) -> Option<Date> {
     let (date, rest) = text.split_at_checked(10)?;
     let [year, month, day] = numbers(date, '-', [4, 2, 2])?;

@@ -1,7 +1,8 @@
-//! Text as other systems save it, made UTF-8 whose lines end in `\n`.
+//! Converts text to UTF-8 with `\n` line ends.
 //!
 //! Windows PowerShell writes UTF-16 (`>` and `Out-File`), Excel does for "Unicode Text", and old Mac programs end lines
-//! with a carriage return alone. Code pages are not guessed: what is no UTF-8 is refused by the readers, with its place.
+//! with a carriage return alone. Code pages are not guessed: what is not UTF-8 is refused by the readers, with its
+//! place.
 
 use std::io::{self, BufRead, BufReader, Read};
 
@@ -37,7 +38,7 @@ fn encoding(first_bytes: &[u8]) -> (Encoding, usize) {
 /// The text without a mark, as UTF-8, if it begins with these bytes.
 ///
 /// # Errors
-/// When the mark can't be passed over.
+/// When the mark can't be ignored.
 pub(super) fn utf8<'a>(
     first_bytes: &[u8],
     mut input: impl BufRead + 'a,
@@ -57,7 +58,7 @@ pub(super) fn utf8<'a>(
     })
 }
 
-/// Does a carriage return end lines here?
+/// Whether lines end in a carriage return alone.
 pub(super) fn has_lone_returns(text: &[u8]) -> bool {
     text.windows(2).any(|pair| pair[0] == b'\r' && pair[1] != b'\n')
 }
@@ -199,7 +200,7 @@ impl<R: Read> Read for Utf16<R> {
 
 struct Newlines<R> {
     input: R,
-    /// Was the last byte a carriage return? A newline that follows is part of the same line end.
+    /// Whether the last byte was a carriage return. A newline after it belongs to the same line end.
     after_return: bool,
 }
 

@@ -1,11 +1,11 @@
-//! Where and why a history could not be read.
+//! The error of all readers.
 
 use std::fmt;
 
-/// Why a history could not be read: where, and what was expected there.
+/// Why a history could not be read, with the position and what was expected there.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub struct ReadError {
-    /// The line, from 1. In a compressed file, of what it holds.
+    /// The line, from 1. For a compressed file, it is a line of the decompressed text.
     pub line: u64,
     /// The column, from 1, in bytes, where it is known.
     pub column: Option<u64>,

@@ -1,4 +1,4 @@
-//! What the functions of a test do, where their names don't say it.
+//! The user's mapping of function names (`--functions`).
 
 use std::str::FromStr;
 

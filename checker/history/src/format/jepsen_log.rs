@@ -1,4 +1,4 @@
-//! The lines of Jepsen's log, as it was written over the years.
+//! Parses the prefix of a line of Jepsen's log, in its old and new layouts.
 //!
 //! ```text
 //! INFO  jepsen.util - 4 :invoke :read nil
@@ -22,7 +22,7 @@ const LEVELS: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
 pub(super) struct Entry<'a> {
     /// What was logged, if it may be an operation.
     pub(super) operation: Option<&'a [u8]>,
-    /// In nanoseconds since some day, if it is told.
+    /// Nanoseconds since an arbitrary day, if the line has a time.
     pub(super) time: Option<u64>,
 }
 
@@ -33,7 +33,7 @@ pub(super) fn word(text: &[u8]) -> (&[u8], &[u8]) {
     (word, rest.trim_ascii_start())
 }
 
-/// The entry that this line begins; none if it goes on with another, or is of no log.
+/// The entry that this line begins; `None` if it goes on with another, or is of no log.
 pub(super) fn entry(line: &[u8]) -> Option<Entry<'_>> {
     let mut rest = line.trim_ascii_start();
     for _ in 0..=WORDS_BEFORE_LEVEL {

@@ -5,10 +5,10 @@
 //! 4 :ok :read 3
 //! 1 :info :cas :timed-out
 //! ```
-//! Jepsen's log has them behind what the logger puts before them ([`jepsen_log`]); so has the test data of
-//! <https://github.com/anishathalye/porcupine>. Lines of other loggers and of the nemesis have no bearing. Where a
-//! `:fail` or `:info` has a name for a value, as `:timed-out`, it is the error, and the value is the one invoked.
-//! Jepsen's `history.txt` has nothing before them.
+//! Jepsen's log has them after the logger's prefix ([`jepsen_log`]), as does the test data of
+//! <https://github.com/anishathalye/porcupine>; `history.txt` has no prefix. Lines of other loggers and of the nemesis
+//! are ignored. If the value of a `:fail` or `:info` is a keyword such as `:timed-out`, it is the error, and the value
+//! is that of the invocation.
 
 use std::io::BufRead;
 
@@ -60,7 +60,7 @@ fn number(word: &[u8]) -> Option<u64> {
 /// What was read of a log so far.
 #[derive(Default)]
 struct Log {
-    /// Was there an entry? Only then can a line go on with one.
+    /// Whether there was an entry yet, which later lines can continue.
     has_begun: bool,
     has_operation: bool,
     /// The time of the first entry, and the last since then: threads may swap two lines of the same millisecond.
@@ -88,7 +88,7 @@ fn read(input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<Hist
             if log.is_some_and(|log| log.has_begun && !log.has_operation) {
                 let all = Location { line: 1, column: 1 };
                 return Err(all.error(
-                    "no line of this log tells of an operation, such as `jepsen.util: 4 :invoke :read nil`",
+                    "this log has no line with an operation, such as `jepsen.util: 4 :invoke :read nil`",
                 ));
             }
             return builder.finish();

@@ -1,4 +1,4 @@
-//! One event as a JSON object, read without a detour: text and values go into buffers that are used again.
+//! Parses one event from a JSON object, into buffers that are reused.
 
 mod fast_path;
 mod field_visitors;
@@ -27,10 +27,10 @@ pub(super) enum Parsed<'a> {
         /// The name of the process, if that is what it has.
         name: Option<&'a str>,
         record: Record<'a>,
-        /// The members that are none of ours, each with its value as text.
+        /// The members that are unknown, each with its value as text.
         others: &'a [(String, String)],
     },
-    /// Of a process with a name, and of a type that is none of ours.
+    /// An event of unknown type from a named process.
     Remark {
         name: &'a str,
         kind: &'a str,
@@ -39,7 +39,7 @@ pub(super) enum Parsed<'a> {
         index: Option<u64>,
         fault: FaultEvent,
     },
-    /// Of a process that is not a client.
+    /// An event of a process that is not a client.
     Other,
 }
 
@@ -47,7 +47,7 @@ impl Parsed<'_> {
     /// Adds it to a history.
     ///
     /// # Errors
-    /// In words, if it can't have come next.
+    /// A description, if the event is invalid at this point.
     pub(super) fn add_to(self, builder: &mut Builder) -> Result<(), String> {
         match self {
             Parsed::Op {
@@ -91,7 +91,7 @@ struct Fields {
     node: String,
     error: String,
     others: Vec<(String, String)>,
-    /// Are all values in their slots, as they are? Maps and most numbers that are no integers are not.
+    /// Whether all values are complete in their slots. Maps and most non-integers need a second pass.
     are_whole: bool,
 }
 

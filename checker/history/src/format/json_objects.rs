@@ -1,7 +1,6 @@
-//! The objects of a JSON file, one by one: in an array, or one after the other, on lines of their own or not.
+//! Splits a JSON file into its objects: in an array or in sequence, with any layout.
 //!
-//! What people leave in such files and what has only one meaning is passed over: a comma after the last object, and
-//! lines that begin with `//` or `#`.
+//! A comma after the last object, and lines that begin with `//` or `#`, are ignored.
 
 use super::ReadError;
 use super::byte_reader::{ByteReader, Location};
@@ -16,7 +15,7 @@ pub(super) fn without_comments(text: &[u8]) -> &[u8] {
     rest
 }
 
-/// Is this a comment's line? No JSON begins so, nor does EDN, whose tags follow their `#` at once.
+/// Whether this line is a comment. No JSON begins like this, nor does EDN, whose tags follow their `#` directly.
 pub(super) fn is_comment(line: &[u8]) -> bool {
     line.starts_with(b"//") || matches!(line, [b'#'] | [b'#', b' ' | b'\n' | b'\r', ..])
 }
@@ -25,7 +24,7 @@ pub(super) fn is_comment(line: &[u8]) -> bool {
 pub(super) struct JsonObjects<'a> {
     source: ByteReader<'a>,
     around: Around,
-    /// Must a comma come before the next object?
+    /// Whether a comma must come before the next object.
     after_object: bool,
 }
 
@@ -57,7 +56,7 @@ impl<'a> JsonObjects<'a> {
         }
     }
 
-    /// Was the end of the input seen?
+    /// Whether the end of the input was reached.
     pub(super) fn is_at_end(&self) -> bool {
         self.source.is_at_end()
     }
@@ -126,7 +125,7 @@ impl<'a> JsonObjects<'a> {
         }
     }
 
-    /// Passes over white space and comments; the next byte.
+    /// Skips white space and comments; the next byte.
     fn skip_space(&mut self) -> Result<Option<u8>, ReadError> {
         while let Some(byte) = self.source.peek()? {
             if matches!(byte, b'#' | b'/') {

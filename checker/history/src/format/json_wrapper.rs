@@ -1,5 +1,4 @@
-//! Operations in a list inside an object, as programs write them that also say something of the run:
-//! `{"seed": 3, "history": [...]}`.
+//! Reads operations from a list inside a wrapper object with metadata: `{"seed": 3, "history": [...]}`.
 
 use std::io::{BufRead, Read};
 

@@ -5,9 +5,9 @@
 //! {"index":1,"time":2110001,"process":3,"type":"ok","f":"cas","key":"x","value":[1,2]}
 //! {"index":2,"time":2200000,"process":"nemesis","type":"fault","f":"partition","value":{"phase":"injected",...}}
 //! ```
-//! Fields that are not known are passed over, unless they may carry meaning. `time`, `index` and `key` may be absent or null; where there are indexes,
-//! they increase. An operation without `f` is a transaction (`txn`) if its value is one, as Elle has it:
-//! `[["append",9,1],["r",8,null]]`. Blank lines, and lines that begin with `//` or `#`, are passed over.
+//! Unknown fields are ignored unless they may carry meaning. `time`, `index` and `key` may be absent or null; indexes
+//! must increase. An operation without `f` is a transaction (`txn`) if its value is one, as in Elle:
+//! `[["append",9,1],["r",8,null]]`. Blank lines, and lines that begin with `//` or `#`, are ignored.
 
 use std::io::{self, BufRead, Write};
 
@@ -42,7 +42,7 @@ pub(super) const FORMAT: Format = Format {
     },
 };
 
-/// Does the first object go on after its line, as tools such as `jq` write it?
+/// Whether the first object spans several lines, as tools such as `jq` write it.
 fn is_indented(first_bytes: &[u8]) -> bool {
     let rest = without_comments(first_bytes);
     let line = rest.split(|&byte| byte == b'\n').next().unwrap_or_default();

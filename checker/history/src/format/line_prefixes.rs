@@ -1,11 +1,11 @@
-//! What a viewer, a mail or a page of Markdown put before the lines of a history.
+//! Removes line prefixes that a viewer, a mail or Markdown added to a history.
 //!
 //! ```text
 //!      1    0 :invoke :write 7        > {"process":0,"type":"invoke", ...
 //!      2    0 :ok :write 7            > {"process":0,"type":"ok", ...
 //! ```
-//! This is only looked for where the text is no history as it stands, and only taken away where it is one without.
-//! Blanks take its place, so that columns stay what they are in the file.
+//! Prefixes are looked for only if the text is not a history as it is, and removed only if it then is one. They are
+//! replaced by blanks, so that columns in errors match the file.
 
 use std::io::{self, BufRead, BufReader, Read};
 
@@ -33,8 +33,8 @@ pub(super) fn whole_lines(text: &[u8]) -> &[u8] {
     }
 }
 
-/// What may stand before the lines of this text, of which the last may be cut. Code fences are looked for first: within
-/// them, numbers may be those of processes.
+/// The candidate prefixes for this text, whose last line may be incomplete. Code fences come first, because numbers
+/// inside them may be processes.
 pub(super) fn find(text: &[u8]) -> Vec<Prefix> {
     let mut lines: Vec<&[u8]> = whole_lines(text).split(|&byte| byte == b'\n').collect();
     let mut found = Vec::new();
@@ -103,11 +103,11 @@ impl Prefix {
 struct Blanked<R> {
     input: R,
     prefix: Prefix,
-    /// Of the line, from 1.
+    /// The line number, from 1.
     number: u64,
     /// The number that the line before had in front.
     last: Option<u64>,
-    /// Does a line begin here?
+    /// Whether the next piece begins a line.
     begins: bool,
     /// A line, or as much of it as is held.
     piece: Vec<u8>,

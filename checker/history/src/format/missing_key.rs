@@ -1,6 +1,6 @@
-//! "No such key", in the words of many systems and drivers.
+//! Recognizes "no such key" in the error messages of many systems and drivers.
 
-/// Errors that mean it, whatever else they say.
+/// Phrases that mean it, whatever else the error says.
 const CERTAIN: &[&str] = &[
     "nosuchkey",
     "keynotfound",
@@ -14,7 +14,7 @@ const CERTAIN: &[&str] = &[
     "nosuchfileordirectory",
 ];
 
-/// Words that change nothing: who says it, and how.
+/// Words that are ignored, such as the name of the system.
 const FILLERS: &[&str] = &[
     "err",
     "error",
@@ -63,7 +63,7 @@ const SUBJECTS: &[&str] = &[
     "cache",
 ];
 
-/// That it is missing: by themselves, and only beside a subject.
+/// Phrases for "missing": those that suffice alone, and those that need a subject.
 const PHRASES: &[&str] = &[
     "notfound",
     "doesnotexist",
@@ -104,7 +104,7 @@ pub(super) fn words(text: &str) -> Vec<String> {
     words
 }
 
-/// Whether an error says that the key is not there, which is an answer. It may name the `key`.
+/// Whether an error says that the key does not exist, which counts as a definite answer. The error may name the `key`.
 ///
 /// ```
 /// use partita_history::format::is_no_such_key;

@@ -1,13 +1,11 @@
-//! The formats in which histories are read.
+//! Readers for all supported formats of histories.
 //!
-//! [`read`] finds out by looking which of [`ALL`] it has before it, or is told; compressed input (gzip, zstd)
-//! is decompressed on the way, and text that went through other systems and programs is read as what it was: UTF-16,
-//! other line ends, line numbers, quotation marks and code fences.
+//! [`read`] uses the given format, or detects one of [`ALL`]. It decompresses gzip and zstd, and undoes what other
+//! programs do to text: UTF-16, other line ends, line numbers, quote marks and code fences.
 //!
-//! All readers stream and say the line and column of a mistake. Those of events hold one at a time beside the history
-//! that they build; those of whole operations hold all, since these have to be put in order. An operation may be
-//! [`LINE_BYTES_MAX`] long; decompressing takes at most 128 MiB (frames that ask for more are refused); a history of
-//! more than 2^32 - 1 events is an error.
+//! All readers stream, and report the line and column of an error. Readers of events hold one event at a time besides
+//! the history. Readers of whole operations hold all of them, to sort them. An operation may be [`LINE_BYTES_MAX`]
+//! long. Decompression uses at most 128 MiB, and refuses frames that need more. More than 2^32 - 1 events are an error.
 
 mod builder;
 mod byte_reader;
@@ -56,7 +54,7 @@ const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// How much of what is decompressed is held, in bytes.
 const DECOMPRESSED_BYTES: usize = 128 << 10;
 
-/// What can't be read, and what to do instead, by how it begins.
+/// Unsupported formats by their first bytes, with advice.
 const FOREIGN: &[(&[u8], &str)] = &[
     (
         b"\xfd7zXZ\0",
@@ -81,29 +79,29 @@ const FOREIGN: &[(&[u8], &str)] = &[
 pub struct Format {
     /// Its name on the command line.
     pub name: &'static str,
-    /// What it is, in a line.
+    /// A description in one line.
     pub summary: &'static str,
-    /// Can a file that begins with these bytes be of this format?
+    /// Whether a file that begins with these bytes can have this format.
     pub sniff: fn(&[u8]) -> bool,
     /// Reads a whole history.
     pub read: fn(&mut dyn BufRead, &Options) -> Result<History, ReadError>,
 }
 
-/// How a history is to be read.
+/// Options for reading a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// Drop an operation at the very end that was not written whole, as a killed recorder leaves it.
+    /// Drop an incomplete operation at the very end, as a killed recorder leaves it.
     pub cut_short: bool,
-    /// Values are `[key value]`, as tests with `jepsen.independent` write them. Such a pair looks like any
-    /// other (say, a compare-and-set's `[from to]`), so this has to be said, unless the pair is tagged.
+    /// Values are `[key value]`, as with `jepsen.independent`. Unless such pairs are tagged, they look like any other
+    /// pair (such as a compare-and-set's `[from to]`), so this must be set.
     pub independent: bool,
-    /// What columns stand for that have names of their own, in records of operations.
+    /// The meaning of columns with unusual names, in records of operations.
     pub columns: Columns,
-    /// What functions do that have names of their own.
+    /// The meaning of functions with unusual names.
     pub functions: Functions,
 }
 
-/// All formats. Where two could be meant, the first is.
+/// All formats, in the order in which detection tries them.
 pub const ALL: &[Format] = &[
     jsonl::FORMAT,
     jepsen_json::FORMAT,
@@ -126,19 +124,19 @@ pub fn detect(first_bytes: &[u8]) -> Option<&'static Format> {
     ALL.iter().find(|format| (format.sniff)(first_bytes))
 }
 
-/// Reads a whole history, in the format named or else in the one that it seems to have, compressed or not.
+/// Reads a whole history, compressed or not, in the given format or else in the detected one.
 ///
 /// # Errors
-/// On input whose format can't be told, that does not parse, or that does not pair.
+/// If the format can't be detected, or the input does not parse or pair.
 pub fn read(input: impl BufRead, format: Option<&Format>, options: &Options) -> Result<History, ReadError> {
     read_plain(decompressed(input).map_err(unreadable)?, format, options)
 }
 
-/// The input itself, or what comes of it if it begins as compressed files do: gzip (RFC 1952, any number of members)
-/// or zstd (RFC 8878, any number of frames).
+/// The input, decompressed if it begins like gzip (RFC 1952, any number of members) or zstd (RFC 8878, any number of
+/// frames).
 ///
 /// # Errors
-/// When it can't be read. What is wrong further on is an error of the reader that is given back.
+/// If its first bytes can't be read. Later errors come from the returned reader.
 pub fn decompressed<'a>(input: impl BufRead + 'a) -> std::io::Result<Box<dyn BufRead + 'a>> {
     let (magic, input) = peek(input, ZSTD_MAGIC.len())?;
     let decoder: Box<dyn Read + 'a> = if magic.starts_with(&GZIP_MAGIC) {
@@ -166,15 +164,14 @@ fn read_plain(
     (format.read)(&mut text.input, options)
 }
 
-/// Reads one history from several files, each with the operations of some clients: they are put in the order of their
-/// times.
+/// Merges several files, each with the operations of some clients, into one history ordered by time.
 pub struct Together<'o> {
     records: records::Records<'o>,
     options: &'o Options,
 }
 
 impl<'o> Together<'o> {
-    /// Nothing yet.
+    /// Starts without any file.
     pub fn new(options: &'o Options) -> Together<'o> {
         Together {
             records: records::Records::new(options),
@@ -185,7 +182,7 @@ impl<'o> Together<'o> {
     /// Adds a file of records with calls and returns, compressed or not.
     ///
     /// # Errors
-    /// On input that is nothing of that kind, or does not parse.
+    /// If the input has no such records, or does not parse.
     pub fn add(&mut self, input: impl BufRead) -> Result<(), ReadError> {
         let mut text = text_of(decompressed(input).map_err(unreadable)?, None)?;
         match text.detected(self.options).map(|format| format.name) {
@@ -235,7 +232,7 @@ impl<'a> Text<'a> {
         let detected = detect(&self.first_bytes);
         let is_edn =
             detected.is_some_and(|it| [edn::FORMAT.name, porcupine_kv::FORMAT.name].contains(&it.name));
-        // Who names columns has records.
+        // `--columns` implies a format of records.
         if options.columns.names_any() && !is_edn {
             let is_json = matches!(self.first_bytes.trim_ascii_start().first(), Some(b'{' | b'['));
             let format = if is_json {

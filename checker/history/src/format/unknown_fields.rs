@@ -1,12 +1,12 @@
-//! Members and columns that a reader has no use for. Most are of no account; one that may carry meaning is refused, since a
-//! verdict without it would be on another history.
+//! Fields and columns that a reader does not know. Most are ignored. One that may carry meaning is refused, because
+//! ignoring it would check a different history.
 
 use super::missing_key::{is_no_such_key, words};
 use super::records::{function_names, outcome};
 use super::{Columns, ReadError};
 use crate::{History, Outcome};
 
-/// More names than these are not kept apart: who has so many has data in them.
+/// At most this many names are tracked. An input with more uses names as data.
 const NAMES_MAX: usize = 256;
 /// How many are named in a note.
 const NOTED_MAX: usize = 10;
@@ -164,7 +164,7 @@ const OUTCOMES: &[&str] = &[
     "result",
 ];
 
-/// The record that a member stands in.
+/// The operation that an unknown field belongs to.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordContext {
     /// The operation is taken to have ended ok.
@@ -271,7 +271,7 @@ impl Member {
     }
 }
 
-/// What was passed over so far.
+/// The unknown fields seen so far.
 pub(super) struct UnknownFields {
     members: Vec<Member>,
     columns: Columns,
@@ -342,7 +342,7 @@ impl UnknownFields {
         }
     }
 
-    /// Notes in the history what was passed over. `can_name` says which columns `--columns` can name in this format.
+    /// Notes in the history what was ignored. `can_name` says which columns `--columns` can name in this format.
     ///
     /// # Errors
     /// If any of it may carry meaning.

@@ -66,7 +66,7 @@ impl Call {
         }
     }
 
-    /// Nobody knows whether it had an effect, or will have one: after a timeout, for example.
+    /// Its outcome is unknown, as after a timeout: it may have taken effect, or may do so later.
     pub fn unknown(self) -> Call {
         Call {
             outcome: Outcome::Info,

@@ -1,4 +1,4 @@
-//! Keys that are inside values: `[key value]`, as tests with `jepsen.independent` and Maelstrom write them.
+//! Keys inside values: `[key value]`, as tests with `jepsen.independent` and Maelstrom write them.
 
 use rustc_hash::FxHashMap;
 
@@ -65,9 +65,9 @@ impl Shape {
 }
 
 impl History {
-    /// Whether the values have their keys in them. They look like `[from to]` or `[version value]`, or any other pair;
-    /// but only where keys are inside values does a read begin with half a pair, `[key nil]`, and end with the whole.
-    /// Numbers that count the operations are those of requests, and no keys.
+    /// Whether the values contain their keys. Such values look like any other pair, such as `[from to]`, but only with
+    /// keys is a read invoked with `[key nil]` and completed with `[key value]`. Numbers that count up with the
+    /// operations are request ids, not keys.
     pub fn has_keys_in_values(&self) -> bool {
         if self.is_empty() || self.key.iter().any(|&key| key != ABSENT) {
             return false;
@@ -142,7 +142,7 @@ impl History {
     }
 }
 
-/// Values on their way from one table to another, so that what nobody needs any more is dropped.
+/// Copies values from one interner to another, which drops those that are no longer used.
 struct Renumbering<'a> {
     old: &'a Interner,
     new: Interner,

@@ -1,4 +1,4 @@
-//! Values, each stored once and known by a number.
+//! Interns values: each is stored once and identified by a number.
 
 use hashbrown::HashTable;
 use rustc_hash::FxHasher;
@@ -38,7 +38,7 @@ pub(super) struct Interner {
 }
 
 impl Interner {
-    /// The number of a value, which is cloned if it is new. None if there are too many.
+    /// The number of a value, which is cloned if it is new. `None` if there are too many.
     pub(super) fn number(&mut self, value: &Value) -> Option<u32> {
         match value {
             Value::Null => Some(NULL),
@@ -134,7 +134,7 @@ fn hash_text_into(text: &str, hasher: &mut FxHasher) {
     hasher.write(text.as_bytes());
 }
 
-/// Kinds are not told apart: a string of the same hash as an integer is rare.
+/// The kind is not hashed: a string rarely has the hash of an integer.
 fn hash_into(value: &Value, hasher: &mut FxHasher) {
     match value {
         Value::Null => hasher.write_u8(0),

@@ -1,4 +1,4 @@
-//! One operation, as it is seen in a history.
+//! A view of one operation of a history.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ pub enum Outcome {
     Ok,
     /// It certainly did not happen.
     Fail,
-    /// We can't know: it ended in `info`, or it never ended.
+    /// Unknown: it ended in `info`, or never ended.
     Info,
 }
 
@@ -55,7 +55,7 @@ pub struct Operation<'a> {
     pub observed: Option<&'a Value>,
     /// When it was invoked.
     pub invoked: Moment,
-    /// The event that ended it, `info` included; none if there was no such event.
+    /// The event that ended it, `info` included; `None` if there was no such event.
     pub completed: Option<Moment>,
     /// The node that the client spoke to.
     pub node: Option<&'a str>,

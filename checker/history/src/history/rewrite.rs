@@ -1,4 +1,4 @@
-//! The same history in other words.
+//! Rewrites a history: renames functions, replaces results, and splits operations.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ impl History {
         names
     }
 
-    /// Gives functions other names, where `name` has one.
+    /// Renames the functions for which `name` returns a new name.
     ///
     /// # Errors
     /// If there are more names than can be numbered.
@@ -46,8 +46,8 @@ impl History {
         Ok(())
     }
 
-    /// Puts other values in the place of results, and of what refused operations saw, where `replace` has one; it is
-    /// asked once for each value. How many operations that concerns.
+    /// Replaces the results and observed values for which `replace` returns a new value; it is called once per distinct
+    /// value. Returns the number of operations that changed.
     ///
     /// # Errors
     /// If there are more values than can be numbered.
@@ -79,7 +79,7 @@ impl History {
         Ok(count)
     }
 
-    /// Says otherwise how an operation ended. One that never ended stays as it is.
+    /// Changes the outcome and result of an operation, unless it never ended.
     ///
     /// # Errors
     /// If there are more values than can be numbered.
@@ -94,8 +94,8 @@ impl History {
         Ok(())
     }
 
-    /// The history with some operations told as several, each by a process of its own, and all in the time that the one
-    /// took. `parts` gives what each did: its function and its completion; none to leave the operation as it is.
+    /// The history with some operations split into several, each with its own process and the time span of the
+    /// original. `parts` returns the function and completion of each part, or `None` to keep the operation.
     ///
     /// # Errors
     /// If there are more values than can be numbered.
@@ -113,8 +113,8 @@ impl History {
         })
     }
 
-    /// As [`History::split_operations`], but each part has an argument, after its function, and the first is done by the
-    /// process that did the whole.
+    /// Like [`History::split_operations`], but each part has an argument after its function, and the first part keeps
+    /// the original process.
     ///
     /// # Errors
     /// If there are more values than can be numbered.

@@ -1,4 +1,4 @@
-//! Values as JSON, with all their digits, for which serde's data model has no room.
+//! Reads and writes values as JSON with all their digits, which serde's data model can't hold.
 
 use serde::de::Error as _;
 use serde::ser::{Serialize, Serializer};
@@ -70,7 +70,7 @@ impl<'a> Rest<'a> {
         })
     }
 
-    /// Passes over a bracket or comma; whether there is an item after it.
+    /// Skips a bracket or comma; whether there is an item after it.
     fn enter(&mut self, close: u8) -> bool {
         let opened = self.peek();
         self.take(1);

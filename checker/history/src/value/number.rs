@@ -1,4 +1,4 @@
-//! Numbers that are no 64-bit integers: decimals, and integers of any size, exactly.
+//! Exact numbers other than 64-bit integers: decimals, and integers of any size.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -8,8 +8,8 @@ use super::Value;
 /// Beyond so many digits, or so many zeros, a number is written with an exponent.
 const PLAIN_DIGITS_MAX: i64 = 40;
 
-/// A number as it was written, however that was: `0.5`, `5e-1` and `0.50` are one. Integers of 64 bits are
-/// [`Value::Int`], `1.0` among them.
+/// An exact number, independent of its notation: `0.5`, `5e-1` and `0.50` are equal. 64-bit integers, including `1.0`,
+/// are [`Value::Int`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Number(Box<str>);
 
@@ -21,7 +21,7 @@ struct Parts {
 }
 
 impl Number {
-    /// The value that a number means: an integer, or one of these. None if it is no decimal number.
+    /// The value that a number means: an integer, or one of these. `None` if it is no decimal number.
     pub(crate) fn parse(text: &str) -> Option<Value> {
         let parts = Parts::of(text)?;
         let text = parts.to_string();
@@ -31,7 +31,7 @@ impl Number {
         })
     }
 
-    /// In decimal, and always the same for the same number.
+    /// Its canonical decimal form.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -1,16 +1,15 @@
-//! The compact binary form of everything that crosses a socket or reaches a disk.
+//! The binary format of everything that is sent to a peer or written to disk.
 //!
-//! Integers are LEB128 varints (small terms, indexes and lengths are one byte), signed ones zig-zagged first;
-//! strings and lists carry their length; variants a one-byte tag. It is written out here, instead of taken
-//! from a serde back-end, because the bytes come from outside: nothing is allocated on the word of a length
-//! that the input cannot back, and nesting is bounded, whatever a peer or a damaged disk says.
+//! Integers are LEB128 varints, zig-zag encoded if signed. Strings and lists start with their length, and variants with
+//! a one-byte tag. This is not a serde back end because the input is untrusted: a length causes no allocation that the
+//! input can't back, and nesting is bounded. [`coded!`](crate::coded) writes the implementations.
 
 pub mod formats;
 #[cfg(test)]
 pub(crate) mod golden_tests;
 mod macros;
 
-/// The largest number that is counted up to.
+/// The largest valid counter.
 const COUNTED_MAX: u64 = 1 << 60;
 
 /// Why bytes could not be decoded.
@@ -22,8 +21,8 @@ pub enum DecodeError {
     /// A varint longer than 64 bits.
     #[error("an integer is longer than 64 bits")]
     IntegerTooLong,
-    /// A tag that no variant has.
-    #[error("{tag} is no kind of {what}")]
+    /// A tag that belongs to no variant.
+    #[error("{tag} is not a valid tag for {what}")]
     UnknownTag {
         /// What was being decoded.
         what: &'static str,
@@ -49,7 +48,7 @@ pub enum DecodeError {
     /// Bytes after the end of the value.
     #[error("{0} bytes follow the value")]
     TrailingBytes(usize),
-    /// Well-formed, but not something that can be.
+    /// Well-formed, but not a valid value.
     #[error("{0}")]
     Impossible(&'static str),
 }
@@ -98,8 +97,8 @@ impl<'a> Reader<'a> {
         Ok(first)
     }
 
-    /// An unsigned integer that is counted up to: a length, an index, a term. So far from the largest that none
-    /// is ever reached, so that no sum of some of them is too large, whatever a peer or a damaged disk says.
+    /// A counter: a length, an index or a term. Values above 2^60 are refused, so that sums can't overflow whatever a
+    /// peer or a damaged disk supplies.
     pub fn unsigned(&mut self, what: &'static str) -> Result<u64, DecodeError> {
         match self.word(what)? {
             value @ ..=COUNTED_MAX => Ok(value),
@@ -173,7 +172,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Something that may be absent.
+    /// An optional value.
     pub fn optional<T>(
         &mut self,
         what: &'static str,
@@ -218,7 +217,7 @@ pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// Appends something that may be absent.
+/// Appends an optional value.
 pub fn put_optional<T>(out: &mut Vec<u8>, value: Option<T>, put: impl FnOnce(&mut Vec<u8>, T)) {
     out.push(u8::from(value.is_some()));
     if let Some(value) = value {

@@ -1,33 +1,31 @@
-//! How long a log may become, in entries and in bytes: when it is time for a snapshot, and how much of the log
-//! stays behind it.
+//! When to take a snapshot, and how much of the log to keep behind it.
 //!
-//! Both limits are needed: of small entries it is their number that costs memory, and of large ones their
-//! bytes.
+//! There are limits on entries and on bytes: small entries cost memory by their number, large ones by their size.
 
 use crate::config::Config;
 use crate::durable::Writes;
 
-/// What is kept behind a snapshot, as part of what is between two.
+/// The tail that is kept is this fraction of the distance between two snapshots.
 const TAIL_PART: u64 = 4;
 /// The most bytes that are kept behind a snapshot, so that they fit into one record of the log.
 const TAIL_BYTES_MAX: u64 = 16 << 20;
-/// The most bytes of entries in one record of a log that was cut, unless a single one is larger.
+/// The most bytes of entries in one record of a compacted log, unless a single entry is larger.
 pub(crate) const RECORD_BYTES_MAX: usize = 1 << 20;
 
 impl Config {
-    /// Is it time for a snapshot, after so many entries were applied since the last?
+    /// Whether a snapshot is due after this many entries were applied since the last one.
     pub(crate) fn wants_snapshot<T>(&self, applied: u64, writes: &Writes<T>) -> bool {
         applied >= self.snapshot_entries.max(1) || (applied > 0 && self.is_long(writes))
     }
 
-    /// Is the log long, in bytes, however few its entries are?
+    /// Whether the log has too many bytes, however few entries it has.
     pub(crate) fn is_long<T>(&self, writes: &Writes<T>) -> bool {
         // At least as much log as snapshot, or a large store would be written again and again.
         writes.log_bytes() >= self.snapshot_log_bytes.max(writes.snapshot_bytes())
     }
 
-    /// How many entries stay behind a snapshot, for those who are a little behind, if these are the sizes of
-    /// the entries before it, the last first.
+    /// How many entries to keep behind a snapshot for followers that lag slightly. `sizes` has the sizes of the entries
+    /// that it covers, newest first.
     pub(crate) fn tail_entries(&self, sizes: impl Iterator<Item = usize>) -> u64 {
         let entries_max = self.snapshot_entries / TAIL_PART;
         let bytes_max = (self.snapshot_log_bytes / TAIL_PART).min(TAIL_BYTES_MAX);

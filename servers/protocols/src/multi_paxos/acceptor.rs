@@ -1,4 +1,4 @@
-//! The acceptor: what it promises, and what it accepts.
+//! The acceptor: phases 1b and 2b.
 
 use super::ballot::Ballot;
 use super::defects;
@@ -8,17 +8,16 @@ use super::record::Record;
 use super::value::Value;
 use crate::config::NodeId;
 
-/// The most chosen slots of which a promise tells. A candidate that lacks more had better ask for them in
-/// batches.
+/// The most chosen slots that a promise reports. A candidate that lacks more fetches them in batches.
 const CHOSEN_IN_PROMISE_MAX: u64 = 1024;
 
 impl MultiPaxos {
     /// Phase 1b (Lamport 2001, 2.2), for all slots at once (section 3).
     ///
-    /// While it hears a live leader a node does not answer, unless that leader itself hands over: a node that
-    /// was cut off, or was removed and does not know it, can not preempt a leader that works. Not to answer
-    /// is always safe, since a message may be lost, too; and it lasts only as long as the leader lives. It is
-    /// also what a leader's lease rests on (Chandra et al. 2007, 5.2).
+    /// While it hears a live leader a node does not answer, unless that leader itself hands over: a node that was cut
+    /// off, or was removed and does not know it, can't preempt a leader that works. Not to answer is always safe, since
+    /// a message may be lost, too; and it lasts only as long as the leader lives. It is also what a leader's lease
+    /// rests on (Chandra et al. 2007, 5.2).
     pub(super) fn answer_prepare(
         &mut self,
         from: NodeId,
@@ -116,9 +115,9 @@ impl MultiPaxos {
         }
     }
 
-    /// Says that no later ballot was promised here when the heartbeat came. That needs no disk: a promise that
-    /// a crash would take back has not been given. But that a configuration is in force, which follows from
-    /// what is chosen, is said when the disk has it: others may be switched off on the strength of that.
+    /// Confirms that no later ballot was promised when the heartbeat arrived. That needs no disk, because a promise
+    /// that a crash could undo has not been sent. But the reply also implies which configuration is in force, and waits
+    /// until that is durable: other nodes may be switched off because of it.
     pub(super) fn answer_heartbeat(
         &mut self,
         from: NodeId,
@@ -144,8 +143,8 @@ impl MultiPaxos {
         }
     }
 
-    /// Has a later ballot been promised? Whose ballot it was is then told so: a hint, on which only his
-    /// progress depends (Lamport 2001, 2.5: "it is probably a good idea").
+    /// Whether a later ballot was promised. If so, the sender is told; only its progress depends on that (Lamport 2001,
+    /// 2.5: "it is probably a good idea").
     fn is_preempted(&mut self, from: NodeId, ballot: Ballot, effects: &mut Effects) -> bool {
         self.observe_ballot(ballot);
         let Some(promised) = self.promised.filter(|&promised| promised > ballot) else {

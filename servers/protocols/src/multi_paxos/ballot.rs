@@ -9,9 +9,9 @@ use crate::config::NodeId;
 /// ("different proposers choose their numbers from disjoint sets", Lamport 2001, 2.5).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ballot {
-    /// Counts up.
+    /// The round.
     pub round: u64,
-    /// Whose ballot it is.
+    /// The node that owns the ballot.
     pub node: NodeId,
 }
 

@@ -1,4 +1,4 @@
-//! Who leads: patience, the question before the ballot, and phase 1.
+//! Becoming leader: the election timeout, the canvass before a ballot, and phase 1.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ use crate::protocol::Effect;
 pub(super) struct PhaseOne {
     /// Who has promised.
     pub(super) promised_by: BTreeSet<NodeId>,
-    /// For each slot the accepted value with the highest ballot among those that were told of.
+    /// For each slot the accepted value with the highest ballot among those that were reported.
     pub(super) votes: BTreeMap<u64, Vote>,
     /// The slots up to here are chosen and were left out of the promise of this node.
     behind: Option<(u64, NodeId)>,
@@ -42,16 +42,16 @@ impl PhaseOne {
 }
 
 impl MultiPaxos {
-    /// Draws how long the next silence is borne: a random time, so that rarely two nodes begin ballots at once
-    /// and preempt each other (Lamport 2001, 2.4: "randomness or real time").
+    /// Restarts the election timer with a random timeout, so that two nodes rarely begin ballots together and preempt
+    /// each other (Lamport 2001, 2.4: "randomness or real time").
     pub(super) fn reset_election_timer(&mut self) {
         self.election_elapsed = 0;
         let shortest = self.config.election_ticks;
         self.election_timeout = self.random.random_range(shortest..shortest.saturating_mul(2));
     }
 
-    /// Does this node lead, or has it heard a leader within the shortest patience? With leases, it can not
-    /// know what it had heard before it started.
+    /// Whether this node leads, or has heard a leader within the minimum election timeout. With leases it assumes so
+    /// just after a start, since it can't know what it heard before.
     pub(super) fn has_live_leader(&self) -> bool {
         let shortest = self.config.election_ticks;
         match self.role {
@@ -98,7 +98,8 @@ impl MultiPaxos {
         everyone
     }
 
-    /// Whoever is no member, as far as is known here, shall not lead; but if it knows more, it may be one.
+    /// A node that is not known to be a member gets no support. If it knows more than this node, it may be a member, so
+    /// this node catches up.
     pub(super) fn answer_canvass(&mut self, from: NodeId, chosen: u64, effects: &mut Effects) {
         let willing = !self.has_live_leader() && self.configurations.everyone().contains(&from);
         let answer = Message::Willing {
@@ -123,7 +124,7 @@ impl MultiPaxos {
         if let Some(ballot) = promised {
             self.observe_ballot(ballot);
         }
-        // Who is willing will tell in phase 1. Who is not may know that this node is no member any more.
+        // A willing node reports its slots in phase 1. An unwilling one may know that this node was removed.
         if !is_willing && chosen > self.chosen {
             self.ask(from, effects);
         }
@@ -229,8 +230,8 @@ impl MultiPaxos {
         }
     }
 
-    /// Leads no more and stands no more. Clients of a leader learn it at once: what was proposed may yet be
-    /// chosen by the next leader, so its fate is unknown; what was not, and reads, had no effect.
+    /// Steps down. A leader answers its clients at once: the next leader may still choose what was proposed, so its
+    /// outcome is unknown; queued proposals and reads had no effect.
     pub(super) fn step_down(&mut self, by: Option<Ballot>, effects: &mut Effects) {
         self.leader = None;
         if let Role::Leader(leadership) = std::mem::replace(&mut self.role, Role::Follower) {

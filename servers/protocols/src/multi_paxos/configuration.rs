@@ -1,8 +1,8 @@
-//! Who the members are, slot by slot.
+//! The members of each slot.
 //!
-//! A configuration that is chosen at slot i is in force from slot i + alpha on, where alpha is the window
-//! ([`Config::window`](crate::Config)): so whoever may propose for a slot knows its members, as nobody
-//! proposes further than alpha beyond the slots that he knows to be chosen (Lamport 2001, end of section 3).
+//! A configuration chosen at slot i applies from slot i + alpha, where alpha is [`Config::window`](crate::Config). No
+//! node proposes more than alpha slots beyond those that it knows to be chosen, so a proposer always knows the members
+//! of its slot (Lamport 2001, end of section 3).
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,7 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    /// Are these a majority of the members?
+    /// Whether these nodes are a majority of the members.
     pub fn has_quorum(&self, is_in: impl Fn(NodeId) -> bool) -> bool {
         quorum::is_majority(&self.members, is_in)
     }
@@ -47,12 +47,12 @@ impl Configurations {
         }
     }
 
-    /// The one of the first slot that is not known to be chosen.
+    /// The configuration of the first slot that is not known to be chosen.
     pub fn current(&self) -> &Configuration {
         &self.list[0]
     }
 
-    /// The one of a slot that is not known to be chosen, and is within the window.
+    /// The configuration of a slot within the window that is not known to be chosen.
     pub fn of(&self, slot: u64) -> &Configuration {
         let later = self
             .list
@@ -62,12 +62,12 @@ impl Configurations {
         later.unwrap_or(&self.list[0])
     }
 
-    /// The first slot of the last one, if it is not in force yet.
+    /// The first slot of the last configuration, if that has not taken effect yet.
     pub fn pending(&self) -> Option<u64> {
         self.list[1..].last().map(|configuration| configuration.from)
     }
 
-    /// The members of any.
+    /// The members of all configurations.
     pub fn everyone(&self) -> BTreeSet<NodeId> {
         self.list
             .iter()
@@ -75,7 +75,7 @@ impl Configurations {
             .collect()
     }
 
-    /// Are these a majority of each?
+    /// Whether these nodes are a majority of each configuration.
     pub fn have_quorum(&self, is_in: impl Fn(NodeId) -> bool) -> bool {
         self.list
             .iter()

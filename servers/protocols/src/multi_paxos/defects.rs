@@ -70,7 +70,7 @@ defects! {
         invariant: "P2c",
     }
 
-    /// A leader that is behind takes slots for free that are chosen long since.
+    /// A lagging leader treats slots as free that were chosen long ago.
     CHOSEN_LEFT_OUT {
         name: "chosen-left-out",
         summary: "an acceptor leaves slots that it knows to be chosen out of its promise, and does not say so",

@@ -25,12 +25,12 @@ const RESEND_SLOTS_MAX: usize = 256;
 /// After how many heartbeats what was not accepted is sent again.
 const RESEND_AFTER_HEARTBEATS: u64 = 2;
 
-/// What only a leader knows.
+/// The state that only a leader has.
 #[derive(Debug)]
 pub(super) struct Leadership {
     pub(super) phase_one: PhaseOne,
-    /// Up to here phase 1 told of values: they must be chosen before the state is known to have all that
-    /// leaders before this one acknowledged.
+    /// Up to here phase 1 reported values: they must be chosen before the state is known to have all that leaders
+    /// before this one acknowledged.
     pub(super) settled_at: u64,
     /// The slots that were proposed, from the first that is not applied on.
     pub(super) tallies: VecDeque<Tally>,
@@ -56,7 +56,7 @@ pub(super) struct Tally {
 /// What the leader knows of another node.
 #[derive(Debug, Default)]
 pub(super) struct Peer {
-    /// Has it been heard from since the last check for a quorum?
+    /// Whether it was heard since the last quorum check.
     pub(super) heard: bool,
     /// The last round of heartbeats that it has answered.
     pub(super) round: u64,
@@ -96,7 +96,7 @@ impl MultiPaxos {
         self.advance(effects);
     }
 
-    /// Keeps in touch with the members, and with whoever is to become one.
+    /// Keeps in touch with the members, and with a node that is to become one.
     pub(super) fn refresh_peers(&mut self) {
         let mut wanted = self.others();
         if let Role::Leader(leadership) = &mut self.role {
@@ -386,7 +386,7 @@ impl MultiPaxos {
         self.conclude_change(effects);
     }
 
-    /// Once in each shortest patience, a leader that has not heard from a majority since the last time steps
+    /// Once in each minimum election timeout, a leader that has not heard from a majority since the last time steps
     /// down: it can get nothing chosen, and its clients had better ask elsewhere.
     fn check_quorum(&mut self, effects: &mut Effects) {
         let Role::Leader(leadership) = &mut self.role else {
@@ -407,9 +407,9 @@ impl MultiPaxos {
 }
 
 impl Leadership {
-    /// What is to be proposed for the next slot, and whose request that is: the value that phase 1 told of; a
-    /// no-op, for a gap before the last such value (Lamport 2001, section 3) or to let a change of members take
-    /// effect; or what waits.
+    /// What is to be proposed for the next slot, and whose request that is: the value that phase 1 reported; a no-op,
+    /// for a gap before the last such value (Lamport 2001, section 3) or to let a change of members take effect; or
+    /// what waits.
     fn next_value(&mut self, slot: u64, pending: Option<u64>) -> Option<(Value, Option<RequestId>)> {
         if let Some(vote) = self.phase_one.votes.remove(&slot) {
             return Some((vote.value, None));

@@ -1,4 +1,5 @@
-//! Handing over: the leader has another node begin a ballot at once, instead of letting all lose patience.
+//! Leadership transfer: the leader tells another node to begin a ballot at once, without waiting for an election
+//! timeout.
 
 use super::ballot::Ballot;
 use super::message::Message;
@@ -12,12 +13,12 @@ pub(super) struct Handover {
     request: RequestId,
     to: NodeId,
     since: u64,
-    /// Has the other been told? That can not be taken back.
+    /// Whether HandOver was sent, which can't be undone.
     told: bool,
 }
 
 impl Handover {
-    /// How it ends for the operator when this node leads no more, by reason of this ballot.
+    /// How it ends for the operator when this node no longer leads, by reason of this ballot.
     pub(super) fn outcome<M>(self, by: Option<Ballot>) -> Effect<M> {
         let request = self.request;
         if by.is_some_and(|ballot| ballot.node == self.to) {
@@ -86,7 +87,7 @@ impl MultiPaxos {
         Self::send(to, Message::HandOver { ballot }, effects);
     }
 
-    /// Tells the best of those that remain to begin, as this node is no member any more.
+    /// Tells the best of those that remain to begin, as this node is no longer a member.
     pub(super) fn hand_over_at_once(&self, effects: &mut Effects) {
         if let (Some(to), Some(ballot)) = (self.best_successor(), self.promised) {
             Self::send(to, Message::HandOver { ballot }, effects);

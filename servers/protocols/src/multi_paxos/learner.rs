@@ -23,7 +23,7 @@ pub(super) struct CatchUp {
     pub(super) again_at: u64,
     /// A snapshot on its way here.
     pub(super) arriving: Arriving,
-    /// From whom it comes, its last slot, and the first byte that is missing.
+    /// Its sender, its last slot, and the first missing byte.
     pub(super) wanted: Option<(NodeId, u64, u64)>,
 }
 
@@ -58,14 +58,14 @@ impl MultiPaxos {
                     self.send_heartbeats(effects);
                 }
             }
-            // It is no member any more, and has learned so from the answers.
+            // It is no longer a member, and has learned so from the answers.
             Role::PreCandidate { .. } if !self.is_member() => self.role = Role::Follower,
             _ => {}
         }
     }
 
-    /// What the next slot holds, if that is known to be chosen. What the leader says to be chosen is what he
-    /// proposed: if something was accepted here in another ballot, it may be something else.
+    /// The value of the next slot, if it is known to be chosen. The leader's mark covers only what it proposed: a value
+    /// accepted here in another ballot may differ.
     fn next_known(&self) -> Option<Value> {
         let leader_chosen = self.leader_chosen > self.chosen;
         let Some(slot) = self.log.get(self.chosen + 1) else {
@@ -120,7 +120,7 @@ impl MultiPaxos {
         Self::send(whom, question, effects);
     }
 
-    /// Tells a node what is chosen from this slot on, as much as fits; or sends the snapshot, if that is gone.
+    /// Sends the chosen values from this slot on, as many as fit; or the snapshot, if they are compacted.
     pub(super) fn send_chosen(&mut self, to: NodeId, from: u64, effects: &mut Effects) {
         if from <= self.log.base() {
             self.send_chunk(to, 0, 0, effects);
@@ -140,7 +140,7 @@ impl MultiPaxos {
         }
     }
 
-    /// Takes in what another node knows to be chosen, and asks for the rest.
+    /// Learns chosen values from another node, and asks for the rest.
     ///
     /// Not a leader: it proposes for these slots itself, and gets the same chosen.
     pub(super) fn learn(

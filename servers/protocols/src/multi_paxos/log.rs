@@ -11,7 +11,7 @@ use crate::coded;
 pub struct Vote {
     /// In which ballot.
     pub ballot: Ballot,
-    /// What.
+    /// The value.
     pub value: Value,
 }
 
@@ -20,7 +20,7 @@ pub struct Vote {
 pub struct Slot {
     /// What was accepted last.
     pub vote: Vote,
-    /// Is this value known to be chosen?
+    /// Whether this value is known to be chosen.
     pub chosen: bool,
 }
 
@@ -33,12 +33,12 @@ pub struct Log {
 }
 
 impl Log {
-    /// Up to here slots are gone.
+    /// The last compacted slot.
     pub fn base(&self) -> u64 {
         self.base
     }
 
-    /// The last slot that holds something, or that is gone.
+    /// The last slot that holds a value or is compacted.
     pub fn last(&self) -> u64 {
         self.slots.last_key_value().map_or(self.base, |(&slot, _)| slot)
     }

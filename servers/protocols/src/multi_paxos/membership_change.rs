@@ -1,15 +1,14 @@
-//! Changes of members: one at a time.
+//! Membership changes, one at a time.
 //!
-//! A configuration is chosen like any other value and is in force a window later ([`super::configuration`]).
-//! The leader fills the slots between with no-ops, if nothing else waits, so that the change takes effect at
-//! once (Lamport 2001, end of section 3). That changes come one at a time is no matter of safety here, as each
-//! names all members: it is so that none undoes another.
+//! A configuration is chosen like any other value, and takes effect one window later ([`super::configuration`]). If
+//! nothing else waits, the leader fills the slots in between with no-ops (Lamport 2001, end of section 3). Safety does
+//! not need changes to come one at a time, since each names all members; the rule keeps one change from undoing
+//! another.
 //!
-//! **When a change is done.** A node that was removed is needed as long as a slot of its time may have to be
-//! chosen or learned by a majority of the members of that time. So the operator is not told that he may switch
-//! it off before a majority of the new members have on disk that all those slots are chosen: whoever then
-//! leads has promises from one of them, and learns those slots from it. A leader that is removed leads until
-//! then.
+//! **When a change is done.** A removed node is needed as long as a majority of the old members may have to choose or
+//! learn one of their slots. So the operator gets an answer only when a majority of the new members have on disk that
+//! all those slots are chosen. Any later leader has a promise from one of them, and learns the slots from it. A removed
+//! leader leads until then.
 
 use super::leader::Peer;
 use super::node::{Effects, MultiPaxos, Role};
@@ -19,7 +18,7 @@ use crate::common::refusal;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
-/// After how many of the longest patiences without progress a node is given up that was to become a member.
+/// After how many maximum election timeouts without progress a joining node is given up.
 const CATCH_UP_TIMEOUTS: u64 = 4;
 
 /// A change of members under way.
@@ -45,7 +44,7 @@ enum ChangeStage {
 }
 
 impl MembershipChange {
-    /// Who is to become a member, and is not proposed as one yet.
+    /// The node that is catching up before it is proposed as a member.
     pub(super) fn learner(&self) -> Option<NodeId> {
         match self.stage {
             ChangeStage::Learning { node, .. } => Some(node),
@@ -53,7 +52,7 @@ impl MembershipChange {
         }
     }
 
-    /// How it ends for the operator if this node leads no more.
+    /// How it ends for the operator if this node no longer leads.
     pub(super) fn outcome_without_leader<M>(self) -> Effect<M> {
         let request = self.request;
         match self.stage {
@@ -112,7 +111,7 @@ impl MultiPaxos {
         let Role::Leader(leadership) = &self.role else {
             return Err("this node does not lead");
         };
-        // A change that a former leader proposed is among what phase 1 told of, if it may be chosen.
+        // A change that a former leader proposed is among what phase 1 reported, if it may be chosen.
         let pending = self.configurations.pending().is_some() || !self.is_known_in_force();
         if leadership.change.is_some() || pending || !self.is_settled() {
             return Err("another change of members may be under way");
@@ -166,7 +165,7 @@ impl MultiPaxos {
         self.in_force_by = self.writes.issued();
     }
 
-    /// Have a majority of the members on disk that all slots before their time are chosen?
+    /// Whether a majority of the members have on disk that all slots before their configuration are chosen.
     fn is_known_in_force(&self) -> bool {
         let Role::Leader(leadership) = &self.role else {
             return false;
@@ -182,8 +181,8 @@ impl MultiPaxos {
         })
     }
 
-    /// A change is done once the new members know that it is in force. A leader that is then no member hands
-    /// over to somebody who is, and leads no more.
+    /// A change is done once the new members know that it is in force. A leader that is then no member hands over to
+    /// somebody who is, and no longer leads.
     pub(super) fn conclude_change(&mut self, effects: &mut Effects) {
         let changing = match &self.role {
             Role::Leader(leadership) => leadership.change.is_some() || !self.is_member(),

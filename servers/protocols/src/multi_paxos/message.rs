@@ -1,4 +1,4 @@
-//! What nodes say to each other, and its binary form.
+//! The messages between nodes, and their binary format.
 
 use super::ballot::Ballot;
 use super::log::Vote;
@@ -15,9 +15,9 @@ pub enum Message {
         /// The slots up to here are known to the sender to be chosen.
         chosen: u64,
     },
-    /// The answer to it.
+    /// The reply.
     Willing {
-        /// Whether it would.
+        /// Whether it would answer.
         willing: bool,
         /// The last ballot that it knows of.
         promised: Option<Ballot>,
@@ -38,8 +38,8 @@ pub enum Message {
     Promise {
         /// The ballot that is answered.
         ballot: Ballot,
-        /// The slots up to here are left out, as they are chosen and many: of those it tells when asked. 0 if
-        /// none is.
+        /// The slots up to here are omitted, because they are chosen and too many; they can be requested. 0 if none is
+        /// omitted.
         omitted: u64,
         /// What it has accepted for later ones.
         votes: Vec<(u64, Vote)>,
@@ -66,7 +66,7 @@ pub enum Message {
     },
     /// "I have promised a later ballot than yours."
     Preempted {
-        /// Which.
+        /// That ballot.
         promised: Ballot,
     },
     /// "I still lead."
@@ -92,7 +92,7 @@ pub enum Message {
         /// The first slot that the sender does not know.
         from: u64,
     },
-    /// The answer to it: as much as fits.
+    /// The reply, with as many slots as fit.
     Chosen {
         /// The slot of the first vote.
         first: u64,
@@ -101,7 +101,7 @@ pub enum Message {
         /// The slots up to here are known to the sender to be chosen.
         through: u64,
     },
-    /// The answer to it if those slots are gone: part of a snapshot.
+    /// The reply if those slots are compacted: part of a snapshot.
     Chunk(Chunk),
     /// "Go on with that snapshot from here."
     WantChunk {

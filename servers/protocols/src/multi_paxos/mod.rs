@@ -2,16 +2,17 @@
 //! Made Simple*, 2001; Chandra, Griesemer and Redstone, *Paxos Made Live*, 2007; van Renesse and Altinbuken, *Paxos Made Moderately
 //! Complex*, 2015).
 //!
-//! Each slot is an instance of Paxos of its own (see [`paxos`](crate::paxos) for the rules of one instance). Values are accepted in
-//! any order, there may be gaps, and what a node holds in one slot says nothing about the next. A *ballot* (a round and the node
-//! that owns it) numbers a proposal. In phase 1 a node asks a majority to accept nothing in earlier ballots, and hears what they
-//! have accepted, for all slots at once. From then on it *leads*, and needs only phase 2. For every slot that phase 1 told of, it
-//! proposes the value with the highest ballot, and a no-op for each gap before those. A value that a majority has accepted in one
-//! ballot is *chosen*, and no other ever will be.
+//! Each slot is an instance of Paxos of its own (see [`paxos`](crate::paxos) for the rules of one instance). Values are
+//! accepted in any order, there may be gaps, and what a node holds in one slot says nothing about the next. A *ballot*
+//! (a round and the node that owns it) numbers a proposal. In phase 1 a node asks a majority to accept nothing in
+//! earlier ballots, and hears what they have accepted, for all slots at once. From then on it *leads*, and needs only
+//! phase 2. For every slot that phase 1 reported, it proposes the value with the highest ballot, and a no-op for each
+//! gap before those. A value that a majority has accepted in one ballot is *chosen*, and no other ever will be.
 //!
 //! # Reading order
 //!
-//! 1. `ballot.rs`, `value.rs`, `message.rs`: numbers of proposals, what a slot can hold, what nodes say (Lamport 2.5, section 3).
+//! 1. `ballot.rs`, `value.rs`, `message.rs`: numbers of proposals, what a slot can hold, the messages (Lamport 2.5,
+//!    section 3).
 //! 2. `acceptor.rs`: what is promised and accepted (Lamport 2.2; Chandra et al. 5.2).
 //! 3. `candidate.rs`: who begins a ballot, and when; phase 1 (Lamport 2.4 and section 3).
 //! 4. `leader.rs`: phase 2, slot after slot, within the window (Lamport section 3).

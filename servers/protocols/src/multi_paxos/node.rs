@@ -1,4 +1,4 @@
-//! One node: its state, and one step of it.
+//! A node's state, and the dispatch of its inputs.
 
 use std::collections::BTreeSet;
 
@@ -58,9 +58,9 @@ pub struct MultiPaxos {
 
     /// Ticks since this node started.
     pub(super) ticks: u64,
-    /// Ticks since the leader was last heard, or since this node last did something about its silence.
+    /// Ticks since the leader was last heard or the election timer was reset.
     pub(super) election_elapsed: u32,
-    /// How long a silence it bears this time.
+    /// The current randomized election timeout, in ticks.
     pub(super) election_timeout: u32,
 }
 
@@ -78,10 +78,10 @@ pub(super) enum Role {
     Leader(Box<Leadership>),
 }
 
-/// What may not happen before all that was written so far is durable.
+/// An action that must wait until all earlier writes are durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Deferred {
-    /// The message leaves.
+    /// Send the message.
     Send { to: NodeId, message: Message },
     /// The candidate's promise to itself counts.
     Own(Ballot),
@@ -195,12 +195,12 @@ impl MultiPaxos {
         &self.log
     }
 
-    /// The ballot before which it accepts nothing any more; the one that it leads, if it does.
+    /// The highest ballot that it has promised; its own if it leads.
     pub fn promised(&self) -> Option<Ballot> {
         self.promised
     }
 
-    /// Has it a vote, as far as it knows?
+    /// Whether it has a vote, as far as it knows.
     pub(super) fn is_member(&self) -> bool {
         self.configurations.current().members.contains(&self.config.me)
     }
@@ -286,8 +286,8 @@ impl MultiPaxos {
         }
     }
 
-    /// A later ballot than any before. What the leader of the one before told of is not to be related to
-    /// what is accepted in this one.
+    /// A later ballot than any before. What the leader of the one before reported is not to be related to what is
+    /// accepted in this one.
     pub(super) fn set_promised(&mut self, ballot: Ballot) {
         self.observe_ballot(ballot);
         self.promised = Some(ballot);
@@ -304,7 +304,7 @@ impl MultiPaxos {
         effects.push(Effect::Send { to, message });
     }
 
-    /// Sends when all that was written so far is durable.
+    /// Sends once all writes so far are durable.
     pub(super) fn send_when_durable(&mut self, to: NodeId, message: Message, effects: &mut Effects) {
         self.when_durable(Deferred::Send { to, message }, effects);
     }
@@ -317,7 +317,7 @@ impl MultiPaxos {
         }
     }
 
-    /// Does what is promised when all that was written so far is durable.
+    /// Performs the action once all writes so far are durable.
     pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         if let Some(promise) = self.writes.promise(promise) {
             self.perform(promise, effects);

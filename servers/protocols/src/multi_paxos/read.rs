@@ -1,17 +1,15 @@
 //! Linearizable reads without a slot of their own.
 //!
-//! A leader may have been preempted without knowing it. So, before it answers a read from its own state, it
-//! makes sure that it was not when the read came: it sends a round of heartbeats, and waits until a majority
-//! has answered that very round. Had a later leader got the first slot chosen that is unknown here, before the
-//! read came, then a majority had promised him by then; one of them is in this majority, and would not have
-//! answered.
+//! A leader may have been preempted without knowing it. So before it answers a read from its own state, it sends a
+//! round of heartbeats and waits until a majority has answered that round. If a later leader had chosen a slot before
+//! the read arrived, a majority would have promised its ballot. One of those nodes is in this majority, and would not
+//! have answered.
 //!
-//! With leases (`Config::lease_reads`; Chandra et al. 2007, 5.2; van Renesse & Altinbuken 2015, 4.5) the
-//! leader need not ask each time. A node that has heard a heartbeat promises no other ballot within the
-//! shortest patience, by its own clock; so for nearly as long after it *sent* a heartbeat that a majority
-//! answered, the leader knows that there is no other. Nearly: clocks may run apart by
-//! [`CLOCK_DRIFT_PERCENT_MAX`], and each may have counted a tick that had hardly begun. A process that was
-//! stopped must be told of its ticks before it serves anyone: its clock may not stand still.
+//! With leases (`Config::lease_reads`; Chandra et al. 2007, 5.2; van Renesse & Altinbuken 2015, 4.5) the leader need
+//! not ask each time. A node that has heard a heartbeat promises no other ballot within the minimum election timeout,
+//! by its own clock. So the leader knows that there is no other leader for almost that long after it *sent* a heartbeat
+//! that a majority answered. Almost, because clocks may drift by [`CLOCK_DRIFT_PERCENT_MAX`] and each node may count a
+//! partial tick. A process that was paused must get its missed ticks before it serves a client.
 
 use std::collections::BTreeMap;
 
@@ -52,8 +50,8 @@ impl MultiPaxos {
         }
     }
 
-    /// Does the state have all that leaders before this one may have acknowledged? Only once phase 1 is done
-    /// for every configuration that may be in force, and all of which it told is chosen.
+    /// Whether the state has everything that earlier leaders may have acknowledged. That needs phase 1 for every
+    /// configuration that may be in force, and all values that it reported to be chosen.
     pub(super) fn is_settled(&self) -> bool {
         let Role::Leader(leadership) = &self.role else {
             return false;
@@ -97,7 +95,7 @@ impl MultiPaxos {
         }
     }
 
-    /// Is it certain that nobody else leads?
+    /// Whether it is certain that no other node leads.
     fn has_lease(&self) -> bool {
         let Role::Leader(leadership) = &self.role else {
             return false;

@@ -1,6 +1,6 @@
-//! What is kept on disk: a log of what the acceptor must not forget (Lamport 2001, 2.5: "an acceptor must
-//! remember the highest-numbered proposal that it has ever accepted and the number of the highest-numbered
-//! prepare request to which it has responded").
+//! The records on disk: what the acceptor must not forget (Lamport 2001, 2.5: "an acceptor must remember the
+//! highest-numbered proposal that it has ever accepted and the number of the highest-numbered prepare request to which
+//! it has responded").
 
 use super::ballot::Ballot;
 use super::log::{Log, Vote};
@@ -9,7 +9,7 @@ use crate::codec::formats::Batch;
 use crate::coded;
 use crate::protocol::{Records, RecoverError};
 
-/// One change.
+/// A record of the write-ahead log.
 ///
 /// That a slot is chosen need not be remembered, as it can be learned again. But it costs nothing to say so
 /// along with the rest, and spares a cluster that was stopped whole from choosing its whole log anew.
@@ -29,11 +29,11 @@ pub(super) enum Record {
         /// The slots up to here are known to be chosen.
         chosen: u64,
     },
-    /// These are chosen for the slots from the first on, as another node told.
+    /// Values that another node reported as chosen, for the slots from `first` on.
     Learned { first: u64, votes: Vec<Vote> },
 }
 
-/// The state that survived.
+/// The state read back from disk.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Recovered {
     pub(super) promised: Option<Ballot>,
@@ -43,7 +43,7 @@ pub(super) struct Recovered {
 }
 
 impl Recovered {
-    /// Repeats the changes in order.
+    /// Replays the records in order.
     pub(super) fn from_records(records: &mut Records<'_>) -> Result<Recovered, RecoverError> {
         let mut recovered = Recovered::default();
         while let Some((_, record)) = records.read()? {

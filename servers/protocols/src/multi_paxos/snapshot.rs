@@ -1,5 +1,4 @@
-//! Snapshots: taken here, sent to whoever lacks slots that are gone, and taken from others (Chandra et al.
-//! 2007, 5.5).
+//! Taking snapshots, sending them to nodes that lack compacted slots, and installing them (Chandra et al. 2007, 5.5).
 
 use std::sync::Arc;
 
@@ -24,7 +23,7 @@ const RECORD_SLOTS_MAX: usize = 1024;
 pub(super) struct Contents {
     /// The last slot that was applied.
     index: u64,
-    /// Of the slots after it, also those that are not in force yet: they come from slots that are gone.
+    /// The configurations of later slots, including pending ones, since the slots that chose them are compacted.
     configurations: Configurations,
     /// The state of the store.
     state: Arc<[u8]>,
@@ -164,7 +163,7 @@ impl MultiPaxos {
     /// Takes another node's snapshot for its own. What was accepted here for later slots stays.
     fn install(&mut self, bytes: Arc<[u8]>, effects: &mut Effects) {
         let known_before = self.chosen;
-        // One that can not be read is as good as lost.
+        // One that can't be read is as good as lost.
         let Ok(index) = self.restore(bytes, effects) else {
             return;
         };

@@ -1,4 +1,4 @@
-//! What a slot can hold.
+//! The values that a slot can hold.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The acceptor: what is promised, what is accepted (paper 2.2).
+//! The acceptor: phases 1(b) and 2(b) (paper 2.2).
 //!
 //! P1a: "An acceptor can accept a proposal numbered n iff it has not responded to a prepare request having a
 //! number greater than n." A request that comes too late could be ignored; it is answered instead, so that
@@ -47,8 +47,8 @@ impl Acceptor {
         self.instances.get(key)?.accepted.as_ref()
     }
 
-    /// Is there room for this instance? Where nothing was accepted, the promises can be forgotten if all
-    /// instances, from then on, are taken to have been promised the highest of them.
+    /// Makes room for this instance if possible. Promises without an accepted value can be forgotten if the highest of
+    /// them becomes the floor of all instances.
     pub(super) fn make_room(&mut self, key: &str) -> bool {
         if self.instances.len() < INSTANCES_MAX || self.instances.contains_key(key) {
             return true;
@@ -59,7 +59,7 @@ impl Acceptor {
         self.instances.len() < INSTANCES_MAX
     }
 
-    /// Takes in a promise.
+    /// Records a promise.
     pub(super) fn promise(&mut self, key: &Key, ballot: Ballot) -> &mut Instance {
         let instance = self.instances.entry(Key::clone(key)).or_insert(Instance {
             promised: ballot,
@@ -70,7 +70,7 @@ impl Acceptor {
         instance
     }
 
-    /// Takes in an acceptance, which is a promise, too. Tells whether it is the first in this instance.
+    /// Records an acceptance, which is also a promise. Returns whether it is the first in this instance.
     pub(super) fn accept(&mut self, key: &Key, proposal: Numbered, write: WriteId) -> bool {
         let instance = self.promise(key, proposal.ballot);
         instance.write = write;
@@ -79,7 +79,7 @@ impl Acceptor {
 }
 
 impl Paxos {
-    /// Phase 1(b): promises, and tells what was accepted; or tells that a higher ballot was promised.
+    /// Phase 1(b): promises and reports what was accepted, or reports a higher promise.
     pub(super) fn answer_prepare(&mut self, from: NodeId, key: Key, ballot: Ballot) {
         self.rounds.observe_ballot(ballot);
         if self.answer_decided(from, &key) {

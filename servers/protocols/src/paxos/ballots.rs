@@ -1,4 +1,4 @@
-//! The numbers of proposals: ordered, disjoint between nodes, and never used twice.
+//! Ballots: proposal numbers that are ordered, disjoint between nodes, and never reused.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ const RESERVED_AT_ONCE: u64 = 100;
 /// The number of a proposal. Two nodes never have the same, since it ends with the node's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ballot {
-    /// How often it was tried, roughly.
+    /// Roughly, the number of attempts.
     pub round: u64,
     /// The proposer.
     pub node: NodeId,
@@ -42,7 +42,7 @@ pub struct Numbered {
 /// need no write of their own; and a node that starts again begins above all that it ever reserved.
 #[derive(Debug, Default)]
 pub(super) struct Rounds {
-    /// The rounds of this life are above this one.
+    /// The rounds of this incarnation are above this one.
     pub(super) base: u64,
     /// The last round that is reserved.
     pub(super) reserved: u64,
@@ -88,7 +88,7 @@ impl Paxos {
         ballot
     }
 
-    /// Would this node, after a crash, know better than to use its rounds again?
+    /// Whether the reservation of its rounds would survive a crash.
     pub(super) fn rounds_are_durable(&self) -> bool {
         self.writes.is_durable(self.rounds.write)
     }

@@ -1,11 +1,10 @@
-//! How a node learns of decisions that it missed, and that no instance stays half done.
+//! Catching up on missed decisions, and finishing instances that were left half done.
 //!
-//! "A value could be chosen with no learner ever finding out" (paper 2.3): the message that told of it was
-//! lost, or the proposer died. Whoever needs a decision learns it on demand, since in a decided instance the
-//! decision is the answer to everything. Two slow processes see to the rest:
+//! "A value could be chosen with no learner ever finding out" (paper 2.3), if the message was lost or the proposer
+//! died. A node that needs a decision learns it on demand, since a decided instance answers every message with its
+//! decision. Two background processes do the rest:
 //!
-//! - An acceptor that accepted something, and after a while still knows of no decision, has the instance
-//!   decided itself.
+//! - An acceptor that has accepted a value and still knows no decision after a while finishes the instance itself.
 //! - Each node compares its decisions with those of the others, one peer and one range of keys at a time, by
 //!   number and digest; where they differ the peer sends what it has.
 
@@ -45,7 +44,7 @@ impl Paxos {
         self.alarms.insert((due, Alarm::Unfinished(Key::clone(key))));
     }
 
-    /// Has an instance decided in which something was accepted, if it still is not, and nobody here is at it.
+    /// Drives an undecided instance with an accepted value to a decision, unless this node is doing so already.
     pub(super) fn finish(&mut self, key: &Key) {
         if self.acceptor.accepted(key).is_none() {
             return;

@@ -46,7 +46,7 @@ defects! {
         anomalies: DECISIONS,
     }
 
-    /// Of the accepted proposals that it is told of, the proposer takes the first that comes.
+    /// The proposer adopts the first accepted proposal that is reported to it.
     ADOPT_ANY {
         name: "adopt-any",
         summary: "a proposer adopts any accepted value that it hears of, not the one with the highest ballot",

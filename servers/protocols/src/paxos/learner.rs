@@ -1,7 +1,7 @@
-//! The learner: what a decision leads to (paper 2.3).
+//! The learner: applying and announcing decisions (paper 2.3).
 //!
-//! The proposer is the one to whom the acceptors answer, so it is the first to find out that a value was
-//! chosen, and tells all others: the "distinguished learner" of the paper, one for each proposal.
+//! Acceptors reply to the proposer, so it is the first to learn that a value was chosen, and tells all others. It is
+//! the paper's "distinguished learner" for that proposal.
 
 use super::message::Body;
 use super::node::{Effects, Key, Paxos};

@@ -1,4 +1,4 @@
-//! What nodes say to each other, and its binary form.
+//! The messages between nodes, and their binary format.
 
 use super::ballots::{Ballot, Numbered};
 use super::node::Key;
@@ -14,11 +14,11 @@ const KEY_BYTES_MAX: usize = 256;
 /// The most decisions in one answer that is decoded.
 const DECISIONS_MAX: usize = 1 << 16;
 
-/// All that a step has to say to one peer, about whatever instances.
+/// Everything that one step sends to one peer, for any number of instances.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message(pub Vec<Body>);
 
-/// One thing that is said.
+/// One message about one instance, or about a range of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
     /// Phase 1(a): "Promise to accept nothing below this ballot, and tell what you accepted."
@@ -60,8 +60,8 @@ pub enum Body {
         /// The one that was promised.
         promised: Ballot,
     },
-    /// "This is decided": what a learner tells others (paper 2.3), and the answer to all that is said of an
-    /// instance that is over.
+    /// "This is decided": what a learner tells the others (paper 2.3), and the reply to any message about a decided
+    /// instance.
     Decided {
         /// The instance.
         key: Key,
@@ -72,10 +72,10 @@ pub enum Body {
     Inquire {
         /// The instance.
         key: Key,
-        /// Names the question.
+        /// Identifies the question.
         number: u64,
     },
-    /// The answer to it, where nothing is decided.
+    /// The reply if nothing is decided.
     Holds {
         /// The instance.
         key: Key,
@@ -95,7 +95,7 @@ pub enum Body {
         /// A digest of them.
         digest: u64,
     },
-    /// The answer to it, if there are.
+    /// The reply if the decisions differ.
     Differs {
         /// The keys go up to this one, or to the last.
         upto: Option<Key>,

@@ -4,15 +4,15 @@
 //! Clients *propose* a value for a key and learn which value was decided, theirs or another. Each key is an *instance*,
 //! independent of all others. There is no leader: every node is proposer, acceptor and learner, and serves clients itself.
 //!
-//! A *proposal* is a value with a number, its *ballot*: a round and the name of the node that made it. In phase 1 a proposer asks
-//! a majority of acceptors to *promise* that they accept nothing below its ballot, and to tell what they have accepted so far. In
-//! phase 2 it asks them to accept a value. This is the value with the highest ballot that phase 1 told of; only if there was none
-//! may the proposer use its own (the paper's P2c). A value is *chosen* when a majority has accepted it in one ballot. Whoever
-//! learns this *decides*.
+//! A *proposal* is a value with a number, its *ballot*: a round and the name of the node that made it. In phase 1 a
+//! proposer asks a majority of acceptors to *promise* that they accept nothing below its ballot, and to tell what they
+//! have accepted so far. In phase 2 it asks them to accept a value. This is the value with the highest ballot that
+//! phase 1 reported; only if there was none may the proposer use its own (the paper's P2c). A value is *chosen* when a
+//! majority has accepted it in one ballot. A node that learns this *decides*.
 //!
 //! # Reading order
 //!
-//! 1. `message.rs`: what nodes say to each other.
+//! 1. `message.rs`: the messages.
 //! 2. `acceptor.rs`: what is promised and accepted (paper 2.2, P1a; phases 1(b) and 2(b)).
 //! 3. `proposer.rs`: which value may be proposed, and when to try again (2.2, P2c; phases 1(a) and 2(a); 2.4).
 //! 4. `ballots.rs`: why no ballot is ever used twice (end of 2.5).
@@ -30,8 +30,9 @@
 //!
 //! # What to know besides
 //!
-//! **Disk first.** A promise, an acceptance and a ballot are durable before anybody hears of them, and a node's own promise and
-//! acceptance count only from then on. A decision needs no such wait: it can't be undone, and whoever forgets it learns it again.
+//! **Disk first.** A promise, an acceptance and a ballot are durable before anybody hears of them, and a node's own
+//! promise and acceptance count only from then on. A decision needs no such wait: it can't be undone, and a node that
+//! forgets it learns it again.
 //!
 //! **Deliberate bugs.** A line with `defects::` spoils a decision, and only if that bug is switched on. Skip these lines.
 //!

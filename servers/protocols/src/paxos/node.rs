@@ -1,4 +1,4 @@
-//! One node: its state, and one step of it.
+//! A node's state, and the dispatch of its inputs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -102,7 +102,7 @@ impl Protocol for Paxos {
         let recovered = Recovered::from_disk(&mut disk)?;
         let promised = recovered.acceptor.instances.values();
         let highest = promised.map(|its| its.promised.round).max().unwrap_or(0);
-        // An answer to a question of an earlier life must not be taken for one to a question of this.
+        // An answer to a question of an earlier incarnation must not be taken for one to a question of this.
         let questions = u64::from(random.random::<u32>()) << 24;
         let mut paxos = Paxos {
             rounds: Rounds::recovered(recovered.reserved, highest),
@@ -201,12 +201,12 @@ impl Paxos {
         self.acceptor.instances.iter()
     }
 
-    /// Would what was accepted here survive a crash of this node?
+    /// Whether the acceptance would survive a crash of this node.
     pub fn is_durable(&self, instance: &Instance) -> bool {
         self.writes.is_durable(instance.write)
     }
 
-    /// Has this node a vote?
+    /// Whether this node has a vote.
     pub(super) fn is_member(&self) -> bool {
         self.config.members().contains(&self.config.me)
     }
@@ -239,7 +239,7 @@ impl Paxos {
         }
     }
 
-    /// Takes in what a member says; this node is one of them.
+    /// Handles a message from a member, which may be this node.
     pub(super) fn handle(&mut self, from: NodeId, body: Body, effects: &mut Effects) {
         match body {
             Body::Prepare { key, ballot } => self.answer_prepare(from, key, ballot),

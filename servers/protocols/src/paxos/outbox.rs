@@ -1,4 +1,4 @@
-//! What a step has to say and to write, gathered: one message to each peer, and one record.
+//! Batches the output of a step into one message per peer and one record.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,12 +11,12 @@ use crate::protocol::{Effect, RequestId, WriteId};
 /// More than this is not put into one message, but for its last body.
 const MESSAGE_BYTES: usize = 256 * 1024;
 
-/// What may not happen before some write is durable.
+/// An action that must wait until a write is durable.
 #[derive(Debug)]
 pub(super) enum Deferred {
     /// The message leaves; or this node, as one of the acceptors, hears it.
     Send { to: NodeId, message: Message },
-    /// The log is cut, and whoever wanted that is told.
+    /// The operator is told that the log is compacted.
     Done(RequestId),
 }
 
@@ -35,13 +35,13 @@ pub(super) struct Outbox {
 }
 
 impl Paxos {
-    /// Writes a change with the record of this step, of which this is the name.
+    /// Adds a change to this step's record, and returns the id that its write will have.
     pub(super) fn change(&mut self, change: Change) -> WriteId {
         self.outbox.changes.push(change);
         WriteId(self.writes.issued().0 + 1)
     }
 
-    /// Says what promises nothing about this node's state.
+    /// Sends a message that promises nothing about this node's state.
     pub(super) fn send(&mut self, to: NodeId, body: Body) {
         if to == self.config.me {
             self.outbox.own.push_back(body);
@@ -50,13 +50,13 @@ impl Paxos {
         }
     }
 
-    /// Says it when all that was written so far is durable.
+    /// Sends a message once all writes so far are durable.
     pub(super) fn send_when_durable(&mut self, to: NodeId, body: Body) {
         self.outbox.when_durable.entry(to).or_default().push(body);
     }
 
-    /// Says something that uses a ballot: to others not before it is certain never to be used for anything else.
-    /// What this node writes about it is written after that.
+    /// Sends a message that uses a ballot. Other nodes get it only once the ballot's round is durably reserved. This
+    /// node's own records about it are written after the reservation.
     ///
     /// All of it waits for the reservation, and not for whatever else was written since: so it leaves in the
     /// order in which it was said, and no request for a promise after the proposal that followed from it.
@@ -68,7 +68,7 @@ impl Paxos {
         }
     }
 
-    /// Says it to every other member.
+    /// Sends a message to every other member.
     pub(super) fn broadcast(&mut self, body: &Body) {
         for peer in self.peers() {
             self.send(peer, body.clone());
@@ -109,7 +109,7 @@ impl Paxos {
         }
     }
 
-    /// Does what is promised when all that was written so far is durable.
+    /// Performs the action once all writes so far are durable.
     pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         if let Some(promise) = self.writes.promise(promise) {
             self.perform(promise, effects);

@@ -9,7 +9,7 @@
 //! is accepted (2.4). The paper has a distinguished proposer; here each waits, when it was preempted, for a
 //! random time that doubles from try to try, so that one of them soon has the time that it needs.
 //!
-//! All that clients of this node want of one instance is one *attempt*.
+//! One *attempt* serves all requests of this node's clients for one instance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,7 +59,7 @@ pub(super) struct Attempt {
 pub(super) struct ClientProposal {
     pub(super) request: RequestId,
     pub(super) value: Command,
-    /// When it is hopeless.
+    /// The tick at which it times out.
     pub(super) until: u64,
     /// Acceptors may have accepted it.
     issued: bool,
@@ -69,7 +69,7 @@ pub(super) struct ClientProposal {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PendingRead {
     pub(super) request: RequestId,
-    /// When it is hopeless.
+    /// The tick at which it times out.
     pub(super) until: u64,
     /// Phase 1 of the ballot began after it came.
     pub(super) covered: bool,
@@ -87,7 +87,7 @@ enum Phase {
 }
 
 impl Paxos {
-    /// How many ticks a request may wait before it is hopeless.
+    /// After how many ticks a request times out.
     pub(super) fn request_timeout(&self) -> u64 {
         u64::from(self.config.election_ticks) * 4
     }
@@ -237,8 +237,8 @@ impl Paxos {
         self.wake_attempt(key, self.answer_ticks());
     }
 
-    /// Nobody wants anything proposed, and in a majority nothing is accepted: nothing was chosen when the
-    /// ballot began, so those that read before may be told.
+    /// No client wants to propose, and a majority has accepted nothing. So nothing was chosen when the ballot began,
+    /// and reads from before that can be answered.
     fn found_empty(&mut self, key: &Key, effects: &mut Effects) {
         let Some(attempt) = self.attempts.remove(key) else {
             return;

@@ -1,4 +1,4 @@
-//! When a register may be read.
+//! Linearizable reads of write-once registers.
 //!
 //! What was decided never changes: a node that knows the decision answers at once. One that does not asks a
 //! majority what they have accepted. If that is nothing, then nothing had been chosen when the question was

@@ -1,4 +1,4 @@
-//! What is kept on disk: a log of changes to what must survive.
+//! The records on disk: changes to the persistent state.
 
 use super::acceptor::Acceptor;
 use super::ballots::{Ballot, Numbered};
@@ -12,7 +12,7 @@ use crate::store::Name;
 
 use std::collections::BTreeMap;
 
-/// One change.
+/// A record of the write-ahead log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Change {
     /// Rounds up to this one may have been used.

@@ -1,4 +1,4 @@
-//! What replaces the log.
+//! Snapshots, which replace the log.
 //!
 //! The core knows every decision, and the store holds nothing else: so the snapshot is the core's own, made
 //! in one step, without a copy of the store; and a node that starts applies its decisions again. Beside them

@@ -1,4 +1,4 @@
-//! When an entry is committed, and that it is applied.
+//! When an entry is committed, and how it is applied.
 
 use super::defects;
 use super::message::Message;

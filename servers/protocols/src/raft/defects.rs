@@ -1,7 +1,7 @@
 //! Raft's deliberate bugs.
 //!
-//! Where the protocol makes the decision that a bug spoils, a line of its own replaces what the rule gave by what the bug makes
-//! of it ([`Config::bug`](crate::Config::bug)). Without the line the rule stands as in the paper.
+//! Each bug is one line after the decision that it spoils, and replaces the result
+//! ([`Config::bug`](crate::Config::bug)). Without that line the rule is the paper's.
 
 use super::Raft;
 use super::leader::Leadership;
@@ -94,7 +94,7 @@ defects! {
         anomalies: FORKS,
     }
 
-    /// The commit index is sent to whoever may hold something else there.
+    /// The commit index is sent to a node that may hold something else there.
     COMMIT_BEYOND_MATCH {
         name: "commit-beyond-match",
         summary: "a leader tells followers to commit up to its own commit index, even where their logs may differ",
@@ -191,7 +191,7 @@ defects! {
         anomalies: READS,
     }
 
-    /// A lease is as long as the leader's own patience.
+    /// A lease lasts as long as the leader's own election timeout.
     LEASE_BY_OWN_PATIENCE {
         name: "lease-by-own-patience",
         summary: "a leader's lease lasts as long as its own election timeout, although another node's may be shorter or its clock faster",
@@ -202,11 +202,11 @@ defects! {
     }
 }
 
-/// What so many of all nodes that are sent the log hold as make a majority of the voters.
+/// The index that enough nodes for a majority of the voters have reached, counting learners.
 pub(super) fn reached_with_learners(leadership: &Leadership, own: u64, voters: usize) -> u64 {
     let held = leadership.peers.values().map(|peer| peer.matched);
     quorum::reached_by_majority(held.chain([own]), voters).unwrap_or(0)
 }
 
-/// Those that show only where reads rest on leases.
+/// Those that show only if reads use leases.
 pub(super) const LEASE_DEFECTS: &[&Defect] = &[&UNANSWERED_LEASES, &LEASE_BY_OWN_PATIENCE];

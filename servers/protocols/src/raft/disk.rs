@@ -1,4 +1,4 @@
-//! Promises that wait for the disk, and how much of the log is durable.
+//! Actions that wait for the disk, and how much of the log is durable.
 
 use std::sync::Arc;
 
@@ -9,16 +9,16 @@ use crate::config::NodeId;
 use crate::durable::Writes;
 use crate::protocol::{Effect, OnDisk, WriteId};
 
-/// What may not happen before some write is durable.
+/// An action that must wait until a write is durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Deferred {
-    /// The message leaves.
+    /// Send the message.
     Send { to: NodeId, message: Message },
     /// The candidate's vote for itself counts.
     OwnVote,
 }
 
-/// The writes of this life of the process.
+/// The writes since the process started.
 #[derive(Debug, Default)]
 pub(super) struct Disk {
     pub(super) writes: Writes<Deferred>,
@@ -54,8 +54,8 @@ impl Disk {
         }
     }
 
-    /// Starts to replace all that the disk holds by a snapshot and these records, after which the log ends at
-    /// `last_index`. Of what the log had before, it still has what comes up to `kept`.
+    /// Starts to replace the disk's contents by a snapshot and these records, after which the log ends at `last_index`.
+    /// The old log is kept up to `kept`.
     pub(super) fn compact(
         &mut self,
         snapshot: Arc<[u8]>,
@@ -68,12 +68,12 @@ impl Disk {
         self.durable.writing(write, kept, last_index);
     }
 
-    /// Are the term and the vote as they were last written durable?
+    /// Whether the last write of the term and the vote is durable.
     pub(super) fn state_is_durable(&self) -> bool {
         self.writes.is_durable(self.state_write)
     }
 
-    /// The write and all before it are durable: what may be promised now?
+    /// Marks this write and all before it as durable, and returns the actions that are due.
     pub(super) fn persisted(&mut self, write: WriteId) -> Vec<Deferred> {
         self.durable.persisted(write);
         self.writes.persisted(write)

@@ -1,4 +1,4 @@
-//! Who becomes leader, and when one steps down.
+//! Leader election, and when a leader steps down.
 
 use std::collections::BTreeSet;
 
@@ -17,17 +17,15 @@ use crate::config::NodeId;
 use crate::protocol::Effect;
 
 impl Raft {
-    /// Draws how long the next silence is borne: a random time, so that rarely two nodes lose patience at
-    /// once (paper 5.2).
+    /// Restarts the election timer with a random timeout, so that two nodes rarely time out together (paper 5.2).
     pub(super) fn reset_election_timer(&mut self) {
         self.election_elapsed = 0;
         let shortest = self.config.election_ticks;
         self.election_timeout = self.random.random_range(shortest..shortest.saturating_mul(2));
     }
 
-    /// Does this node lead, or has it heard a leader within the shortest election timeout? It then will not
-    /// help to replace that leader: a node that was cut off, or is being removed, can not disturb a cluster
-    /// that works (thesis 4.2.3 and 9.6).
+    /// Whether this node leads, or has heard a leader within the minimum election timeout. If so, it won't help to
+    /// replace that leader, so a partitioned or removed node can't disrupt a working cluster (thesis 4.2.3 and 9.6).
     pub(super) fn has_live_leader(&self) -> bool {
         match self.role {
             Role::Leader(_) => true,
@@ -38,18 +36,16 @@ impl Raft {
         }
     }
 
-    /// Binds this node, where reads rest on leases, not to help replace a leader for an election timeout: by
-    /// whatever way it comes into another term meanwhile, and even if it can not know any more whether it
-    /// heard one (`read.rs` says why).
+    /// With lease reads, keeps this node from voting for one election timeout, even across terms and restarts
+    /// (`read.rs` says why).
     pub(super) fn begin_vote_lockout(&mut self) {
         if self.config.lease_reads {
             self.lockout_ticks = self.config.election_ticks;
         }
     }
 
-    /// May this node stand unasked? If it has a vote; or if it had one before a membership that is not known to
-    /// be committed: it may hold the one copy of that membership, without which nobody else could win (thesis
-    /// 4.2.2).
+    /// Whether this node may campaign on its own: if it has a vote, or had one before a membership that is not known to
+    /// be committed. It may hold the only copy of that membership, without which nobody else can win (thesis 4.2.2).
     pub(super) fn may_campaign(&self) -> bool {
         let me = self.config.me;
         let uncommitted = self.members.current_index() > self.commit;
@@ -60,7 +56,7 @@ impl Raft {
         self.members.current().is_voter(me) || uncommitted && had_vote
     }
 
-    /// All others that have a vote.
+    /// All other voters.
     pub(super) fn other_voters(&self) -> Vec<NodeId> {
         let mut voters = self.members.current().voters();
         voters.remove(&self.config.me);
@@ -84,10 +80,10 @@ impl Raft {
     pub(super) fn answer_pre_vote(&mut self, from: NodeId, last: Position, effects: &mut Effects) {
         let granted = self.is_up_to_date(last);
         self.send_when_durable(from, Body::PreVoteReply { granted }, effects);
-        // Whoever refuses for its better log must offer that log instead, or there may never be a leader. A voter
-        // does so anyway. A learner is asked by one whose uncommitted membership gives it a vote, and so it stands
-        // this once. That is safe: it needs the majority that its own log names, in which it does not count.
-        // Until its log names one, that is a majority of `Config::members`: a node that joins must be told those rightly.
+        // A node that refuses because its log is better must campaign itself, or there may never be a leader. A voter
+        // does so anyway. A learner is asked by a node whose uncommitted membership gives it a vote, so it campaigns
+        // this once. That is safe: it needs the majority that its own log names, in which it does not count. Until its
+        // log names one, that is a majority of `Config::members`, so a joining node must be given the right members.
         let is_in_the_way = last < self.log.last() && !self.may_campaign();
         if is_in_the_way && self.election_elapsed >= self.election_timeout {
             self.begin_pre_vote(effects);
@@ -107,9 +103,8 @@ impl Raft {
         }
     }
 
-    /// Stands for election in the next term (paper 5.2). The requests wait for the disk, and so does its own
-    /// vote: a candidate that crashed, and forgot this term or the end of the log it boasts of, could
-    /// otherwise gather votes for what it is no more.
+    /// Campaigns in the next term (paper 5.2). The requests and its own vote wait for the disk. Otherwise a candidate
+    /// that crashed and forgot this term, or the end of its log, could collect votes for a state that it no longer has.
     pub(super) fn begin_election(&mut self, handover: bool, effects: &mut Effects) {
         self.enter_term(self.term + 1, effects);
         self.reset_election_timer();
@@ -124,7 +119,7 @@ impl Raft {
         self.when_durable(Deferred::OwnVote, effects);
     }
 
-    /// One vote a term, to whoever asks first with a log that is up-to-date (paper 5.2 and 5.4.1).
+    /// One vote per term, for the first candidate with an up-to-date log (paper 5.2 and 5.4.1).
     pub(super) fn answer_vote(&mut self, from: NodeId, last: Position, effects: &mut Effects) {
         let free = self.voted_for.is_none_or(|candidate| candidate == from);
         let granted = free && self.is_up_to_date(last);
@@ -152,9 +147,8 @@ impl Raft {
         }
     }
 
-    /// Is a log that ends there at least as up-to-date as this one? A majority votes only for a log that is,
-    /// and every committed entry is in some log of each majority: so a leader has them all (paper 5.4.1 and
-    /// 5.4.3).
+    /// Whether a log that ends at `last` is at least as up to date as this one. A majority votes only for such a log,
+    /// and every majority has each committed entry in some log, so a leader has them all (paper 5.4.1 and 5.4.3).
     fn is_up_to_date(&self, last: Position) -> bool {
         // A node that was never a member, nor sent anything, knows of no election that it could decide: it is
         // a voter of no membership before it has caught up with a log.
@@ -163,7 +157,7 @@ impl Raft {
         self.config.bug(&defects::BLIND_VOTES, up_to_date, || true)
     }
 
-    /// Says no, in its own term.
+    /// Refuses the vote, in its own term.
     pub(super) fn decline(&mut self, from: NodeId, asked: &Body, effects: &mut Effects) {
         let answer = match asked {
             Body::PreVote { .. } => Body::PreVoteReply { granted: false },
@@ -201,9 +195,8 @@ impl Raft {
         self.begin_vote_lockout();
     }
 
-    /// Leads no more and stands no more. Clients of a leader learn it at once: what they proposed is in the
-    /// log and may yet be committed by the next leader, so its fate is unknown; what they wanted to read had
-    /// no effect.
+    /// Steps down. A leader answers its clients at once: proposals are in the log and the next leader may commit them,
+    /// so their outcome is unknown; reads had no effect.
     pub(super) fn become_follower(&mut self, effects: &mut Effects) {
         self.leader = None;
         if let Role::Leader(leadership) = std::mem::replace(&mut self.role, Role::Follower) {

@@ -72,8 +72,8 @@ impl Raft {
         self.learn_commit(commit.min(matched), effects);
     }
 
-    /// Says that no later term was known here when the heartbeat came. That vouches for the term alone, so it
-    /// does not wait for entries that are being written, and reads do not wait behind writes.
+    /// Confirms that no later term was known when the heartbeat arrived. The reply is only about the term, so it does
+    /// not wait for entries that are being written, and reads don't wait behind writes.
     pub(super) fn accept_heartbeat(
         &mut self,
         leader: NodeId,

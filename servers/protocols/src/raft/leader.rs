@@ -1,4 +1,4 @@
-//! The leader's side of replication: what it puts into the log, and that every peer is sent it.
+//! The leader's side of replication: appending entries and sending them to the peers.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,11 +16,11 @@ use crate::common::refuse;
 use crate::config::NodeId;
 use crate::protocol::{Effect, Proposal, RequestId};
 
-/// What only a leader knows.
+/// The state that only a leader has.
 #[derive(Debug)]
 pub(super) struct Leadership {
-    /// Everybody to whom the log is copied: all other voters, a node that is about to be one, and, until the
-    /// change is committed, one that is being removed.
+    /// All nodes that the log is replicated to: the other voters, a learner, and a removed node until its removal is
+    /// committed.
     pub(super) peers: BTreeMap<NodeId, Progress>,
     /// Clients' requests by the index of their entry, lowest first.
     pub(super) proposed: VecDeque<(u64, RequestId)>,
@@ -49,7 +49,7 @@ impl Leadership {
         }
     }
 
-    /// Up to where the logs of a peer and the leader are known to be the same.
+    /// The last index at which a peer's log is known to match the leader's.
     pub(super) fn matched(&self, peer: NodeId) -> u64 {
         self.peers.get(&peer).map_or(0, |progress| progress.matched)
     }
@@ -159,7 +159,7 @@ impl Raft {
         }
     }
 
-    /// Changes what is known of a peer that was heard from, and sends it what it may be sent now.
+    /// Updates the progress of a peer that was heard from, and sends it what is due.
     fn peer_heard(&mut self, from: NodeId, effects: &mut Effects, change: impl FnOnce(&mut Progress, &Log)) {
         let Role::Leader(leadership) = &mut self.role else {
             return;

@@ -1,8 +1,8 @@
 //! Leadership transfer (thesis 3.10).
 //!
-//! The leader takes no more proposals, brings the other's log up to its own, and tells it to stand for
-//! election at once; the others then do not stick to the leader, as it is the leader that wants it. If the
-//! other has not taken over within an election timeout, the leader goes on leading.
+//! The leader stops taking proposals, brings the target's log up to date, and tells it to campaign at once. The other
+//! nodes then vote although they hear a leader. If the target has not taken over within an election timeout, the leader
+//! carries on.
 
 use super::message::{Body, Message};
 use super::node::{Effects, Raft, Role};
@@ -16,7 +16,7 @@ pub(super) struct Handover {
     to: NodeId,
     request: RequestId,
     ticks: u32,
-    /// The other was told to stand for election.
+    /// TimeoutNow was sent to the target.
     timeout_now_sent: bool,
 }
 
@@ -25,7 +25,7 @@ impl Handover {
         self.to
     }
 
-    /// What its request is told by a leader that leads no more, for another reason than the other's candidacy.
+    /// The answer to its request when the leader steps down for another reason than the target's election.
     pub(super) fn abandon(self) -> Effect<Message> {
         let request = self.request;
         if self.timeout_now_sent {
@@ -67,7 +67,7 @@ impl Raft {
         effects.push(Effect::Reject { request, why });
     }
 
-    /// Tells the other to stand for election once its log has all that this one has (thesis 3.10, step 3).
+    /// Sends TimeoutNow once the target's log matches this one (thesis 3.10, step 3).
     pub(super) fn hand_over_if_ready(&mut self, effects: &mut Effects) {
         let last_index = self.log.last().index;
         let Role::Leader(leadership) = &mut self.role else {
@@ -90,8 +90,7 @@ impl Raft {
 
     fn send_timeout_now(&mut self, to: NodeId, effects: &mut Effects) {
         if let Role::Leader(leadership) = &mut self.role {
-            // The message may be delivered at any time, and what it leads to breaks the promise on which
-            // leases rest.
+            // The message may be delivered at any time, and what it leads to breaks the promise on which leases rely.
             leadership.lease.given_up = true;
         }
         self.send(to, Body::TimeoutNow, effects);
@@ -123,7 +122,7 @@ impl Raft {
         });
     }
 
-    /// The other stands for election: the handover is done, as far as it lies with this node.
+    /// The target campaigns, so this node's part of the transfer is done.
     pub(super) fn conclude_handover(&mut self, candidate: NodeId, effects: &mut Effects) {
         if let Role::Leader(leadership) = &mut self.role
             && let Some(handover) = leadership.handover.take_if(|handover| handover.to == candidate)
@@ -152,7 +151,7 @@ impl Raft {
             .map(|(&peer, _)| peer)
     }
 
-    /// The leader wants this node to take over: it stands at once, without asking whether it would win.
+    /// On TimeoutNow, campaigns at once, without a pre-vote.
     pub(super) fn campaign_now(&mut self, leader: NodeId, effects: &mut Effects) {
         if self.leader == Some(leader) && self.may_campaign() {
             self.begin_election(true, effects);

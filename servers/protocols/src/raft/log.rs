@@ -9,8 +9,8 @@ use crate::common::batch;
 use crate::protocol::Command;
 use crate::store;
 
-/// A place in a log. Ordered by term, then index: which of two logs is more up-to-date is decided by their
-/// last positions (paper 5.4.1).
+/// A position in a log, ordered by term and then index. The last positions of two logs decide which is more up to date
+/// (paper 5.4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     /// The term in which the entry was made by its leader; 0 before the first entry.
@@ -34,18 +34,18 @@ impl fmt::Display for Position {
 pub struct Entry {
     /// The term in which its leader made it.
     pub term: u64,
-    /// What it says.
+    /// Its contents.
     pub payload: Payload,
 }
 
-/// What an entry says.
+/// The contents of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Payload {
-    /// Nothing: the entry with which a leader begins its term.
+    /// The empty entry with which a leader begins its term.
     Noop,
     /// A client's command.
     Command(Command),
-    /// Who has a vote, from this entry on.
+    /// The voters from this entry on.
     Members(Arc<Membership>),
 }
 
@@ -78,18 +78,18 @@ impl Entry {
     }
 }
 
-/// Every entry that is not gone, durable or not. What was applied and is in a snapshot goes, from the front
-/// (paper section 7).
+/// The entries that are not compacted, durable or not. Entries that a snapshot covers are removed from the front (paper
+/// section 7).
 #[derive(Clone, Debug, Default)]
 pub struct Log {
-    /// The last entry that is gone; zeros if none is.
+    /// The last compacted entry; zeros if there is none.
     base: Position,
     /// The entry of index i is at i - 1 - `base.index`.
     entries: Vec<Entry>,
 }
 
 impl Log {
-    /// A log of which nothing is left after this entry.
+    /// An empty log that continues after this entry.
     pub(super) fn after(base: Position) -> Log {
         Log {
             base,
@@ -97,12 +97,12 @@ impl Log {
         }
     }
 
-    /// The place of the last entry that is gone; zeros if none is. The log knows its term, and no more.
+    /// The position of the last compacted entry; zeros if there is none.
     pub fn base(&self) -> Position {
         self.base
     }
 
-    /// The last entry's place; zeros if there never was one.
+    /// The position of the last entry; zeros if there never was one.
     pub fn last(&self) -> Position {
         Position {
             term: self.entries.last().map_or(self.base.term, |entry| entry.term),
@@ -125,7 +125,7 @@ impl Log {
         }
     }
 
-    /// Does the log hold this entry? It then holds the same ones before it, too (log matching, paper 5.3).
+    /// Whether the log has this entry. If so, it also has the same entries before it (log matching, paper 5.3).
     pub(super) fn holds(&self, position: Position) -> bool {
         self.term_at(position.index) == Some(position.term)
     }
@@ -139,7 +139,7 @@ impl Log {
         self.entries.truncate(self.offset(index));
     }
 
-    /// Lets go of the entry at this index and all before it.
+    /// Removes the entry at this index and all before it.
     pub(super) fn compact_to(&mut self, index: u64) {
         let Some(term) = self.term_at(index) else { return };
         self.entries.drain(..self.offset(index + 1));

@@ -1,9 +1,8 @@
-//! Who has a vote, as the log says it.
+//! Cluster membership, as the log defines it.
 //!
-//! A change of members goes from `C_old` to `C_new` through a *joint* membership, in which whatever needs a
-//! majority needs one of `C_old` and one of `C_new`; so there is no moment at which the two could decide each
-//! for itself (paper section 6). A node uses the latest membership in its log, whether or not it is
-//! committed.
+//! A change goes from `C_old` to `C_new` through a *joint* membership, in which every decision needs a majority of
+//! both. So the two can never decide independently (paper section 6). A node uses the latest membership in its log,
+//! committed or not.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
@@ -19,12 +18,12 @@ use crate::config::{Config, NodeId, listed};
 /// The most members of a cluster that is decoded.
 const MEMBERS_MAX: usize = 1_000;
 
-/// Who has a vote.
+/// The voting members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Membership {
-    /// Who has a vote, in order of name; `C_new` while a change is under way.
+    /// The voters, sorted by name; `C_new` during a change.
     voters: Vec<NodeId>,
-    /// Who had one before the change that is under way (`C_old`); none if none is.
+    /// The voters before the current change (`C_old`); empty if there is no change.
     outgoing: Vec<NodeId>,
 }
 
@@ -64,38 +63,38 @@ impl Membership {
         }
     }
 
-    /// Is a change under way?
+    /// Whether a change is under way.
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
-    /// Does this node have a vote?
+    /// Whether this node has a vote.
     pub fn is_voter(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.outgoing.contains(&node)
     }
 
-    /// Will this node still have a vote when the change that is under way, if any, is over?
+    /// Whether this node still has a vote after the current change, if any.
     pub(super) fn remains(&self, node: NodeId) -> bool {
         self.voters.contains(&node)
     }
 
-    /// Everybody who has a vote, in order of name.
+    /// All voters, sorted by name.
     pub fn voters(&self) -> BTreeSet<NodeId> {
         self.voters.iter().chain(&self.outgoing).copied().collect()
     }
 
-    /// Those of whom a majority is needed: one group, or two while a change is under way.
+    /// The groups that each need a majority: one, or two during a change.
     fn groups(&self) -> impl Iterator<Item = &[NodeId]> {
         let outgoing = self.is_joint().then_some(&self.outgoing[..]);
         [&self.voters[..]].into_iter().chain(outgoing)
     }
 
-    /// Do these make a majority, of either group?
+    /// Whether these nodes are a majority of each group.
     pub fn is_majority(&self, among: impl Fn(NodeId) -> bool) -> bool {
         self.groups().all(|group| quorum::is_majority(group, &among))
     }
 
-    /// The greatest number that a majority, of either group, has reached.
+    /// The greatest number that a majority of each group has reached.
     pub(super) fn reached_by_majority(&self, reached: impl Fn(NodeId) -> u64) -> u64 {
         let of_group = |group: &[NodeId]| {
             quorum::reached_by_majority(group.iter().map(|&node| reached(node)), group.len()).unwrap_or(0)
@@ -113,8 +112,8 @@ impl Membership {
 /// back.
 #[derive(Clone, Debug)]
 pub(super) struct Memberships {
-    /// Each with the index of its entry, in order. The first holds from the start of the log on: its entry is
-    /// gone, or never was.
+    /// Each with the index of its entry, in order. The first applies from the start of the log; its entry is compacted,
+    /// or it is the initial one.
     history: VecDeque<(u64, Arc<Membership>)>,
 }
 
@@ -165,7 +164,7 @@ impl Memberships {
         }
     }
 
-    /// Whose majority decides.
+    /// The membership whose majority decides.
     pub(super) fn deciding(&self, config: &Config) -> Cow<'_, Membership> {
         let members = Cow::Borrowed(&**self.current());
         config.bug(&defects::NEW_MAJORITY_ALONE, members, || {

@@ -1,11 +1,10 @@
-//! A change of members, as the leader carries it out (paper section 6; thesis 4.2 and 4.3).
+//! How the leader changes the membership (paper section 6; thesis 4.2 and 4.3).
 //!
-//! A node that is to be added is first sent the log as a *learner*, without a vote: a node that has yet to
-//! catch up could not help to commit anything for a while (thesis 4.2.1). Then the leader puts the joint
-//! membership into the log; once that is committed, the new one; once that is committed, the change is done,
-//! and a leader that is no member any more steps down (paper section 6).
+//! A new node first receives the log as a *learner*, without a vote, because a node that lags can't help to commit
+//! (thesis 4.2.1). Then the leader appends the joint membership. Once that is committed, it appends the new membership.
+//! Once that is committed, the change is done, and a leader that is no longer a member steps down (paper section 6).
 //!
-//! Whoever leads when the joint membership is committed goes on from there, whether or not it began.
+//! The leader that commits the joint membership continues the change, even if another leader began it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,10 +19,10 @@ use crate::common::{refusal, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
-/// In at most so many rounds, each of which copies what was appended during the one before, a learner must
-/// catch up (thesis 4.2.1).
+/// A learner must catch up within this many rounds, each of which copies what was appended during the previous one
+/// (thesis 4.2.1).
 const CATCH_UP_ROUNDS_MAX: u32 = 10;
-/// For so many election timeouts a learner may make no progress.
+/// How many election timeouts a learner may go without progress.
 const CATCH_UP_SILENCE_MAX: u32 = 4;
 
 /// A change of members that an operator asked this leader for.
@@ -33,7 +32,7 @@ pub(super) enum MembershipChange {
     CatchingUp(CatchingUp),
     /// The joint membership is in the log.
     InLog {
-        /// Who asked for it.
+        /// The operator's request.
         request: RequestId,
     },
 }
@@ -52,7 +51,7 @@ pub(super) struct CatchingUp {
 }
 
 impl MembershipChange {
-    /// What its request is told by a leader that leads no more.
+    /// The answer to its request when the leader steps down.
     pub(super) fn abandon(self) -> Effect<Message> {
         match self {
             // Nothing was put into the log.
@@ -108,8 +107,8 @@ impl Raft {
         effects.push(Effect::Reject { request, why });
     }
 
-    /// What this leader knows, if it may begin a change now; otherwise the request is answered. One change at
-    /// a time: the next begins when the last is committed.
+    /// Returns the leader's state if a change may begin now, and otherwise answers the request. The next change begins
+    /// only when the last is committed.
     fn may_begin_change(&mut self, request: RequestId, effects: &mut Effects) -> Option<&mut Leadership> {
         let in_flight = self.members.current().is_joint() || self.members.current_index() > self.commit;
         // A leader without a vote steps down with its first commit.
@@ -135,7 +134,7 @@ impl Raft {
         self.append_own(vec![Payload::Members(joint)], effects);
     }
 
-    /// A peer's log has come to agree with this one further: was that what a change waits for?
+    /// A peer's match index has advanced, which a change may be waiting for.
     pub(super) fn peer_caught_up(&mut self, from: NodeId, effects: &mut Effects) {
         let last_index = self.log.last().index;
         let Role::Leader(leadership) = &mut self.role else {
@@ -200,7 +199,7 @@ impl Raft {
         }
     }
 
-    /// More is committed: goes on with the change that may be in it.
+    /// Continues a membership change after the commit index has advanced.
     pub(super) fn advance_change(&mut self, effects: &mut Effects) {
         let current = self.members.current().clone();
         let Role::Leader(leadership) = &mut self.role else {
@@ -226,8 +225,8 @@ impl Raft {
         }
     }
 
-    /// Copies the log no longer to nodes that have no vote, having told them of the commit that says so. One
-    /// that does not hear it asks for pre-votes in vain (thesis 4.2.3).
+    /// Stops replicating to nodes without a vote, after telling them the commit index that removes them. One that
+    /// misses this asks for pre-votes in vain (thesis 4.2.3).
     fn untrack_removed(&mut self, current: &Membership, effects: &mut Effects) {
         let Role::Leader(leadership) = &mut self.role else {
             return;
@@ -250,7 +249,7 @@ impl Raft {
         }
     }
 
-    /// Copies the log to everybody who has a vote from now on.
+    /// Starts replicating to all new voters.
     pub(super) fn track_new_voters(&mut self) {
         let last_index = self.log.last().index;
         let me = self.config.me;

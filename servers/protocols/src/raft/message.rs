@@ -1,4 +1,4 @@
-//! What nodes say to each other, and its binary form.
+//! The messages between nodes, and their binary format.
 
 use super::log::{Entry, Position};
 use crate::codec::formats::Batch;
@@ -11,11 +11,11 @@ use crate::snapshot_transfer::Chunk;
 pub struct Message {
     /// The sender's term.
     pub term: u64,
-    /// What it says.
+    /// Its contents.
     pub body: Body,
 }
 
-/// What a message says.
+/// The body of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
     /// "Would you vote for me in the next term?" Changes nothing at the receiver (thesis 9.6).
@@ -23,7 +23,7 @@ pub enum Body {
         /// The end of the sender's log.
         last: Position,
     },
-    /// The answer to it.
+    /// The reply.
     PreVoteReply {
         /// Whether it would.
         granted: bool,
@@ -32,10 +32,10 @@ pub enum Body {
     RequestVote {
         /// The end of the candidate's log.
         last: Position,
-        /// The leader itself wants it to be replaced (thesis 3.10), so that there is no harm in it.
+        /// The leader asked for this election (thesis 3.10), so it is no disruption.
         handover: bool,
     },
-    /// The answer to it.
+    /// The reply.
     Vote {
         /// Whether the vote is the candidate's.
         granted: bool,
@@ -58,18 +58,18 @@ pub enum Body {
     Conflict {
         /// The index of the previous entry that is not there.
         previous: u64,
-        /// Where to go on: the entry at that index if its log is that long, with the first index that it has
-        /// of that entry's term; else the place just after its log, with term 0.
+        /// Where to retry. If the follower has an entry at that index: its term, and the first index of that term.
+        /// Otherwise the index after its log, with term 0.
         hint: Position,
     },
-    /// "I still lead." Apart from `Append`, so that its answer does not wait for a disk.
+    /// "I still lead." Separate from `Append`, so that the reply does not wait for a disk.
     Heartbeat {
         /// The round of heartbeats, to which the answer refers: reads wait for a round (thesis 6.4).
         round: u64,
-        /// What the receiver is known to hold of what is committed.
+        /// The commit index, as far as the receiver is known to have the entries.
         commit: u64,
     },
-    /// "In this term I know of no later one." Also what a node says to a leader of an earlier term.
+    /// "I know of no later term." Also the reply to a leader of an earlier term.
     HeartbeatReply {
         /// The round that is answered.
         round: u64,

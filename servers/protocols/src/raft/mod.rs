@@ -9,7 +9,7 @@
 //!
 //! The core of the algorithm is in six files. Read them in this order, with figure 2 of the paper beside you:
 //!
-//! 1. `message.rs`: what nodes say to each other. `log.rs`: what they agree on.
+//! 1. `message.rs`: the messages. `log.rs`: the log that the nodes agree on.
 //! 2. `node.rs`: the state of a node, and what a higher term means (paper 5.1).
 //! 3. `election.rs`: who becomes leader, and when a leader steps down (5.2, 5.4.1; thesis 9.6 for pre-votes, 4.2.3, 6.2).
 //! 4. `follower.rs`: how a follower copies the leader's log, and backs up over conflicts (5.3).

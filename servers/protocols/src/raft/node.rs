@@ -1,4 +1,4 @@
-//! One node: its state, and one step of it.
+//! A node's state, and the dispatch of its inputs.
 
 use super::disk::{Deferred, Disk};
 use super::leader::Leadership;
@@ -38,7 +38,7 @@ pub struct Raft {
     pub(super) state_unsaved: bool,
 
     // Volatile state.
-    /// Who has a vote, as the log and the snapshot say it.
+    /// The membership, according to the log and the snapshot.
     pub(super) members: Memberships,
     pub(super) role: Role,
     /// The leader of this term, once it has been heard.
@@ -49,15 +49,15 @@ pub struct Raft {
     pub(super) snapshot_delay: u64,
     /// The snapshot that the leader of this term is sending.
     pub(super) arriving: Arriving,
-    /// Ticks since the leader was last heard, or since this node last did something about its silence.
+    /// Ticks since the leader was last heard or the election timer was reset.
     pub(super) election_elapsed: u32,
-    /// How long a silence it bears this time.
+    /// The current randomized election timeout, in ticks.
     pub(super) election_timeout: u32,
-    /// For how long it may yet not help to replace a leader, where reads rest on leases.
+    /// With lease reads: for how many more ticks it refuses to vote.
     pub(super) lockout_ticks: u32,
 }
 
-/// What the node is in its term.
+/// The node's role in its term.
 #[derive(Debug)]
 pub(super) enum Role {
     Follower,
@@ -169,17 +169,17 @@ impl Raft {
         &self.log
     }
 
-    /// Whom it voted for in its term.
+    /// The candidate that it voted for in its term.
     pub fn voted_for(&self) -> Option<NodeId> {
         self.voted_for
     }
 
-    /// Who has a vote, as far as this node knows, and whether a change is under way.
+    /// The membership as far as this node knows, which may be joint.
     pub fn membership(&self) -> &Membership {
         self.members.current()
     }
 
-    /// The index of the entry that says so; 0 if none ever did.
+    /// The index of that membership's entry; 0 for the initial members.
     pub fn membership_index(&self) -> u64 {
         self.members.current_index()
     }
@@ -208,7 +208,7 @@ impl Raft {
 
     /// What the term of a message means (paper 5.1).
     fn receive(&mut self, from: NodeId, message: Message, effects: &mut Effects) {
-        // Whoever it is from: the sender may have a vote by an entry that is not here yet (paper section 6).
+        // Any sender is answered: it may have a vote by an entry that has not arrived here yet (paper section 6).
         if from == self.config.me {
             return;
         }
@@ -229,7 +229,7 @@ impl Raft {
             if matches!(body, Body::RequestVote { handover: true, .. }) {
                 self.conclude_handover(from, effects);
             }
-            // Whoever sees a higher term belongs to it from then on (paper 5.1).
+            // A node that sees a higher term moves to it (paper 5.1).
             self.enter_term(term, effects);
         }
         self.take(from, body, effects);
@@ -324,7 +324,7 @@ impl Raft {
         });
     }
 
-    /// Sends when all that was written so far is durable.
+    /// Sends once all writes so far are durable.
     pub(super) fn send_when_durable(&mut self, to: NodeId, body: Body, effects: &mut Effects) {
         let message = Message {
             term: self.term,
@@ -333,7 +333,7 @@ impl Raft {
         self.when_durable(Deferred::Send { to, message }, effects);
     }
 
-    /// Does what is promised when all that was written so far is durable.
+    /// Performs the action once all writes so far are durable.
     pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         self.save_state(effects);
         if let Some(promise) = self.disk.writes.promise(promise) {

@@ -1,4 +1,4 @@
-//! What a leader knows of a peer, and what it sends it.
+//! A leader's replication progress for one peer, and what it sends next.
 //!
 //! A peer is *probed*, one message at a time, until the leader knows where their logs agree; from then on
 //! entries are *streamed* to it, without waiting for answers, up to a number of messages under way (thesis
@@ -21,7 +21,7 @@ const STREAM_MESSAGES_MAX: usize = 64;
 const APPEND_ENTRIES_MAX: usize = 1024;
 /// The most bytes of entries in one message, unless a single one is larger.
 const APPEND_BYTES_MAX: usize = 256 * 1024;
-/// After how many heartbeats without an answer to any of the messages under way they are taken for lost.
+/// After how many heartbeats without an answer to any of the messages under way they are considered lost.
 const LOST_AFTER_HEARTBEATS: u32 = 2;
 
 /// What the leader knows of a peer.
@@ -39,7 +39,7 @@ pub(super) struct Progress {
     sending: Option<Sending>,
     /// Heartbeats since a message under way was last answered.
     unanswered_heartbeats: u32,
-    /// Has it been heard from since the last check for a quorum?
+    /// Whether it was heard since the last quorum check.
     pub(super) heard: bool,
     /// The last round of heartbeats that it has answered.
     pub(super) round: u64,
@@ -54,15 +54,15 @@ struct Sending {
     bytes: Arc<[u8]>,
     /// Where the last chunk began.
     offset: u64,
-    /// Is a chunk to be sent?
+    /// Whether a chunk is to be sent.
     due: bool,
-    /// Was the last one taken for lost? The peer is then asked what it wants by a chunk without bytes, and
-    /// any answer goes; otherwise one that does not go on is a late one, and to answer it would send every
-    /// chunk twice from then on.
+    /// Whether the last chunk is presumed lost. An empty chunk then asks the peer for its offset, and any answer
+    /// counts. Otherwise an answer that doesn't advance is a late one, and reacting to it would send every later chunk
+    /// twice.
     asking: bool,
 }
 
-/// What there is to send.
+/// What the leader can send from.
 #[derive(Clone, Copy)]
 pub(super) struct SendContext<'a> {
     pub(super) term: u64,
@@ -72,7 +72,7 @@ pub(super) struct SendContext<'a> {
 }
 
 impl Progress {
-    /// Of a peer of which nothing is known, when the log ends there.
+    /// The progress of an unknown peer, when the leader's log ends at `last_index`.
     pub(super) fn new(last_index: u64) -> Progress {
         Progress {
             matched: 0,
@@ -140,7 +140,7 @@ impl Progress {
     fn send_chunk(&mut self, to: NodeId, source: SendContext<'_>, effects: &mut Effects) {
         let outdated = |sending: &Sending| sending.asking && source.log.term_at(sending.index).is_none();
         if self.sending.as_ref().is_some_and(outdated) {
-            // It is no use to go on with one that the log no longer follows.
+            // It is no use to continue with one that the log no longer follows.
             self.begin_sending(source);
         }
         let Some(sending) = self.sending.as_mut().filter(|sending| sending.due) else {
@@ -216,7 +216,7 @@ impl Progress {
         self.unanswered_heartbeats = 0;
     }
 
-    /// Takes messages that were not answered for long for lost.
+    /// Treats messages that have been unanswered for too long as lost.
     pub(super) fn note_heartbeat(&mut self) {
         if self.in_flight.is_empty() && self.sending.is_none() {
             return;

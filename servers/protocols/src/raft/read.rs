@@ -24,9 +24,9 @@
 //!   answer to a question that it asked before. It is bound nevertheless: `lockout_ticks` runs on over terms,
 //!   where the stickiness of thesis 4.2.3 ends with the term.
 //! - **Restarts.** A node that restarts does not know what it has heard. It is bound from its start.
-//! - **Handover.** A node that stands because the leader told it to is voted for by those that are bound. From
-//!   when it was told on there are no leases in that term, not even after the leader has given up waiting: the
-//!   message may still be on its way.
+//! - **Leadership transfer.** A node that campaigns after TimeoutNow gets the votes of bound nodes too. So once
+//!   TimeoutNow is sent there are no more leases in that term, even if the transfer times out: the message may still
+//!   arrive.
 //! - **Members.** While a change is under way, a majority of the old and one of the new must be bound, as a
 //!   candidate may need only one of the two.
 
@@ -82,8 +82,8 @@ impl LeaseClock {
 
 /// For how many ticks after a round was sent a lease holds.
 ///
-/// The others are bound for an election timeout, of which the first tick may come at once, by a clock that may
-/// be fast; the leader's last tick may be almost over, by a clock that may be slow.
+/// The others are bound for an election timeout, but their first tick may come at once and their clocks may be fast.
+/// The leader's last tick may be almost over, and its clock may be slow.
 fn lease_ticks(config: &Config) -> u64 {
     let bound = u64::from(config.election_ticks.saturating_sub(1));
     let shortened = bound * 100 / (100 + u64::from(CLOCK_DRIFT_PERCENT_MAX));
@@ -105,15 +105,14 @@ impl Raft {
         self.begin_read_round(effects);
     }
 
-    /// Is an entry of this term committed? Until then a leader does not know how much of its log is, and its
-    /// state may lack what the leader before it acknowledged (thesis 6.4, step 1).
+    /// Whether an entry of this term is committed. Until then a leader does not know its commit index, and its state
+    /// may lack what the previous leader acknowledged (thesis 6.4, step 1).
     fn knows_what_is_committed(&self) -> bool {
         let knows = self.log.term_at(self.commit) == Some(self.term);
         self.config.bug(&defects::HASTY_READS, knows, || true)
     }
 
-    /// Can no other leader have been elected yet, as far as this one knows? Never so without
-    /// [`Config::lease_reads`].
+    /// Whether this node is sure that no other leader has been elected. Always false without [`Config::lease_reads`].
     pub fn holds_lease(&self) -> bool {
         let Role::Leader(leadership) = &self.role else {
             return false;

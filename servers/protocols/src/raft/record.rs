@@ -1,5 +1,4 @@
-//! What is kept on disk: a log of changes to the state that must survive (paper figure 2, "persistent
-//! state").
+//! The records on disk: changes to the persistent state (paper figure 2).
 
 use std::sync::Arc;
 
@@ -11,28 +10,28 @@ use crate::coded;
 use crate::config::{Config, NodeId};
 use crate::protocol::{OnDisk, RecoverError};
 
-/// One change.
+/// A record of the write-ahead log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Record {
     /// The term and the vote in it are these from here on.
     State { term: u64, voted_for: Option<NodeId> },
-    /// The log ends before this index, and goes on with these entries.
+    /// The log ends before this index, and continues with these entries.
     Entries { first_index: u64, entries: Vec<Entry> },
 }
 
-/// The state that survived.
+/// The state read back from disk.
 #[derive(Debug)]
 pub(super) struct Recovered {
     pub(super) term: u64,
     pub(super) voted_for: Option<NodeId>,
     pub(super) log: Log,
     pub(super) members: Memberships,
-    /// The snapshot that the log goes on from, and the state of the store in it.
+    /// The snapshot that the log continues from, and the state of the store in it.
     pub(super) snapshot: Option<(Snapshot, Arc<[u8]>)>,
 }
 
 impl Recovered {
-    /// Repeats the changes since the snapshot in order.
+    /// Replays the records after the snapshot, in order.
     pub(super) fn from_disk(disk: &mut OnDisk<'_>, config: &Config) -> Result<Recovered, RecoverError> {
         let snapshot = disk.snapshot.map(|bytes| Snapshot::open(bytes.into()));
         let snapshot = snapshot.transpose().map_err(RecoverError::BadSnapshot)?;

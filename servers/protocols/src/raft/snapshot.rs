@@ -1,5 +1,4 @@
-//! Snapshots: the log is cut behind them, and those who are too far behind are sent one (paper section 7;
-//! thesis chapter 5).
+//! Log compaction, and sending a snapshot to followers that are too far behind (paper section 7; thesis chapter 5).
 //!
 //! Each node takes its own, whenever enough has been applied since the last. Behind it a tail of the log
 //! stays in memory, so that a follower that is slightly behind is sent entries still.
@@ -22,7 +21,7 @@ use crate::config::NodeId;
 use crate::protocol::Effect;
 use crate::snapshot_transfer::{Arrived, Chunk};
 
-/// The longest that a node may put off a snapshot beyond its time, as part of what is between two.
+/// The longest delay of a snapshot, as a fraction of the distance between two.
 const PUT_OFF_PART: u64 = 4;
 
 /// A snapshot.
@@ -69,7 +68,7 @@ impl Raft {
         }
     }
 
-    /// The copy is there: it takes the place of the log up to it.
+    /// The copy of the store has arrived, and replaces the log up to its index.
     pub(super) fn snapshot_taken(&mut self, index: u64, state: &[u8], effects: &mut Effects) {
         self.snapshots.taking = None;
         // A leader's snapshot may have come meanwhile, and be newer.
@@ -91,8 +90,7 @@ impl Raft {
         self.snapshots.answer_when_durable(&self.disk.writes, effects);
     }
 
-    /// Has the snapshot, and the log after it, take the place of what is on disk. Of what the log had there,
-    /// it still has what comes up to `kept`.
+    /// Replaces the disk's contents by the snapshot and the log after it. The old log is kept up to `kept`.
     ///
     /// If the write is lost, the term, the vote and the entries are appended to what was there before: which
     /// has them already, so that nothing changes. Not so after a log that was given up for a leader's

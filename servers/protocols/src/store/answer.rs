@@ -1,4 +1,4 @@
-//! What clients are answered.
+//! The results of commands.
 
 use super::lock::Hold;
 use super::object::Kind;
@@ -27,12 +27,12 @@ pub enum Answer {
     Done,
     /// The compare-and-set took place.
     Swapped,
-    /// The compare-and-set, or the transaction with a condition, did not, since the register holds something else.
+    /// The compare-and-set or conditional transaction failed, because the register holds another value.
     Kept {
         /// What it holds.
         observed: Value,
     },
-    /// Was the element added, or removed, or is it there?
+    /// Whether the element was added, removed, or found.
     Truth(bool),
     /// The lock is acquired, with this token.
     Acquired(i64),
@@ -48,14 +48,14 @@ pub enum Answer {
     Transaction(Vec<Part>),
     /// It could not be done, and changed nothing.
     Refused(Refusal),
-    /// The session has gone on to later commands: whether this one ever applied is forgotten.
+    /// The session has moved on to later commands, and it is no longer known whether this one was applied.
     Superseded,
-    /// The session is not known any more: whether this command applied is forgotten with it.
+    /// The session has expired, and it is no longer known whether this command was applied.
     SessionExpired,
 }
 
 impl Answer {
-    /// What it weighs in memory, about.
+    /// Its approximate size in memory.
     pub(super) fn weight(&self) -> usize {
         match self {
             Answer::Value(value) | Answer::Kept { observed: value } => value.weight(),

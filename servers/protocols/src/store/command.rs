@@ -1,4 +1,4 @@
-//! What clients ask to be applied.
+//! Commands: an operation and its session.
 
 use super::operation::Operation;
 use crate::codec::formats::{Text, Word};
@@ -10,29 +10,29 @@ pub(super) const NAME_BYTES_MAX: usize = 256;
 /// The format of a key, session name or owner.
 pub(crate) type Name = Text<NAME_BYTES_MAX>;
 
-/// Which command of which client session this is.
+/// Identifies a command within a client session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionSequence {
-    /// Names the session; chosen by the client, never to be used again by another.
+    /// The session's name. The client chooses it, and it must never be reused.
     pub session: String,
-    /// Numbers its commands, upwards. A retry has the number of the first try.
+    /// Increases with each command. A retry has the number of the first attempt.
     pub sequence: u64,
 }
 
 /// An operation, and the session it belongs to. Without one, a command sent twice applies twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Command {
-    /// Which command of which session this is.
+    /// Its session and sequence number.
     pub session: Option<SessionSequence>,
     /// What to do.
     pub operation: Operation,
 }
 
 impl Command {
-    /// Is it small enough, in all its parts, to be stored and decoded again?
+    /// Checks that all its parts are small enough to be stored and decoded again.
     ///
     /// # Errors
-    /// What is wrong with it, in words.
+    /// A description of the problem.
     pub fn check(&self) -> Result<(), &'static str> {
         match &self.session {
             Some(session) if session.session.len() > NAME_BYTES_MAX => {

@@ -1,9 +1,8 @@
-//! A map of which a copy is made in no time.
+//! A copy-on-write map.
 //!
-//! It is many small maps, in blocks, each shared with its copies until it is changed. So a copy of a million keys
-//! is a few dozen counted references, and what a change costs after it is one block of references and one small
-//! map, once. Copying all keys, as a plain map must, would stop the node for as long as that takes, at every
-//! snapshot.
+//! It consists of many small maps in blocks, each shared with its copies until it changes. Copying a million keys
+//! clones a few dozen references, and the first change afterwards copies one block of references and one small map.
+//! Copying a plain map would stall the node at every snapshot.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,8 +32,8 @@ impl<T> Default for CowMap<T> {
     }
 }
 
-/// Which map a name is in: FNV-1a, the same on every node and in every version. Should somebody choose names that
-/// all fall into one map, then that map is as slow to copy as a plain one would be, and no worse.
+/// The map that holds a name: FNV-1a, the same on every node and in every version. If all names fall into one map,
+/// copying is as slow as with a plain map, and no worse.
 fn shard(name: &str) -> usize {
     let hash = name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)

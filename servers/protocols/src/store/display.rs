@@ -1,4 +1,4 @@
-//! Commands and answers as a person would write them.
+//! Commands and answers as text.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -10,11 +10,11 @@ use super::transaction::{Access, Part};
 use super::value::Value;
 use crate::codec::Decode as _;
 
-/// An encoded command, in words.
+/// An encoded command as text.
 pub fn text(command: &[u8]) -> String {
     match Command::from_bytes(command) {
         Ok(command) => command.to_string(),
-        Err(_) => format!("{} bytes that are no command", command.len()),
+        Err(_) => format!("{} bytes that are not a command", command.len()),
     }
 }
 
@@ -141,6 +141,6 @@ mod tests {
             text(&command.to_bytes()),
             r#"append [1, "a", null] to x (command 3 of session c0)"#
         );
-        assert_eq!(text(&[255, 0]), "2 bytes that are no command");
+        assert_eq!(text(&[255, 0]), "2 bytes that are not a command");
     }
 }

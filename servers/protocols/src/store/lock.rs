@@ -1,10 +1,10 @@
 //! A lock with fencing tokens.
 //!
-//! A holder that was stopped for a while may believe that it still holds what was meanwhile given to another.
-//! So each acquisition gives a token larger than all before, and whatever the lock protects refuses a token
-//! smaller than one that it has seen (Kleppmann, "How to do distributed locking", 2016). Nobody loses the lock
-//! by the passing of time: state machines have no clock. Whoever knows the token may release it; so a lock
-//! whose holder is dead can be freed by an operator, or by whom its refusal told the token.
+//! A holder that was paused may believe that it still has a lock that has since passed to another. So each acquisition
+//! returns a token larger than all earlier ones, and the protected resource refuses tokens smaller than one that it has
+//! seen (Kleppmann, "How to do distributed locking", 2016). Locks don't expire, because state machines have no clock.
+//! Anyone who knows the token may release the lock, so the lock of a dead holder can be freed: a failed acquisition
+//! reports the token.
 
 use super::answer::Answer;
 use super::command::Name;
@@ -12,10 +12,10 @@ use crate::codec::formats::Format;
 use crate::codec::{DecodeError, Encode, Reader};
 use crate::coded;
 
-/// Who holds a lock.
+/// The holder of a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
-    /// Who, in its own words.
+    /// The name that the holder gave.
     pub owner: String,
     /// The token that it was given.
     pub token: i64,
@@ -37,7 +37,7 @@ impl Lock {
         })
     }
 
-    /// It is not reentrant: who holds it can not acquire it again.
+    /// The lock is not reentrant.
     pub(super) fn acquire(&mut self, owner: String) -> Answer {
         if let Some(hold) = self.holder() {
             return Answer::Held(hold);

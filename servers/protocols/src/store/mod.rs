@@ -13,13 +13,12 @@
 //! | several registers together | transaction of reads, writes and appends | `transaction` |
 //!
 //! - [`Value`]: what a register, or an item of a set or a queue, may be.
-//! - [`Command`], [`Operation`], [`Answer`]: what clients ask to be applied, what they are answered, and the
-//!   binary form of both.
+//! - [`Command`], [`Operation`], [`Answer`]: requests and results, with their binary format.
 //! - [`Store`]: the state. Applying the same commands in the same order gives the same state and the same
 //!   answers on every node (Schneider 1990): it has no clock, no randomness, and no order that is not the
 //!   log's.
-//! - [`text()`]: a command, in words.
-//! - [`Snapshot`]: a copy of the state, made in no time and encoded wherever there is time.
+//! - [`text()`]: a command as text.
+//! - [`Snapshot`]: a cheap copy of the state, which can be encoded on another thread.
 
 mod answer;
 mod command;

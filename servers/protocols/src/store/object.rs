@@ -1,4 +1,4 @@
-//! What a key may hold.
+//! The types of object that a key can hold.
 
 use super::lock::Lock;
 use super::queue::Queue;
@@ -36,7 +36,7 @@ pub(super) trait Typed: Default + PartialEq {
     fn into_object(self) -> Object;
 }
 
-/// One line a type: all that has to be said of each.
+/// Declares the types of object, one per line.
 macro_rules! objects {
     ($($kind:ident = $tag:literal, $name:literal;)*) => {
         /// The type of an object.

@@ -1,4 +1,4 @@
-//! What can be done to the objects of the store.
+//! The operations on the store's objects.
 
 use super::command::{NAME_BYTES_MAX, Name};
 use super::transaction::{Access, PARTS_MAX, Part};
@@ -6,7 +6,7 @@ use super::value::Value;
 use crate::codec::formats::List;
 use crate::coded;
 
-/// What is done to one object, or to several registers.
+/// An operation on one object, or on several registers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// Reads a register; null if it was never written.
@@ -18,7 +18,7 @@ pub enum Operation {
     Write {
         /// Which register.
         key: String,
-        /// To what.
+        /// The new value.
         value: Value,
     },
     /// Sets a register if it holds what is expected.
@@ -41,7 +41,7 @@ pub enum Operation {
     Propose {
         /// Which register.
         key: String,
-        /// To what, if nothing was decided before.
+        /// The value, if none was decided before.
         value: Value,
     },
     /// Puts an element into a set; says whether it was not there.
@@ -103,7 +103,7 @@ pub enum Operation {
     Acquire {
         /// Which lock.
         key: String,
-        /// Who is to hold it.
+        /// The new holder.
         owner: String,
     },
     /// Releases a lock.
@@ -118,19 +118,19 @@ pub enum Operation {
         /// Which lock.
         key: String,
     },
-    /// Reads, writes and appends to several registers, perhaps on conditions, nothing coming between; all of it or nothing.
+    /// Reads, writes and appends to several registers atomically, optionally under conditions.
     Transaction(Vec<Part>),
 }
 
 impl Operation {
-    /// The object that it is about, if it is one and no more.
+    /// Its key, if it touches exactly one.
     pub fn key(&self) -> Option<&str> {
         let mut keys = self.keys();
         let first = keys.next()?;
         keys.all(|key| key == first).then_some(first)
     }
 
-    /// The objects that it is about, in no particular order.
+    /// The keys that it touches, in no particular order.
     pub fn keys(&self) -> impl Iterator<Item = &str> {
         let (key, parts): (Option<&str>, &[Part]) = match self {
             Operation::Read { key }
@@ -155,7 +155,7 @@ impl Operation {
         key.into_iter().chain(parts.iter().map(|part| part.key.as_str()))
     }
 
-    /// Does it change nothing, whatever it finds? Then it need not go through the log.
+    /// Whether it never changes the state, so that it need not go through the log.
     pub fn only_reads(&self) -> bool {
         match self {
             Operation::Read { .. }
@@ -169,7 +169,7 @@ impl Operation {
         }
     }
 
-    /// What makes it too large to be stored and decoded again, or otherwise nothing to be applied.
+    /// Why it is too large or otherwise invalid, if it is.
     pub(super) fn problem(&self) -> Option<&'static str> {
         if self.keys().any(|key| key.len() > NAME_BYTES_MAX) {
             return Some("a key is longer than 256 bytes");

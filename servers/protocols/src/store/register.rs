@@ -17,7 +17,7 @@ impl Default for Register {
     }
 }
 
-/// As much of a register as tells what may be appended to it.
+/// What must be known of a register to decide whether an append fits.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shape {
     /// How many items there are, in a list or in null; nothing in what is no list.

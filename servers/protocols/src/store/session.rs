@@ -1,14 +1,12 @@
-//! Client sessions: a command that is tried again applies once.
+//! Client sessions, by which a retried command applies only once.
 //!
-//! A client that hears nothing must ask again, and then the command may come twice to the log. Each session
-//! therefore numbers its commands, and the state machine remembers, per session, the last number and its
-//! answer (Ongaro's thesis, section 6.3). The table is part of the replicated state: whether a command is new
-//! is decided at its place in the log, alike on every node.
+//! A client that gets no answer must retry, so a command may enter the log twice. Each session therefore numbers its
+//! commands, and the state machine remembers the last number and its answer per session (Ongaro's thesis, section 6.3).
+//! The table is part of the replicated state, so every node decides alike whether a command is new.
 //!
-//! The table is bounded. When it is full, the session that has been silent for longest, counted in commands
-//! and not in time, is forgotten: a clock would differ from node to node. Once a session has been forgotten,
-//! an unknown session that does not begin at sequence 1 may be that one, coming back: it is told that it has
-//! expired, since applying might be applying twice.
+//! The table is bounded. When it is full, the least recently used session is evicted; age is counted in commands,
+//! because clocks differ between nodes. After an eviction, an unknown session that does not begin at sequence 1 may be
+//! the evicted one. Its command is answered as expired, because applying it might apply it twice.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,7 +35,7 @@ pub(super) struct Sessions {
     weight: usize,
 }
 
-/// What there is to remember.
+/// The part of the sessions that snapshots store.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Remembered {
     sessions: CowMap<Session>,
@@ -69,7 +67,7 @@ impl Sessions {
         }
     }
 
-    /// A copy of what there is to remember, made in no time.
+    /// A cheap copy of what snapshots store.
     pub(super) fn remembered(&self) -> Remembered {
         self.remembered.clone()
     }
@@ -119,7 +117,7 @@ impl Sessions {
     }
 }
 
-/// Oldest first, which says again what the ages were.
+/// Oldest first, so that decoding restores the ages.
 impl Encode for Remembered {
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(u8::from(self.any_expired));

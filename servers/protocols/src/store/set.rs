@@ -14,7 +14,7 @@ pub(super) struct Set {
 }
 
 impl Set {
-    /// Was it not there?
+    /// Returns whether the element is new.
     pub(super) fn add(&mut self, element: Value) -> Result<bool, Refusal> {
         if self.elements.contains(&element) {
             return Ok(false);
@@ -29,7 +29,7 @@ impl Set {
         Ok(self.elements.insert(element))
     }
 
-    /// Was it there?
+    /// Returns whether the element was there.
     pub(super) fn remove(&mut self, element: &Value) -> bool {
         let was_there = self.elements.remove(element);
         if was_there {

@@ -1,4 +1,4 @@
-//! The whole state in bytes.
+//! Snapshots of the store, and their binary format.
 //!
 //! The objects, each with its key, in an order that follows from the keys alone; then the sessions, oldest
 //! first.
@@ -11,8 +11,8 @@ use super::state::{Objects, SESSIONS_LOST_IN_SNAPSHOT, Store};
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_unsigned};
 use crate::defect::Defect;
 
-/// A copy of a store's state. It shares what does not change meanwhile, so it is made in no time, and can be
-/// encoded on another thread.
+/// A copy of a store's state. It shares all unchanged data, so it is cheap to make and can be encoded on another
+/// thread.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     pub(super) objects: CowMap<Object>,
@@ -21,7 +21,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// The same, all of it, whatever the defect leaves out: for comparing nodes.
+    /// The same snapshot including what a defect leaves out, for comparing nodes.
     #[must_use]
     pub fn whole(self) -> Snapshot {
         Snapshot { defect: None, ..self }

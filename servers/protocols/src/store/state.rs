@@ -1,4 +1,4 @@
-//! The state itself.
+//! The store's state, and how commands change it.
 
 use std::sync::Arc;
 
@@ -111,7 +111,7 @@ impl Store {
         }
     }
 
-    /// A copy of the state as it is now, made in no time.
+    /// A cheap copy of the current state.
     pub fn snapshot(&self) -> Snapshot {
         Snapshot {
             objects: self.objects.0.clone(),
@@ -120,7 +120,7 @@ impl Store {
         }
     }
 
-    /// Replaces the state by that of an encoded snapshot. Fails on bytes that are none, and then changes nothing.
+    /// Replaces the state by an encoded snapshot. If the bytes are invalid, it fails and changes nothing.
     pub fn restore(&mut self, snapshot: &[u8]) -> Result<(), DecodeError> {
         *self = Store {
             defect: self.defect,
@@ -137,8 +137,7 @@ impl Store {
         }
     }
 
-    /// What an encoded command that changes nothing gives. Fails on bytes that are none, and on a command
-    /// that might change something.
+    /// Answers an encoded read-only command. Fails on invalid bytes, and on a command that might change the state.
     pub fn query_bytes(&self, command: &[u8]) -> Result<Answer, DecodeError> {
         let operation = Command::from_bytes(command)?.operation;
         match self.query(&operation) {
@@ -178,7 +177,7 @@ impl Store {
         .unwrap_or_else(Answer::Refused)
     }
 
-    /// What an operation that changes nothing gives; none if it may change something.
+    /// The answer to a read-only operation; `None` if it may change the state.
     fn query(&self, operation: &Operation) -> Result<Option<Answer>, Refusal> {
         let objects = &self.objects;
         Ok(Some(match operation {

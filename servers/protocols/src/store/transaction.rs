@@ -1,8 +1,7 @@
-//! Several registers at a time.
+//! Transactions on several registers.
 //!
-//! A transaction is one command, so nothing comes between its parts. That it is all or nothing takes some care:
-//! the shapes of its registers are followed through all parts first, and only if none is refused are the values
-//! touched.
+//! A transaction is one command, so nothing comes between its parts. To make it all or nothing, all parts are first
+//! checked on the shapes of the registers, and values change only if no part is refused.
 //!
 //! It may have conditions. They are about the state before the transaction, wherever they stand among its parts: so a client
 //! can read, compute, and write only if nobody has written in between.
@@ -28,7 +27,7 @@ pub enum Access {
     Write,
     /// Appends to the list that a register holds.
     Append,
-    /// Asks that a register hold a value before the transaction, or none of it is done.
+    /// A condition: the transaction runs only if the register holds this value before it.
     If,
 }
 
@@ -39,12 +38,12 @@ pub struct Part {
     pub access: Access,
     /// To which register.
     pub key: String,
-    /// What it writes, appends or asks for; of a read, null in the command and what it saw in the answer.
+    /// The value to write, append or compare. For a read: null in the command, and the result in the answer.
     pub value: Value,
 }
 
 impl Part {
-    /// What it weighs in memory, about.
+    /// Its approximate size in memory.
     pub(super) fn weight(&self) -> usize {
         self.key.len() + self.value.weight()
     }
@@ -91,7 +90,7 @@ fn read(objects: &Objects, key: &str) -> Result<Value, Refusal> {
         .unwrap_or_default())
 }
 
-/// Could all parts be done, and is the answer small enough to be remembered?
+/// Checks that all parts can be done, and that the answer is small enough to be remembered.
 fn check(objects: &Objects, parts: &[Part]) -> Result<(), Refusal> {
     let mut shapes: BTreeMap<&str, Shape> = BTreeMap::new();
     let mut answer = 0;

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec::{Decode, DecodeError, Encode, Reader, put_bytes, put_signed};
 
-/// Lists in lists in lists: as deep as this and no deeper, since decoding recurses.
+/// The maximum nesting of lists, which is bounded because decoding recurses.
 pub(super) const DEPTH_MAX: usize = 16;
 
 /// The longest string, in bytes.
@@ -36,7 +36,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// Is it small enough, and not too deeply nested, to be stored and decoded again?
+    /// Whether it is small and shallow enough to be stored and decoded again.
     pub fn is_within_limits(&self) -> bool {
         fn within(value: &Value, depth: usize) -> bool {
             match value {

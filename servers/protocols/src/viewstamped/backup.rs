@@ -38,8 +38,8 @@ impl Viewstamped {
         self.learn_commit(commit, effects);
     }
 
-    /// Appends what goes on where the log ends. In a view there is one log, which only grows: what is here
-    /// already is the same.
+    /// Appends what continues where the log ends. In a view there is one log, which only grows: what is here already is
+    /// the same.
     pub(super) fn append_in_view(&mut self, first: u64, mut entries: Vec<Entry>, effects: &mut Effects) {
         let known = (self.log.last().op + 1).saturating_sub(first) as usize;
         if known >= entries.len() {
@@ -63,9 +63,9 @@ impl Viewstamped {
         self.send_when_durable(primary, body, effects);
     }
 
-    /// Hears what is committed, and says that no later view is known here. That vouches for the view alone,
-    /// so it does not wait for operations that are being written, and reads do not wait behind writes. Nor
-    /// does it wait for the view: a view that this node forgets is one to which it has promised nothing.
+    /// Learns the commit-number, and confirms that no later view is known. The reply is only about the view, so it does
+    /// not wait for operations that are being written, and reads don't wait behind writes. Nor does it wait for the
+    /// view to be durable: this node has promised nothing in a view that it could forget.
     pub(super) fn accept_commit(
         &mut self,
         primary: NodeId,

@@ -16,7 +16,7 @@ defects! {
         anomalies: FORKS,
     }
 
-    /// A primary that restarts goes on where it was.
+    /// A primary that restarts continues where it was.
     PRIMARY_RESUMES {
         name: "primary-resumes",
         summary: "a restarted primary leads the same view again, with only what had reached its disk",
@@ -111,7 +111,7 @@ defects! {
         invariant: "state machine safety",
     }
 
-    /// One life of a replica is taken for another.
+    /// Two incarnations of a replica are confused.
     RECOVERY_WITHOUT_NONCE {
         name: "recovery-without-nonce",
         summary: "a replica that lost its disk starts as if the cluster were new, with the vote that it had before",

@@ -1,4 +1,4 @@
-//! Promises that wait for the disk, and how much of the log is durable.
+//! Actions that wait for the disk, and how much of the log is durable.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use crate::config::NodeId;
 use crate::durable::Writes;
 use crate::protocol::{Effect, OnDisk, WriteId};
 
-/// What may not happen before some write is durable.
+/// An action that must wait until a write is durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Deferred {
-    /// The message leaves.
+    /// Send the message.
     Send { to: NodeId, message: Message },
     /// The new primary's own word for the view change counts.
     OwnDoViewChange,
@@ -24,7 +24,7 @@ pub(super) enum Deferred {
     OwnEpochStarted { epoch: u64 },
 }
 
-/// The writes of this life of the process.
+/// The writes since the process started.
 #[derive(Debug, Default)]
 pub(super) struct Disk {
     pub(super) writes: Writes<Deferred>,
@@ -79,7 +79,7 @@ impl Disk {
         self.durable.writing(write, kept, last);
     }
 
-    /// The write and all before it are durable: what may be promised now?
+    /// Marks this write and all before it as durable, and returns the actions that are due.
     pub(super) fn persisted(&mut self, write: WriteId) -> Vec<Deferred> {
         self.durable.persisted(write);
         self.writes.persisted(write)

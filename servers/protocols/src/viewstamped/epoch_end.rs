@@ -1,12 +1,12 @@
-//! An epoch has ended, and nobody knows with which operation.
+//! Finding the last operation of an epoch when no replica knows that it was committed.
 //!
-//! Who hears of a later epoch leaves its own, and asks others for what was committed in it. But the old primary may be
-//! the only one that knew the reconfiguration to be committed, and may crash before that is on its disk, or for good.
-//! Then all ask each other for ever, and no view change helps: they have no vote in either epoch.
+//! A replica that hears of a later epoch leaves its own, and asks others what was committed in it. But the old primary
+//! may be the only one that knew the reconfiguration to be committed, and may crash before that is on its disk, or for
+//! good. Then the replicas ask each other forever, and no view change helps, because they have no vote in either epoch.
 //!
 //! They do know that *some* reconfiguration was committed, so f + 1 of the old group hold it. As in a view change, the
-//! best log of any f + 1 has it, too, and nothing follows it there. So those who get no answer tell each other how
-//! good their logs are, and whoever has the best of f + 1 takes all of it for committed.
+//! best log of any f + 1 has it too, as its last entry. So replicas that get no answer exchange the ranks of their
+//! logs, and the one with the best of f + 1 commits its whole log.
 
 use super::message::Body;
 use super::node::{Effects, Viewstamped};
@@ -14,7 +14,7 @@ use super::view::View;
 use crate::config::NodeId;
 
 impl Viewstamped {
-    /// Was it a member with a vote in an epoch that is over, and has not learned how that ended?
+    /// Whether it voted in an epoch that is over, and has not learned that epoch's last operation.
     fn is_left_behind(&self) -> bool {
         self.nonce.is_none()
             && self.group.epoch < self.view.epoch

@@ -1,4 +1,4 @@
-//! The primary hands over: it begins a view change to a view whose primary is the one that shall lead.
+//! Leadership transfer: the primary begins a view change to a view that the target leads.
 
 use super::node::{Effects, ReplicaState, Viewstamped};
 use crate::common::refuse;

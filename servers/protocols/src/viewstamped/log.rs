@@ -30,7 +30,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// What is agreed on.
+/// The contents of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// A client's request.
@@ -44,7 +44,7 @@ pub enum Operation {
 pub struct Entry {
     /// The view whose primary assigned its op-number. A later view keeps it as it is.
     pub view: View,
-    /// What is to be done.
+    /// The operation.
     pub operation: Operation,
 }
 
@@ -73,7 +73,7 @@ pub struct Log {
 }
 
 impl Log {
-    /// An empty log that goes on after this.
+    /// An empty log that continues after this.
     pub(super) fn after(base: Position) -> Log {
         Log {
             base,
@@ -112,7 +112,7 @@ impl Log {
         }
     }
 
-    /// Does the log hold what is at this position? It then holds all before it, too.
+    /// Whether the log has the entry at this position. If so, it also has all before it.
     pub(super) fn holds(&self, position: Position) -> bool {
         self.view_at(position.op) == Some(position.view)
     }
@@ -182,8 +182,8 @@ impl Log {
         (previous, self.entries[start..].to_vec())
     }
 
-    /// Where each run of entries of one view ends, the newest first, up to this op-number: by which another
-    /// can tell how far its own log is the same.
+    /// The end of each run of entries of one view, newest first, up to this op-number. From it another replica can tell
+    /// how far its own log is the same.
     pub(super) fn outline(&self, upto: u64) -> Vec<Position> {
         let mut outline = Vec::new();
         let mut op = upto.min(self.last().op);

@@ -1,4 +1,4 @@
-//! What nodes say to each other, and its binary form.
+//! The messages between nodes, and their binary format.
 
 use super::log::{Entry, OUTLINE_RUNS_MAX, Position};
 use super::view::{Group, View};
@@ -11,11 +11,11 @@ use crate::snapshot_transfer::Chunk;
 pub struct Message {
     /// The sender's view.
     pub view: View,
-    /// What it says.
+    /// Its contents.
     pub body: Body,
 }
 
-/// What a message says. The names are the paper's, where it has one.
+/// The body of a message, with the paper's name where it has one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
     /// "These operations have these op-numbers" (section 4.1).
@@ -48,7 +48,7 @@ pub enum Body {
         round: u64,
         /// What the sender holds durably of the view's log.
         op: u64,
-        /// In which life the sender waits to be given a vote, if it has none.
+        /// The sender's nonce, if it is waiting to be given a vote.
         nonce: Option<u64>,
     },
     /// "I want this view, at least" (section 4.2).
@@ -56,7 +56,7 @@ pub enum Body {
         /// The sender's view if it has moved to it, or a later one if it would like to.
         wanted: View,
     },
-    /// "Take me along into this view, with this log" (section 4.2).
+    /// "Start this view; here is my log" (section 4.2).
     DoViewChange {
         /// The last view in which the sender's status was normal.
         normal_view: View,
@@ -83,7 +83,7 @@ pub enum Body {
         /// The outline of its log.
         outline: Vec<Position>,
     },
-    /// The answer to it.
+    /// The reply.
     NewState(NewState),
     /// "More of that snapshot" (section 5.1).
     GetSnapshot {
@@ -94,18 +94,18 @@ pub enum Body {
     },
     /// Part of a snapshot: the answer to the last two where what was asked for is not in the log any more.
     Snapshot(Chunk),
-    /// "I have forgotten everything, or am new. How do matters stand?" (section 4.3).
+    /// "My disk is empty. Has the cluster started?" (section 4.3).
     Recovery {
-        /// Names this life of the sender.
+        /// Identifies this incarnation of the sender.
         nonce: u64,
         /// It knows that the cluster is not new, and wants a vote.
         waits: bool,
     },
-    /// The answer to it.
+    /// The reply.
     RecoveryResponse {
         /// The nonce that was asked with.
         nonce: u64,
-        /// How matters stand at the sender.
+        /// How far the sender has come in its first start.
         condition: Condition,
     },
     /// "There is a new epoch" (section 7.1).
@@ -131,10 +131,10 @@ pub struct NewState {
     pub previous: Position,
     /// Part of the sender's log.
     pub entries: Vec<Entry>,
-    /// The last op-number that the sender would tell of.
+    /// The last op-number that the sender can supply.
     pub last: u64,
-    /// With what op-number its view began, if it speaks for its view; or else only what is committed is of
-    /// use.
+    /// The op-number with which the sender's view began, if it speaks for that view. Otherwise only committed entries
+    /// may be used.
     pub start: Option<u64>,
     /// Its commit-number.
     pub commit: u64,

@@ -8,7 +8,7 @@
 //!
 //! # Reading order
 //!
-//! 1. `view.rs`, `log.rs`, `message.rs`: views and groups, the log, what nodes say.
+//! 1. `view.rs`, `log.rs`, `message.rs`: views and groups, the log, the messages.
 //! 2. `primary.rs`: op-numbers, Prepare, Commit, and what is committed (section 4.1).
 //! 3. `backup.rs`: PrepareOK, only without gaps (4.1).
 //! 4. `view_change.rs`: who moves to the next view and when, and which log it begins with (4.2, 5.3). The script

@@ -1,4 +1,4 @@
-//! One node: its state, one step of it, and what the view of a message means.
+//! A node's state, the dispatch of its inputs, and the handling of a message's view.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ pub struct Viewstamped {
     pub(super) view_unsaved: bool,
     /// The group of the last epoch whose beginning is known to be committed.
     pub(super) group: Group,
-    /// In which life this node waits to be given a vote: its disk was empty when the cluster was not new.
+    /// This node's nonce while it waits for a vote, after it found its disk empty in an existing cluster.
     pub(super) nonce: Option<u64>,
 
     // What is in memory alone.
@@ -56,24 +56,24 @@ pub struct Viewstamped {
     pub(super) applied: u64,
     pub(super) fetch: Option<Fetch>,
     pub(super) beginning: Option<EpochStart>,
-    /// Who spoke last in the epoch of this view. Until this node knows the epoch's group, that may be a member that it
+    /// The last sender in the epoch of this view. Until this node knows the epoch's group, that may be a member that it
     /// has never heard of.
     pub(super) informant: Option<NodeId>,
     /// The last normal view and op-number of members that have left the epoch of `group` without knowing how it ended.
     pub(super) old_logs: BTreeMap<NodeId, (View, u64)>,
     /// Ticks so far.
     pub(super) now: u64,
-    /// Ticks since the primary was last heard, or since this node last did something about its silence.
+    /// Ticks since the primary was last heard or the election timer was reset.
     pub(super) election_elapsed: u32,
-    /// How long a silence it bears this time.
+    /// The current randomized election timeout, in ticks.
     pub(super) election_timeout: u32,
-    /// Until when promises of an earlier life may hold, that leases rest on.
+    /// With lease reads: the tick until which promises from before the restart may hold.
     pub(super) lockout_until: u64,
-    /// The view that it would like to move to, as its patience is over.
+    /// The view that it would like to move to, as it has timed out.
     pub(super) wanted: Option<View>,
     /// The views that others would like to move to, or have moved to, and when they last said so.
     pub(super) wanted_by: BTreeMap<NodeId, (View, u64)>,
-    /// The operator who had this node hand over, and to whom.
+    /// The request for a leadership transfer, and its target.
     pub(super) handing_over: Option<(RequestId, NodeId)>,
 }
 
@@ -240,8 +240,8 @@ impl Viewstamped {
         self.normal_view
     }
 
-    /// Goes on with what the disk had: it is as if the process had only been paused, since every promise was
-    /// durable before it was given.
+    /// Continues with what the disk had: it is as if the process had only been paused, since every promise was durable
+    /// before it was given.
     ///
     /// But what this node did as the primary was not: it may have given op-numbers to operations that are on
     /// other disks and not on its own. It must not give them again, so it leaves such a view.
@@ -256,7 +256,7 @@ impl Viewstamped {
         }
     }
 
-    /// Is this node a member of its view's group, with all that it ever promised in mind?
+    /// Whether this node is a member of its view's group, and remembers all its promises.
     ///
     /// Not so while it does not know all that was before its epoch: the paper's status transitioning.
     pub(super) fn has_vote(&self) -> bool {
@@ -279,7 +279,7 @@ impl Viewstamped {
         self.tick_epoch(effects);
     }
 
-    /// Is it time for what is repeated at every heartbeat?
+    /// Whether a heartbeat is due in this tick.
     pub(super) fn is_heartbeat(&self) -> bool {
         self.now.is_multiple_of(u64::from(self.config.heartbeat_ticks))
     }
@@ -378,8 +378,8 @@ impl Viewstamped {
         }
     }
 
-    /// Whoever is behind may still ask, and wish for a view that is later than this one; the rest is void
-    /// (section 4.2: messages of earlier views are dropped).
+    /// A node that is behind may still ask, and wish for a view that is later than this one; the rest is void (section
+    /// 4.2: messages of earlier views are dropped).
     fn receive_from_earlier(&mut self, from: NodeId, body: Body, effects: &mut Effects) {
         match body {
             Body::StartViewChange { wanted } => self.count_start_view_change(from, wanted, effects),
@@ -392,8 +392,8 @@ impl Viewstamped {
         }
     }
 
-    /// Draws how long the next silence is borne: a random time, so that rarely all lose patience at once, and
-    /// never a growing one.
+    /// Restarts the election timer with a random timeout, so that replicas rarely time out together. It never backs
+    /// off.
     pub(super) fn reset_election_timer(&mut self) {
         self.election_elapsed = 0;
         let shortest = self.config.election_ticks;
@@ -426,7 +426,7 @@ impl Viewstamped {
         });
     }
 
-    /// Sends when all that was written so far is durable.
+    /// Sends once all writes so far are durable.
     pub(super) fn send_when_durable(&mut self, to: NodeId, body: Body, effects: &mut Effects) {
         let message = Message {
             view: self.view,
@@ -435,7 +435,7 @@ impl Viewstamped {
         self.when_durable(Deferred::Send { to, message }, effects);
     }
 
-    /// Does what is promised when all that was written so far is durable.
+    /// Performs the action once all writes so far are durable.
     pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         self.save_view(effects);
         if let Some(promise) = self.disk.writes.promise(promise) {
@@ -461,7 +461,7 @@ impl Viewstamped {
         self.advance_commit(effects);
     }
 
-    /// The other members, in order of name.
+    /// The other members, sorted by name.
     pub(super) fn others(&self) -> Vec<NodeId> {
         let me = self.config.me;
         self.group

@@ -1,4 +1,4 @@
-//! The primary in normal operation (section 4.1): op-numbers, Prepare, Commit, and when it gives way.
+//! The primary in normal operation (section 4.1): op-numbers, Prepare, Commit, and stepping down.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,8 +11,8 @@ use crate::common::{quorum, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, Proposal, RequestId};
 
-/// How many operations may be under way: more are refused, so that a primary that can not commit does not
-/// fill its memory.
+/// How many operations may be under way: more are refused, so that a primary that can't commit does not fill its
+/// memory.
 const UNCOMMITTED_MAX: u64 = 65_536;
 
 /// What only a primary knows.
@@ -40,7 +40,7 @@ pub(super) struct Peer {
     pub(super) prepared: u64,
     /// The last round that it has answered.
     pub(super) round: u64,
-    /// Has it been heard since the last check for a quorum?
+    /// Whether it was heard since the last quorum check.
     heard: bool,
 }
 
@@ -118,7 +118,7 @@ impl Viewstamped {
         self.save_entries(first, entries, effects);
     }
 
-    /// Whom the primary keeps up to date: the other members, and the node that is about to be one.
+    /// The nodes that the primary replicates to: the other members, and a node that is joining.
     fn followers(&self) -> Vec<NodeId> {
         let ReplicaState::Primary(primary) = &self.state else {
             return Vec::new();
@@ -228,7 +228,7 @@ impl Viewstamped {
         };
         primary.ticks_to_quorum_check = primary.ticks_to_quorum_check.saturating_sub(1);
         if primary.ticks_to_quorum_check == 0 {
-            // Whoever hears from no quorum can commit nothing; its clients had better ask elsewhere.
+            // A node that hears from no quorum can commit nothing; its clients had better ask elsewhere.
             primary.ticks_to_quorum_check = self.config.election_ticks;
             let heard = primary.peers.values_mut();
             let heard = heard
@@ -265,8 +265,8 @@ impl Viewstamped {
         }
     }
 
-    /// Leads no more. Clients learn it at once: what they proposed is in the log, and may yet be committed;
-    /// what they wanted to read had no effect.
+    /// Steps down, and answers the clients at once: proposals are in the log and may still be committed; reads had no
+    /// effect.
     pub(super) fn abandon_clients(&mut self, primary: Primary, effects: &mut Effects) {
         let Primary {
             proposed,

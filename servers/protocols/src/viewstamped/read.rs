@@ -5,11 +5,11 @@
 //! quorum has answered that very round from this view. For a later view to begin, one of them would have had
 //! to leave this one before.
 //!
-//! With leases (section 6.3) a quorum's answers also hold for a while to come, as a backup helps to begin
-//! another view only when it has not heard its primary for the shortest patience, or when the primary itself
-//! gives way, and has then no lease. The lease runs from when the round was *sent*, and is shorter by what
-//! clocks may differ. A node that was stopped and goes on must feel the time that has passed: where leases are on,
-//! a driver gives all ticks that are due before anything else.
+//! With leases (section 6.3) a quorum's answers also hold for a while to come, as a backup helps to begin another view
+//! only when it has not heard its primary for the minimum election timeout, or when the primary itself gives way, and
+//! has then no lease. The lease runs from when the round was *sent*, and is shorter by what clocks may differ. A node
+//! that was stopped and goes on must feel the time that has passed: where leases are on, a driver gives all ticks that
+//! are due before anything else.
 
 use super::defects;
 use super::node::{Effects, ReplicaState, Viewstamped};

@@ -1,10 +1,10 @@
 //! Reconfiguration (section 7): the group of the next epoch.
 //!
-//! The request goes through normal operation in the old group, as the last operation of its epoch. Whoever
-//! knows that it is committed belongs to the next epoch from then on, in its view 0, whose log begins with
-//! all that was before: no view change is needed, as that log is the same everywhere. Messages of an earlier
-//! epoch are discarded, and their senders told (StartEpoch); they, and the new members, then fetch what they
-//! lack by state transfer (status transitioning) and have no vote before they have it all.
+//! The request goes through normal operation in the old group, as the last operation of its epoch. A node that knows
+//! that it is committed belongs to the next epoch from then on, in its view 0, whose log begins with all that was
+//! before: no view change is needed, as that log is the same everywhere. Messages of an earlier epoch are discarded,
+//! and their senders told (StartEpoch); they, and the new members, then fetch what they lack by state transfer (status
+//! transitioning) and have no vote before they have it all.
 //!
 //! A node that is to be added first catches up as a learner (section 7.5: warming up), so that the new group
 //! does not wait for it.
@@ -24,7 +24,7 @@ use crate::common::{refusal, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 
-/// How long a new node may take to catch up, in shortest patiences.
+/// How long a new node may take to catch up, in minimum election timeouts.
 const CATCH_UP_TIMEOUTS: u64 = 60;
 
 /// A change of the group that its primary is at.
@@ -44,7 +44,7 @@ pub(super) enum MembershipChange {
 }
 
 impl MembershipChange {
-    /// The node that is no member yet, and is kept up to date like one.
+    /// The node that is not a member yet, and is kept up to date like one.
     pub(super) fn newcomer(&self) -> Option<NodeId> {
         match self {
             MembershipChange::Admits { node, .. } => Some(*node),
@@ -74,7 +74,7 @@ pub(super) struct EpochStart {
 }
 
 impl Viewstamped {
-    /// Is the last operation in the log a reconfiguration? Nothing may follow it in its epoch.
+    /// The next group, if the log ends in a reconfiguration. Nothing may follow that in its epoch.
     pub(super) fn last_is_reconfiguration(&self) -> Option<&Group> {
         match &self.log.entry(self.log.last().op)?.operation {
             Operation::Reconfiguration(group) if group.epoch > self.group.epoch => Some(group),
@@ -82,7 +82,7 @@ impl Viewstamped {
         }
     }
 
-    /// Says why the group can not be changed here now, if so.
+    /// Refuses the request if the group can't be changed here and now. Returns whether it did.
     fn refuse_change(&mut self, request: RequestId, effects: &mut Effects) -> bool {
         let pending = self.last_is_reconfiguration().is_some();
         match &self.state {
@@ -116,7 +116,7 @@ impl Viewstamped {
         }
     }
 
-    /// A node that is not a member says how far it is.
+    /// A joining node reports its progress.
     pub(super) fn note_newcomer(&mut self, from: NodeId, op: u64, nonce: Option<u64>, effects: &mut Effects) {
         let ReplicaState::Primary(primary) = &mut self.state else {
             return;
@@ -155,7 +155,7 @@ impl Viewstamped {
         effects.push(Effect::Reject { request, why });
     }
 
-    /// A member that has forgotten everything is given a vote in its new life.
+    /// A member that has forgotten everything is given a vote in its new incarnation.
     pub(super) fn readmit(&mut self, node: NodeId, nonce: u64, effects: &mut Effects) {
         let free = self.last_is_reconfiguration().is_none();
         if let ReplicaState::Primary(primary) = &self.state
@@ -186,7 +186,7 @@ impl Viewstamped {
             if let Some(MembershipChange::Proposed { request: asked, .. }) = primary.change.take() {
                 request = asked;
             }
-            // The last message of this view: whoever holds the reconfiguration learns that it is committed.
+            // The last message of this view: a node that holds the reconfiguration learns that it is committed.
             self.send_commit(effects);
         }
         let before = self.group.members.clone();
@@ -259,7 +259,7 @@ impl Viewstamped {
         }
     }
 
-    /// If the group has given this life of the node its vote, it waits for none any more.
+    /// If the group has given this incarnation of the node its vote, it waits for none any more.
     pub(super) fn end_waiting(&mut self, effects: &mut Effects) {
         if let Some(nonce) = self.nonce
             && self.group.admits(self.config.me, nonce)
@@ -286,8 +286,8 @@ impl Viewstamped {
         self.request_state(from, effects);
     }
 
-    /// Is told the group of this epoch: by one that is being replaced, and waits to hear that it is no longer
-    /// needed, or by one that takes this node for behind.
+    /// Handles StartEpoch, from a replica that is being replaced and waits to hear that it is no longer needed, or from
+    /// one that thinks that this node is behind.
     pub(super) fn hear_of_group(&mut self, from: NodeId, group: &Group, effects: &mut Effects) {
         if group.epoch > self.group.epoch {
             if self.config.has(&defects::EPOCH_BEFORE_STATE) {
@@ -329,8 +329,8 @@ impl Viewstamped {
         self.have_all_begin(effects);
         self.send_old_log(effects);
         if self.normal_view.epoch < self.view.epoch && self.fetch.is_none() {
-            // Nobody it asked has answered. Any of those it knows may, and whoever spoke of the epoch; by lot, for in turn
-            // it could keep step with its own patience and come back to the same dead node each time.
+            // Nobody it asked has answered. Any of those it knows may, and a node that spoke of the epoch; by lot, for
+            // in turn it could keep step with its own election timeout and come back to the same dead node each time.
             let mut others = self.others();
             others.extend(self.informant.filter(|informant| !others.contains(informant)));
             if let Some(&other) = others.choose(&mut self.random) {

@@ -1,4 +1,4 @@
-//! What is kept on disk: a snapshot, and a log of changes to the state that must survive.
+//! The contents of the disk: a snapshot, and records of changes to the persistent state.
 
 use std::sync::Arc;
 
@@ -9,13 +9,13 @@ use crate::codec::formats::{Batch, Bytes, Word};
 use crate::coded;
 use crate::protocol::{OnDisk, RecoverError};
 
-/// One change.
+/// A record of the write-ahead log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Record {
     /// The node is in this view.
     View(View),
-    /// The last view in which its status was normal is this, and the log ends before this op-number and goes
-    /// on with these entries. One record, since the log counts for that view in a view change.
+    /// The last view in which its status was normal is this, and the log ends before this op-number and continues with
+    /// these entries. One record, since the log counts for that view in a view change.
     Log {
         normal_view: View,
         first: u64,
@@ -32,11 +32,11 @@ pub(super) enum Record {
     },
     /// The node knows that the cluster is new, and that it has itself forgotten nothing.
     Founded,
-    /// The node waits to be given a vote in the life of this nonce; or does so no more.
+    /// The nonce under which the node waits for a vote; `None` once it no longer waits.
     Waits(Option<u64>),
 }
 
-/// The state that survived.
+/// The state read back from disk.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Recovered {
     pub(super) view: View,
@@ -49,13 +49,13 @@ pub(super) struct Recovered {
     pub(super) epoch_begun_by: u64,
     pub(super) snapshot: Option<(Snapshot, Arc<[u8]>)>,
     pub(super) founded: bool,
-    /// Has it taken part in anything?
+    /// Whether it has taken part in the protocol.
     pub(super) started: bool,
     pub(super) nonce: Option<u64>,
 }
 
 impl Recovered {
-    /// Repeats the changes in order.
+    /// Replays the records in order.
     pub(super) fn from_disk(disk: &mut OnDisk<'_>) -> Result<Recovered, RecoverError> {
         let mut recovered = Recovered::default();
         if let Some(bytes) = disk.snapshot {

@@ -1,28 +1,25 @@
-//! A node that finds its disk empty (section 4.3): is it new, or has it forgotten everything?
+//! Recovery from an empty disk (section 4.3): is the cluster new, or has this node lost its state?
 //!
-//! A node whose disk is intact resumes; it needs nobody's help, as every promise was durable before it was
-//! given. (The paper's replicas need no disk as long as never more than f fail at once. Ours may all fail at
-//! once, and so have one.) A node whose disk is empty may have lost promises: operations that it acknowledged,
-//! views that it left. It may not act as a replica before that is harmless.
+//! A node with an intact disk resumes without help, because every promise was durable before it was given. (The paper's
+//! replicas need no disk as long as at most f fail at once. Ours may all fail at once.) A node with an empty disk may
+//! have lost promises: operations that it acknowledged, and views that it left. It must not act as a replica until that
+//! is harmless.
 //!
-//! **Is the cluster new?** It asks all others, with a nonce that names this life of its own, so that no answer
-//! to an earlier life counts. If every one of them answers that it has not started either, the cluster is
-//! new. Why every one, and not f + 1: a member that was always slow has an empty disk in a cluster that is
-//! old. With the answers of all, it would take more than f lost disks to be wrong, since whatever this node
-//! may have promised was of effect only together with others that had started, f of them at least. The first
-//! start therefore needs every member, once. It goes in two steps, so that a crash in the midst of it does
-//! not leave some started, and others that can not tell that they are new: first each writes down that the
-//! cluster is new (*founded*), and only when all have it, they start. A node that began a cluster alone has
-//! nobody to ask, so it must not come back with an empty disk.
+//! **Is the cluster new?** The node asks all others, with a nonce for this incarnation so that replies to an earlier
+//! one don't count. If every one replies that it has not started either, the cluster is new. f + 1 replies are not
+//! enough, because a member that was always slow has an empty disk in an old cluster. With all replies, the conclusion
+//! is wrong only if more than f disks were lost, since any promise of this node mattered only together with at least f
+//! others that had started. So the first start needs every member, once. It has two steps, so that a crash can't leave
+//! some nodes started and others unable to tell that they are new: each node first records that the cluster is new
+//! (*founded*), and all start when all have done so. A node that began a cluster alone has nobody to ask, so it must
+//! not come back with an empty disk.
 //!
-//! **If it is not new**, the node that forgot is a failed one, and comes back by a reconfiguration: it asks
-//! the primary (Recovery), which has the group agree on an epoch in which this life of the node, by its
-//! nonce, has a vote (section 7). Until then it follows as a learner. Whatever its earlier life promised, and
-//! whatever of its messages is still under way, belongs to an earlier epoch and is void. The paper instead
-//! has the node take over the state of the latest primary and go on in the same view; then messages of its
-//! earlier life may still count, which Michael et al. (*Recovering Shared Objects Without Stable Storage*, DISC
-//! 2017) show to break such protocols. An epoch costs more, but is simpler to be sure of, and disks are
-//! seldom lost.
+//! **If it is not new**, the node counts as failed, and rejoins by a reconfiguration. It asks the primary (Recovery),
+//! which has the group agree on an epoch in which this incarnation, identified by its nonce, has a vote (section 7).
+//! Until then it follows as a learner. All promises and messages of its earlier incarnation belong to an earlier epoch
+//! and are void. In the paper the node instead copies the latest primary's state and continues in the same view. Then
+//! its old messages may still count, which Michael et al. (*Recovering Shared Objects Without Stable Storage*, DISC
+//! 2017) show to break such protocols. An epoch costs more but is easier to get right, and disks are seldom lost.
 
 use std::collections::BTreeMap;
 
@@ -36,11 +33,11 @@ use crate::config::NodeId;
 /// What a node with an empty disk knows.
 #[derive(Debug)]
 pub(super) struct Unstarted {
-    /// Names this life.
+    /// Names this incarnation.
     nonce: u64,
     /// It is written down that the cluster is new.
     founded: bool,
-    /// And if not, is it being written?
+    /// Whether that is at least being written.
     founding: bool,
     /// How matters stood at the others, when they last said.
     heard: BTreeMap<NodeId, Condition>,
@@ -84,8 +81,8 @@ impl Viewstamped {
         }
     }
 
-    /// Says how matters stand here, when that is durable; and if the other waits for a vote, has the group
-    /// give it one.
+    /// Reports how far this node has started, once that is durable. If the sender waits for a vote, proposes to give it
+    /// one.
     pub(super) fn answer_recovery(&mut self, from: NodeId, nonce: u64, waits: bool, effects: &mut Effects) {
         let condition = match &self.state {
             ReplicaState::Unstarted(unstarted) if unstarted.founded => Condition::Founded,
@@ -149,7 +146,7 @@ impl Viewstamped {
         }
     }
 
-    /// Others act as replicas, so the cluster has started. Gives whether this node has now started, too.
+    /// Others act as replicas, so the cluster has started. Returns whether this node has now started too.
     pub(super) fn learn_that_others_started(&mut self, effects: &mut Effects) -> bool {
         match &self.state {
             ReplicaState::Unstarted(unstarted) if unstarted.founded => self.start(effects),
@@ -167,7 +164,7 @@ impl Viewstamped {
         self.take_part_in_view(effects);
     }
 
-    /// Becomes a learner, until an epoch begins that gives this life of it a vote.
+    /// Becomes a learner, until an epoch begins that gives this incarnation of it a vote.
     fn wait_for_vote(&mut self, effects: &mut Effects) {
         if self.config.has(&defects::RECOVERY_WITHOUT_NONCE) && self.group.contains(self.config.me) {
             return self.start(effects);

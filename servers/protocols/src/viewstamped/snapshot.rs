@@ -59,7 +59,7 @@ impl Viewstamped {
             index: last.op,
             state,
         });
-        // First what is on the disk becomes the snapshot: what an epoch writes of the log goes on from there.
+        // First what is on the disk becomes the snapshot: what an epoch writes of the log continues from there.
         self.compact(kept, effects);
         if group.epoch > self.group.epoch {
             self.enter_epoch(group, effects);

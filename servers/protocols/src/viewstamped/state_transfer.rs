@@ -1,4 +1,4 @@
-//! State transfer (section 5.2): what is missing is asked for, and comes in pieces.
+//! State transfer (section 5.2): fetching missing entries or a snapshot, in pieces.
 //!
 //! The paper has a replica that hears of a later view drop what it has beyond its commit-number, and then ask
 //! for the rest. What it drops may be committed, though, and if it takes part in another view change
@@ -109,8 +109,8 @@ impl Viewstamped {
         }
     }
 
-    /// Answers with what comes after what the other has. Of a view's log speak its primary, and before the
-    /// view has begun whoever gave its word to the new primary; others tell what is committed.
+    /// Sends what follows the other's log. Only the primary speaks for a view's log or, before the view begins, a
+    /// replica that has sent DoViewChange. Others send only what is committed.
     pub(super) fn send_state(
         &mut self,
         to: NodeId,

@@ -1,4 +1,4 @@
-//! Views, and the group whose turn it is to lead them.
+//! Views, and the replica group whose members take turns as primary.
 
 use std::fmt;
 
@@ -27,7 +27,7 @@ impl fmt::Display for View {
     }
 }
 
-/// By how much an epoch counts more than a view where both are shown as one number.
+/// The weight of an epoch when epoch and view are shown as one number.
 const VIEWS_SHOWN: u64 = 1_000_000_000;
 
 impl View {
@@ -44,8 +44,7 @@ impl View {
         }
     }
 
-    /// As one number, for people: the view-number, and from the first reconfiguration on the epoch-number
-    /// before its nine last digits.
+    /// As one number for display: the epoch-number times 10^9, plus the view-number.
     pub fn shown(self) -> u64 {
         self.epoch.saturating_mul(VIEWS_SHOWN).saturating_add(self.number)
     }
@@ -56,15 +55,15 @@ impl View {
 pub struct Group {
     /// Its epoch.
     pub epoch: u64,
-    /// Who votes, in order of name.
+    /// The voters, sorted by name.
     pub members: Vec<NodeId>,
-    /// Of members that began with an empty disk after the cluster did: the nonce of the life that was
-    /// admitted. In another life with an empty disk such a node has no vote.
+    /// For each member that started with an empty disk in an existing cluster: the nonce of the incarnation that was
+    /// admitted. Another incarnation with an empty disk has no vote.
     pub admitted: Vec<(NodeId, u64)>,
 }
 
 impl Group {
-    /// Has this node a vote?
+    /// Whether this node has a vote.
     pub fn contains(&self, node: NodeId) -> bool {
         self.members.contains(&node)
     }
@@ -74,7 +73,7 @@ impl Group {
         self.members.len() / 2 + 1
     }
 
-    /// Who is the primary of the view: each member in its turn (section 4).
+    /// The primary of the view. Members take turns (section 4).
     pub fn primary(&self, view: View) -> Option<NodeId> {
         let turn = view.number.checked_rem(self.members.len() as u64)?;
         self.members.get(turn as usize).copied()
@@ -90,7 +89,7 @@ impl Group {
             .find(|&view| self.primary(view) == Some(node))
     }
 
-    /// The group of the next epoch, with this node in it; in this life, if it has forgotten all others.
+    /// The group of the next epoch, with this node; `nonce` names its incarnation if it has lost its disk.
     pub fn with(&self, node: NodeId, nonce: Option<u64>) -> Group {
         let mut next = self.without(node);
         next.members.push(node);
@@ -108,7 +107,7 @@ impl Group {
         next
     }
 
-    /// Does the node have a vote in this life, that it began with an empty disk?
+    /// Whether this incarnation of the node, which began with an empty disk, has a vote.
     pub fn admits(&self, node: NodeId, nonce: u64) -> bool {
         self.contains(node) && self.admitted.contains(&(node, nonce))
     }

@@ -1,12 +1,11 @@
 //! View changes (section 4.2): who leads next, and with which log.
 //!
-//! **Who moves when.** In the paper, a replica whose patience is over moves to the next view at once, and
-//! whoever hears of it follows. Here it first only *wishes* for the view: it says so by StartViewChange, and
-//! moves when f + 1 replicas wish for it. Until then it goes on in its view, as it has promised nothing. So
-//! one that was cut off and comes back deposes nobody, since those who hear their primary do not share its
-//! wish. Once a replica has moved, there is no way back; the primary that hears of it gives way (else that
-//! member would be lost to the group), and the others follow *it*, or their own impatience. That nobody
-//! leaves a primary that it hears is also what leases rest on.
+//! **Who moves when.** In the paper, a replica that times out moves to the next view at once, and every replica that
+//! hears of it follows. Here it first only *wishes* for the view, by StartViewChange, and moves when f + 1 replicas
+//! wish for it. Until then it stays in its view, since it has promised nothing. So a replica that returns from a
+//! partition deposes nobody, because those that hear their primary don't share its wish. A replica that has moved can't
+//! go back. A primary that hears of it steps down (or the group would lose that member), and the others follow the
+//! primary or their own timeouts. Leases also rely on replicas not leaving a primary that they hear.
 //!
 //! **What is promised.** A replica that has sent DoViewChange for a view acknowledges nothing in an earlier
 //! one, ever; so its view, its last normal view and its log are durable when the message leaves.
@@ -32,7 +31,7 @@ const WISH_HEARTBEATS: u64 = 4;
 /// What a node knows of the view change that it takes part in.
 #[derive(Debug, Default)]
 pub(super) struct ViewChange {
-    /// Has it sent its DoViewChange?
+    /// Whether it has sent its DoViewChange.
     do_view_change_sent: bool,
     /// At the new primary: what it was sent.
     received: BTreeMap<NodeId, DoViewChange>,
@@ -41,8 +40,7 @@ pub(super) struct ViewChange {
 }
 
 impl ViewChange {
-    /// Has this node said to the new primary what its log is? It stays as it is for as long as the view
-    /// change lasts.
+    /// Whether this node has sent DoViewChange. Its log then stays as it is until the view change ends.
     pub(super) fn do_view_change_sent(&self) -> bool {
         self.do_view_change_sent
     }
@@ -63,7 +61,7 @@ impl DoViewChange {
 }
 
 impl Viewstamped {
-    /// Has it heard its primary within the shortest patience? Then it will not help to replace it.
+    /// Whether it has heard its primary within the minimum election timeout. If so, it won't help to replace it.
     fn has_live_primary(&self) -> bool {
         let heard = self.leader.is_some() && self.election_elapsed < self.config.election_ticks;
         heard || self.now < self.lockout_until
@@ -91,8 +89,7 @@ impl Viewstamped {
         view.epoch == self.view.epoch && said + WISH_HEARTBEATS * heartbeat >= self.now
     }
 
-    /// Says which view it wants, or is in, if it does not hear the primary of any; and again what it has
-    /// said to the new primary.
+    /// Sends StartViewChange for the view that it wants or is in, and repeats its DoViewChange if it has sent one.
     fn send_start_view_change(&mut self, effects: &mut Effects) {
         let moved = matches!(self.state, ReplicaState::ViewChange(_));
         let Some(wanted) = self.wanted.or(moved.then_some(self.view)) else {
@@ -130,7 +127,7 @@ impl Viewstamped {
         self.consider_moving(effects);
     }
 
-    /// A member has moved to a later view, and can not come back.
+    /// A member has moved to a later view, and can't come back.
     pub(super) fn consider_joining(&mut self, from: NodeId, view: View, effects: &mut Effects) {
         if !self.has_vote() || !self.group.contains(from) {
             return;
@@ -141,8 +138,7 @@ impl Viewstamped {
         }
     }
 
-    /// Moves to the view that f others want, too; and if it is there already, gives its word (section 4.2,
-    /// step 2).
+    /// Moves to the view that f others want too. If it is there already, sends DoViewChange (section 4.2, step 2).
     fn consider_moving(&mut self, effects: &mut Effects) {
         let wanted_by_quorum = |view: View| {
             let others = self
@@ -251,8 +247,8 @@ impl Viewstamped {
         }
     }
 
-    /// With the word of f + 1, its own among them, the new primary takes the log of those with the largest
-    /// last normal view, and of these the longest (section 4.2, step 3).
+    /// With DoViewChange from f + 1 replicas, itself included, the new primary takes the longest log among those with
+    /// the largest last normal view (section 4.2, step 3).
     ///
     /// Every committed operation was acknowledged by f + 1 replicas in one view, so one of these is among the
     /// f + 1 here, and was normal in that view or in a later one, whose log had it, too. And logs of one view
@@ -285,7 +281,7 @@ impl Viewstamped {
         self.begin_view_with(previous, entries, commit.unwrap_or(0), effects);
     }
 
-    /// Does the log hold all that comes before, and this? Up to the commit-number all logs are the same.
+    /// Whether the log has this position and all before it. Up to the commit-number all logs are the same.
     pub(super) fn connects(&self, previous: Position) -> bool {
         previous.op <= self.commit || self.log.holds(previous)
     }
@@ -310,8 +306,8 @@ impl Viewstamped {
         self.take_part_in_view(effects);
     }
 
-    /// Has the log of this view. If it is the primary, it begins when that is durable: in another life it
-    /// might otherwise begin the same view with another log.
+    /// Has the log of this view. If it is the primary, it begins when that is durable: in another incarnation it might
+    /// otherwise begin the same view with another log.
     pub(super) fn take_part_in_view(&mut self, effects: &mut Effects) {
         if self.has_vote() && self.group.primary(self.view) == Some(self.config.me) {
             self.state = ReplicaState::ViewChange(Box::default());

@@ -59,7 +59,7 @@ defects! {
         anomalies: FORKS,
     }
 
-    /// A leader takes promises for agreement, and its history for committed.
+    /// A leader treats promises as agreement, and its history as committed.
     EARLY_BROADCAST {
         name: "early-broadcast",
         summary: "a leader starts to broadcast before a quorum has acknowledged NEWLEADER",

@@ -1,18 +1,17 @@
-//! Phase 0: who should lead (fast leader election; Medeiros, section 4.2).
+//! Phase 0: fast leader election (Medeiros, section 4.2).
 //!
-//! Every node that looks for a leader votes for itself at first, and takes over any vote that it hears of and
-//! that is for a more recent history; when a quorum has the same vote, and a moment has passed in which no
-//! better one came, the election is decided. A node that has a leader answers with what it is; so who comes
-//! late finds a quorum that follows some leader, and joins.
+//! A node that looks for a leader first votes for itself, and adopts any vote for a more recent history. The election
+//! is decided when a quorum has the same vote and no better one arrives for a moment. A node that already has a leader
+//! replies with its state, so a latecomer finds the quorum that follows a leader, and joins it.
 //!
-//! **Nothing rests on the outcome but progress.** Two nodes may take themselves for elected, or one with an
-//! old history: discovery finds that out.
+//! **Only progress depends on the outcome.** Two nodes may both believe that they won, or the winner may have an old
+//! history: discovery detects that.
 //!
-//! **Members may know different ensembles.** Whoever has the more recent history knows better who the members
-//! are; one that is behind may wait for a quorum of nodes that are gone, while it is needed itself for a quorum
-//! that it does not know of. ZooKeeper's notifications carry the configuration, and who is behind takes over
-//! the later one. Here who is behind takes the word of who is ahead: it votes when it is asked to, member or
-//! not as far as it knows, and joins whoever is ahead of it and says that it leads.
+//! **Members may know different ensembles.** The node with the more recent history knows the members better. A node
+//! that is behind may wait for a quorum of nodes that are gone, while a quorum that it doesn't know of needs it. In
+//! ZooKeeper, notifications carry the configuration and the later one wins. Here a node trusts any node that is ahead
+//! of it: it votes when asked, whether or not it believes that it is a member, and joins such a node if that says that
+//! it leads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,7 +49,7 @@ struct SettledVote {
 }
 
 impl Zab {
-    /// Looks for a leader, in a new round; unless it is no member, and waits for one to come.
+    /// Looks for a leader, in a new round; unless it is not a member, and waits for one to come.
     pub(super) fn look(&mut self, effects: &mut Effects) {
         self.leave(effects);
         self.waited_ticks = 0;
@@ -84,8 +83,8 @@ impl Zab {
         }
     }
 
-    /// Does it take part in elections? So does a node whose removal is not known to be committed: it may be
-    /// the only one to hold the activation, and so the only one that the others may follow.
+    /// Whether it takes part in elections. A node whose removal is not known to be committed does: it may be the only
+    /// one with the activation, and so the only one that the others may follow.
     fn takes_part(&self) -> bool {
         // After a restart, not even its own addition may be known to be committed.
         let mut possible = self.ensembles.since(self.commit);
@@ -128,7 +127,7 @@ impl Zab {
         }
     }
 
-    /// What it says that it is.
+    /// The state that its notifications report.
     pub(super) fn standing(&self) -> Standing {
         match &self.state {
             State::Looking(_) | State::Waiting => Standing::Looking,
@@ -163,7 +162,7 @@ impl Zab {
         }
     }
 
-    /// Somebody says how it votes, or has voted.
+    /// Handles a notification.
     pub(super) fn notified(
         &mut self,
         from: NodeId,
@@ -178,7 +177,7 @@ impl Zab {
             (State::Following(following), Standing::Looking)
                 if following.leader == from && round > self.round =>
             {
-                // It leads no more.
+                // It no longer leads.
                 self.look(effects);
                 self.count_vote(from, round, vote, effects);
             }
@@ -192,9 +191,9 @@ impl Zab {
         }
     }
 
-    /// Is a vote for a node that is no member, as far as this one knows, to be reckoned with? Only if that
-    /// node knows more: then this one may not have heard that it became a member. Who was removed, and has not
-    /// heard of it, has an older history than all who have.
+    /// Whether this vote may count. A vote for an unknown node counts only if that node's history is more recent, since
+    /// this node may have missed its addition. A node that missed its own removal has an older history than those that
+    /// didn't.
     fn may_lead(&self, vote: &Vote) -> bool {
         self.ensemble().contains(vote.leader) || vote.recency > self.recency()
     }
@@ -241,7 +240,7 @@ impl Zab {
         self.consider_votes(effects);
     }
 
-    /// Has a quorum the same vote as this node?
+    /// Decides the election if a quorum has this node's vote.
     fn consider_votes(&mut self, effects: &mut Effects) {
         let State::Looking(election) = &mut self.state else {
             return;
@@ -320,7 +319,7 @@ impl Zab {
         }
         let promised_another = epoch == self.accepted.epoch && self.accepted.leader != Some(from);
         if epoch < self.accepted.epoch || promised_another {
-            // It can not be joined, in that epoch; and it should know.
+            // It can't be joined, in that epoch; and it should know.
             self.send_current_epoch(from, effects);
         } else {
             self.follow(from, effects);

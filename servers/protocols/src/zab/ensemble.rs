@@ -1,4 +1,4 @@
-//! Who the members are, and what a quorum of them is.
+//! The ensemble: its members and its quorums.
 
 use super::history::Payload;
 use crate::codec::formats::Members;
@@ -6,13 +6,12 @@ use crate::coded;
 use crate::common::quorum;
 use crate::config::NodeId;
 
-/// The members at some place of the history.
+/// The members at some point of the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ensemble {
-    /// Those who decide.
+    /// The voting members.
     pub members: Vec<NodeId>,
-    /// Those who decide as well, from some index on, because a reconfiguration is there that is not known to
-    /// be committed.
+    /// The members of a reconfiguration that is not known to be committed. They vote too, from its index on.
     pub pending: Option<Pending>,
 }
 
@@ -21,7 +20,7 @@ pub struct Ensemble {
 pub struct Pending {
     /// Its index.
     pub since: u64,
-    /// The members that it makes.
+    /// The new members.
     pub members: Vec<NodeId>,
 }
 
@@ -33,7 +32,7 @@ impl Ensemble {
         }
     }
 
-    /// Everyone who has a vote, in order of name.
+    /// All voters, sorted by name.
     pub fn voters(&self) -> Vec<NodeId> {
         let pending = self.pending.iter().flat_map(|pending| &pending.members);
         let mut voters: Vec<_> = self.members.iter().chain(pending).copied().collect();
@@ -42,15 +41,14 @@ impl Ensemble {
         voters
     }
 
-    /// Has this node a vote?
+    /// Whether this node has a vote.
     pub fn contains(&self, node: NodeId) -> bool {
         let pending = self.pending.as_ref();
         self.members.contains(&node) || pending.is_some_and(|pending| pending.members.contains(&node))
     }
 
-    /// Are those for whom this holds a quorum: a majority of the members, and of those to come if there are
-    /// any? So two quorums share a node, whether or not the reconfiguration is committed (Shraer et al.,
-    /// section 3.2).
+    /// Whether the nodes for which `holds` is true are a majority of the members, and of the pending members if there
+    /// are any. So two quorums intersect whether or not the reconfiguration is committed (Shraer et al., section 3.2).
     pub(super) fn is_quorum(&self, holds: impl Fn(NodeId) -> bool) -> bool {
         let mut pending = self.pending.iter();
         quorum::is_majority(&self.members, &holds)
@@ -112,7 +110,7 @@ impl Ensembles {
         self.at[self.at.len() - 1].0
     }
 
-    /// Takes note of the transaction at this index.
+    /// Applies the transaction at this index, if it changes the ensemble.
     pub(super) fn note(&mut self, index: u64, payload: &Payload) {
         let mut ensemble = self.current().clone();
         match payload {

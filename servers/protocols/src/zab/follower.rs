@@ -16,7 +16,7 @@ use crate::snapshot_transfer::Arriving;
 pub(super) struct Following {
     pub(super) leader: NodeId,
     pub(super) phase: Phase,
-    /// Has the leader said that a quorum goes by its history?
+    /// Whether the leader has said that a quorum has adopted its history.
     pub(super) established: bool,
     pub(super) arriving: Arriving,
     pub(super) reads: FollowerReads,
@@ -55,7 +55,7 @@ impl Zab {
         self.send_current_epoch(leader, effects);
     }
 
-    /// Says what it last promised (CEPOCH; paper phase 1, step f.1.1).
+    /// Sends the last epoch that it promised (CEPOCH; paper phase 1, step f.1.1).
     pub(super) fn send_current_epoch(&self, to: NodeId, effects: &mut Effects) {
         let message = Message::CurrentEpoch {
             accepted: self.accepted,
@@ -100,7 +100,7 @@ impl Zab {
             return;
         }
         if following.phase == Phase::Discovery {
-            // It has promised this epoch to this leader in an earlier life, and waits for NEWEPOCH.
+            // It has promised this epoch to this leader in an earlier incarnation, and waits for NEWEPOCH.
             return;
         }
         following.silence_ticks = 0;
@@ -165,10 +165,10 @@ impl Zab {
         self.send_when_durable(leader, Body::AckEpoch { recency }, effects);
     }
 
-    /// Cuts what the leader does not have (TRUNC). What this leader does not have was never committed, or a
-    /// quorum could not have promised it its epoch. Where the history is the leader's already, the message is
-    /// a late one, or answers one: what would be cut may count as acknowledged. The leader is told how far the
-    /// history goes, and goes on from there.
+    /// Cuts what the leader does not have (TRUNC). What this leader does not have was never committed, or a quorum
+    /// could not have promised it its epoch. Where the history is the leader's already, the message is a late one, or
+    /// answers one: what would be cut may count as acknowledged. The leader is told how far the history goes, and
+    /// continues from there.
     fn truncate(&mut self, leader: NodeId, to: Zxid, effects: &mut Effects) {
         let Some(index) = self.history.floor(to) else {
             return;
@@ -199,8 +199,8 @@ impl Zab {
         self.send(leader, Body::Lacks { last }, effects);
     }
 
-    /// Is its history, to its end, one that the leader of this epoch has? So it is from NEWLEADER on, and
-    /// before that once it ends in a transaction of this epoch, which follows but what this leader has.
+    /// Whether its whole history is a prefix of this epoch's leader's. That holds from NEWLEADER on, and earlier if it
+    /// ends in a transaction of this epoch, which can only follow the leader's history.
     fn has_leaders_history(&self) -> bool {
         let epoch = self.accepted.epoch;
         self.current == epoch || self.history.last().epoch == epoch
@@ -242,8 +242,8 @@ impl Zab {
         self.acknowledge(leader, Body::Ack { last: acknowledged }, effects);
     }
 
-    /// Says what its last transaction is, so that the leader goes on from there: once, until that changes or
-    /// a heartbeat has passed, for all that was under way when something was lost comes too early now.
+    /// Reports its last zxid, so that the leader continues from there. It does so once until that zxid changes or a
+    /// heartbeat has passed, because all proposals in flight after a loss have the same gap.
     fn ask_for_missing(&mut self, leader: NodeId, effects: &mut Effects) {
         let last = self.history.last();
         let State::Following(following) = &mut self.state else {
@@ -289,7 +289,7 @@ impl Zab {
         }
     }
 
-    /// A quorum goes by the leader's history.
+    /// A quorum has adopted the leader's history.
     fn hear_established(&mut self, effects: &mut Effects) {
         let State::Following(following) = &mut self.state else {
             return;
@@ -300,8 +300,8 @@ impl Zab {
         }
     }
 
-    /// What is committed is applied as far as it is here. Only by who goes by this leader's history: what
-    /// another has may be something else.
+    /// Applies what is committed, as far as it is here. Only a follower that has adopted this leader's history does,
+    /// since another history may differ.
     pub(super) fn hear_commit(&mut self, commit: Zxid, effects: &mut Effects) {
         let State::Following(following) = &self.state else {
             return;

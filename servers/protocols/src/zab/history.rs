@@ -14,7 +14,7 @@ use crate::store;
 /// A transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// Its name.
+    /// Its zxid.
     pub zxid: Zxid,
     /// What it does.
     pub payload: Payload,
@@ -25,7 +25,7 @@ pub struct Transaction {
 pub enum Payload {
     /// A client's command.
     Command(Command),
-    /// These shall be the members (Shraer et al., section 3).
+    /// The new members (Shraer et al., section 3).
     Reconfigure(Vec<NodeId>),
     /// The reconfiguration before it is committed: from here on the new members decide alone.
     Activate,
@@ -80,7 +80,7 @@ impl History {
         }
     }
 
-    /// Does it hold no transaction?
+    /// Whether it has no transaction.
     pub(super) fn is_empty(&self) -> bool {
         self.transactions.is_empty()
     }
@@ -90,7 +90,7 @@ impl History {
         self.base_index
     }
 
-    /// The last transaction's name.
+    /// The zxid of the last transaction.
     pub fn last(&self) -> Zxid {
         self.transactions.back().map_or(self.base, |last| last.zxid)
     }
@@ -106,7 +106,7 @@ impl History {
         self.transactions.get(usize::try_from(place).ok()?)
     }
 
-    /// The name of the transaction at this index, or of the place before the first.
+    /// The zxid at this index, which may be the base index.
     pub fn zxid_at(&self, index: u64) -> Option<Zxid> {
         if index == self.base_index {
             Some(self.base)
@@ -115,13 +115,13 @@ impl History {
         }
     }
 
-    /// The last index at which the name is this one or a smaller; none if that is before all that it holds.
+    /// The last index whose zxid is at most this one; `None` if that is compacted.
     pub fn floor(&self, zxid: Zxid) -> Option<u64> {
         let upto = self.transactions.partition_point(|held| held.zxid <= zxid);
         (zxid >= self.base).then_some(self.base_index + upto as u64)
     }
 
-    /// Where the transaction of this name is, if it is held.
+    /// The index of the transaction with this zxid, if the history has it.
     pub fn index_of(&self, zxid: Zxid) -> Option<u64> {
         self.floor(zxid)
             .filter(|&index| self.zxid_at(index) == Some(zxid))

@@ -24,13 +24,13 @@ pub(super) enum Phase {
     Broadcast,
 }
 
-/// What only a leader knows.
+/// The state that only a leader has.
 #[derive(Debug)]
 pub(super) struct Leading {
     pub(super) phase: Phase,
     /// The epoch that it proposed; 0 until a quorum has come.
     pub(super) epoch: u64,
-    /// Is its own promise of that epoch durable?
+    /// Whether its own promise of that epoch is durable.
     promised: bool,
     /// How recent its history was when it began.
     recency: Recency,
@@ -49,7 +49,7 @@ pub(super) struct Leading {
 }
 
 impl Leading {
-    /// The follower's own answer to all who wait, when the leadership ends.
+    /// Answers all waiting requests when the leadership ends.
     pub(super) fn abandon(self, effects: &mut Effects) {
         let proposed = self.proposed.into_iter().map(|(_, request)| request);
         effects.extend(proposed.map(Effect::Unknown));
@@ -68,7 +68,7 @@ impl Leading {
 }
 
 impl Zab {
-    /// It takes itself for elected. Followers will come.
+    /// Becomes the prospective leader, and waits for followers.
     pub(super) fn lead(&mut self, effects: &mut Effects) {
         self.leave(effects);
         self.vote = self.own_vote();
@@ -106,7 +106,7 @@ impl Zab {
         Some((leading, source))
     }
 
-    /// Have so many that they are a quorum, with the leader itself, come so far?
+    /// Whether a quorum, including the leader, has reached this step.
     fn quorum_has_come(&self, leading: &Leading, step: SyncState) -> bool {
         self.ensemble().is_quorum(|node| {
             let peer = leading.peers.get(&node);
@@ -124,7 +124,7 @@ impl Zab {
         let promised_another =
             accepted.epoch == leading.epoch && accepted.leader != Some(me) && leading.epoch > 0;
         if leading.epoch > 0 && (accepted.epoch > leading.epoch || promised_another) {
-            // It has promised what can not be joined with this epoch. Only a later one can have them all.
+            // It has promised what can't be joined with this epoch. Only a later one can have them all.
             if voter {
                 self.look(effects);
             }
@@ -141,7 +141,7 @@ impl Zab {
             return;
         };
         if voter && accepted.epoch < leading.epoch && peer.step >= SyncState::Promised {
-            // It has promised this epoch since, durably: the message is a late one. (One that is no member may have
+            // It has promised this epoch since, durably: the message is a late one. (One that is not a member may have
             // lost its disk, with what it promised; nothing rests on that.)
             return;
         }
@@ -308,7 +308,7 @@ impl Zab {
         }
     }
 
-    /// A follower goes by this leader's history, durably (ACK-LD).
+    /// A follower has adopted this leader's history, durably (ACK-LD).
     fn follower_synchronized(&mut self, from: NodeId, last: Zxid, effects: &mut Effects) {
         let Some((leading, source)) = self.leading() else {
             return;
@@ -341,9 +341,9 @@ impl Zab {
         }
     }
 
-    /// A quorum goes by this leader's history: all of it is committed, and the broadcast begins (COMMIT-LD;
-    /// paper phase 2, step l.2.2). Not before: a transaction that is proposed earlier would be broadcast by a
-    /// primary that has not delivered what was committed before it (primary integrity, paper section 3.2).
+    /// A quorum has adopted this leader's history: all of it is committed, and the broadcast begins (COMMIT-LD; paper
+    /// phase 2, step l.2.2). Not before: a transaction that is proposed earlier would be broadcast by a primary that
+    /// has not delivered what was committed before it (primary integrity, paper section 3.2).
     fn establish(&mut self, effects: &mut Effects) {
         let State::Leading(leading) = &mut self.state else {
             return;
@@ -396,8 +396,7 @@ impl Zab {
         }
     }
 
-    /// Gives up a leadership that a quorum does not answer to any more (Medeiros, section 3.3, phase 3). Says
-    /// whether it goes on.
+    /// Steps down if no quorum answers any more (Medeiros, section 3.3, phase 3). Returns whether it still leads.
     fn check_quorum(&mut self, effects: &mut Effects) -> bool {
         let State::Leading(leading) = &mut self.state else {
             return false;

@@ -1,9 +1,8 @@
-//! Handing over: the leader names its successor.
+//! Leadership transfer: the leader names its successor.
 //!
-//! Zab has no such message, but leaves open who elects: an election is a hint, and discovery makes sure. So a
-//! leader that wants to hand over takes no more proposals, waits until its successor has everything, and tells
-//! its followers the outcome of the next election, with a round of its own. If the successor does not come to
-//! lead, they look for a leader as ever.
+//! Zab has no such message, but it leaves the election open: its outcome is only a hint, which discovery verifies. So
+//! the leader stops taking proposals, waits until its successor has everything, and tells its followers the outcome of
+//! the next election round. If the successor does not become leader, they hold a normal election.
 
 use super::leader::Phase;
 use super::message::Body;
@@ -15,7 +14,7 @@ use crate::protocol::{Effect, RequestId};
 /// A leader that is about to hand over, and takes no proposals.
 #[derive(Debug)]
 pub(super) struct Handover {
-    /// To whom.
+    /// The successor.
     to: NodeId,
     /// The operator who asked for it; none where the leader was removed.
     request: Option<RequestId>,
@@ -46,7 +45,7 @@ impl Zab {
         self.hand_over_to(to, Some(request), effects);
     }
 
-    /// Leads no more, as it is no member any more.
+    /// Steps down, as it is no longer a member.
     pub(super) fn retire(&mut self, effects: &mut Effects) {
         match self.successor(None) {
             Some(to) if !self.is_handing_over() => self.hand_over_to(to, None, effects),

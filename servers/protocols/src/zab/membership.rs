@@ -1,12 +1,10 @@
-//! Who is a member, and how that changes (Shraer et al., *Dynamic Reconfiguration of Primary/Backup Clusters*,
-//! USENIX ATC 2012).
+//! Membership changes (Shraer et al., *Dynamic Reconfiguration of Primary/Backup Clusters*, USENIX ATC 2012).
 //!
-//! A reconfiguration is a transaction among the others. It is committed, and all that follows it, by quorums
-//! of both the old and the new members (their section 3.2); and so is every election while it is pending, as a
-//! new leader that has it can not know which of the two had committed it. Once it is committed the leader says
-//! so by a second transaction, the activation, from which on the new members decide alone; whoever holds that
-//! one knows that the reconfiguration is committed, even if the activation is not. One change at a time. A new
-//! member is first synchronized as an observer, so that it counts from the moment it is one.
+//! A reconfiguration is a transaction. It and everything after it are committed by quorums of both the old and the new
+//! members (their section 3.2). Elections need both quorums too while it is pending, because a new leader can't know
+//! whether it was committed. Once it is, the leader appends a second transaction, the activation, from which on the new
+//! members decide alone. A node that has the activation knows that the reconfiguration is committed. There is one
+//! change at a time. A new member is first synchronized as an observer, so that it is useful as soon as it votes.
 
 use std::collections::btree_map::Entry;
 
@@ -72,7 +70,7 @@ impl Zab {
         }
     }
 
-    /// Why it can not be done, if it can not.
+    /// Why it can't be done, if it can't.
     fn objection(&self, what: Administration) -> Option<&'static str> {
         let members = &self.ensemble().members;
         let changing = self.ensemble().pending.is_some()
@@ -124,8 +122,7 @@ impl Zab {
         self.broadcast(vec![Payload::Reconfigure(members)], effects);
     }
 
-    /// Goes on with the change of members or the handing over that is under way, as far as the followers have
-    /// come.
+    /// Continues with the change of members or the handing over that is under way, as far as the followers have come.
     pub(super) fn advance_change(&mut self, effects: &mut Effects) {
         let State::Leading(leading) = &mut self.state else {
             return;

@@ -1,4 +1,4 @@
-//! What nodes say to each other, and its binary form.
+//! The messages between nodes, and their binary format.
 
 use super::history::Transaction;
 use super::zxid::{Recency, Vote, Zxid};
@@ -17,7 +17,7 @@ pub struct Accepted {
     pub leader: Option<NodeId>,
 }
 
-/// What a node is, as its notifications say (Medeiros, section 4.2).
+/// A node's state, as its notifications report it (Medeiros, section 4.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// Looks for a leader.
@@ -37,7 +37,7 @@ pub enum Message {
         round: u64,
         /// The sender's vote.
         vote: Vote,
-        /// What the sender is.
+        /// The sender's state.
         standing: Standing,
     },
     /// "Lead me" (CEPOCH, which ZooKeeper calls FOLLOWERINFO).
@@ -45,17 +45,17 @@ pub enum Message {
         /// What the follower last promised.
         accepted: Accepted,
     },
-    /// What leader and follower say to each other within an epoch.
+    /// A message between leader and follower within an epoch.
     Epoch {
         /// The epoch.
         epoch: u64,
-        /// What is said.
+        /// The message.
         body: Body,
     },
 }
 
-/// What leader and follower say to each other. A leader's transactions and a follower's acknowledgements name
-/// what is before them, or how far they go, so that they may be lost, doubled and reordered.
+/// A message between leader and follower. Proposals name their predecessor and acknowledgements are cumulative, so both
+/// may be lost, duplicated and reordered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
     /// "This shall be our epoch" (NEWEPOCH; LEADERINFO).
@@ -124,7 +124,7 @@ pub enum Body {
         round: u64,
         /// The last committed transaction.
         commit: Zxid,
-        /// Has a quorum acknowledged NEWLEADER?
+        /// Whether a quorum has acknowledged NEWLEADER.
         established: bool,
     },
     /// "I have promised no later epoch."
@@ -132,7 +132,7 @@ pub enum Body {
         /// The round that is answered.
         round: u64,
     },
-    /// "How far is what I may serve?" (SYNC).
+    /// "Up to where must I have applied to serve a read?" (SYNC).
     Sync {
         /// The number of the question, among this follower's.
         number: u64,
@@ -144,17 +144,17 @@ pub enum Body {
         /// The last committed transaction.
         commit: Zxid,
     },
-    /// "I hand over": the receiver shall lead, or follow the one that shall.
+    /// "I hand over": the receiver leads, or follows the named successor.
     HandOver {
-        /// Who shall lead.
+        /// The successor.
         to: NodeId,
-        /// The round of election of which that counts as the outcome.
+        /// The election round that this message decides.
         round: u64,
     },
 }
 
 impl Body {
-    /// Is this something that a follower says to its leader?
+    /// Whether this is a message from a follower to its leader.
     pub(super) fn is_of_follower(&self) -> bool {
         matches!(
             self,

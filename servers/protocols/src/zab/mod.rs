@@ -9,7 +9,7 @@
 //!
 //! # Reading order
 //!
-//! Begin with `zxid.rs`, `history.rs` and `message.rs`: names, the history, and what nodes say. Then follow the phases:
+//! Begin with `zxid.rs`, `history.rs` and `message.rs`: names, the history, and the messages. Then follow the phases:
 //!
 //! | phase | what happens | where |
 //! |---|---|---|

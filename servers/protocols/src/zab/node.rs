@@ -1,4 +1,4 @@
-//! One node: its state, and one step of it.
+//! A node's state, and the dispatch of its inputs.
 
 use rand::RngExt;
 
@@ -48,7 +48,7 @@ pub struct Zab {
     /// For how many ticks it has waited, as no member.
     pub(super) waited_ticks: u32,
     /// The number of its last SYNC. It may join the same leader again, also after a restart, while answers are still
-    /// under way. So the numbers go on from leader to leader, and each life begins at a random one.
+    /// under way. So the numbers continue from leader to leader, and each incarnation begins at a random one.
     pub(super) syncs: u64,
 }
 
@@ -63,10 +63,10 @@ pub(super) enum State {
     Waiting,
 }
 
-/// What may not happen before some write is durable.
+/// An action that must wait until a write is durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Deferred {
-    /// The message leaves.
+    /// Send the message.
     Send { to: NodeId, message: Message },
     /// The leader's own promise of the epoch that it proposes counts.
     OwnEpoch(u64),
@@ -244,7 +244,7 @@ impl Zab {
         });
     }
 
-    /// Sends when all that was written so far is durable.
+    /// Sends once all writes so far are durable.
     pub(super) fn send_when_durable(&mut self, to: NodeId, body: Body, effects: &mut Effects) {
         let message = Message::Epoch {
             epoch: self.accepted.epoch,
@@ -253,7 +253,7 @@ impl Zab {
         self.when_durable(Deferred::Send { to, message }, effects);
     }
 
-    /// Does what is promised when all that was written so far is durable.
+    /// Performs the action once all writes so far are durable.
     pub(super) fn when_durable(&mut self, promise: Deferred, effects: &mut Effects) {
         if let Some(promise) = self.writes.promise(promise) {
             self.perform(promise, effects);

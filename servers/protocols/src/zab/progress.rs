@@ -1,13 +1,12 @@
-//! What a leader knows of one follower, and what it sends it.
+//! A leader's progress with one follower, and what it sends next.
 //!
-//! Zab assumes channels that deliver in order what they deliver (paper section 2); ours lose, double and
-//! reorder. So proposals name the transaction before them, and a follower takes only what follows its last
-//! one; it says what it lacks where there is a gap, and acknowledgements name the last transaction that they
-//! cover. What is not answered for some heartbeats is sent again, NEWEPOCH too: on a channel in order either it
-//! and its answer arrive or the channel breaks, and both sides look for a leader; here pings go on arriving, so
-//! neither would, and the follower would never come to count. Within an epoch, a follower that is
-//! synchronized therefore always holds a prefix of its leader's history, which is all that the channels were
-//! needed for.
+//! Zab assumes channels that deliver in order what they deliver (paper section 2); ours lose, duplicate and reorder. So
+//! proposals name the transaction before them, and a follower takes only what follows its last one; it says what it
+//! lacks where there is a gap, and acknowledgements name the last transaction that they cover. What is not answered for
+//! some heartbeats is sent again, NEWEPOCH too: on a channel in order either it and its answer arrive or the channel
+//! breaks, and both sides look for a leader; here pings go on arriving, so neither would, and the follower would never
+//! come to count. Within an epoch, a follower that is synchronized therefore always holds a prefix of its leader's
+//! history, which is all that the channels were needed for.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,7 +25,7 @@ const PROPOSALS_MAX: usize = 64;
 const BATCH_COUNT_MAX: usize = 1024;
 /// The most bytes of transactions in one proposal, unless a single one is larger.
 const BATCH_BYTES_MAX: usize = 256 * 1024;
-/// After how many heartbeats without an answer what is under way is taken for lost.
+/// After how many heartbeats without an answer what is under way is considered lost.
 const LOST_AFTER_HEARTBEATS: u32 = 2;
 
 /// How far a follower has come in this epoch.
@@ -38,7 +37,7 @@ pub(super) enum SyncState {
     Informed,
     /// It has promised the epoch (ACK-E), and is being synchronized.
     Promised,
-    /// It goes by the leader's history (ACK-LD).
+    /// It has adopted the leader's history (ACK-LD).
     Synchronized,
 }
 
@@ -52,7 +51,7 @@ pub(super) struct Peer {
     pub(super) accepted: u64,
     /// The last transaction that it had when it promised the epoch.
     pub(super) last: Zxid,
-    /// Has it been heard from since the last check for a quorum?
+    /// Whether it was heard since the last quorum check.
     pub(super) heard: bool,
     /// The last round of pings that it has answered.
     pub(super) round: u64,
@@ -78,11 +77,11 @@ enum Link {
     Truncating(Zxid),
     /// The snapshot, now from this byte on.
     Snapshot { offset: u64 },
-    /// Proposals; and has it been told NEWLEADER after them?
+    /// Proposals; `told` once NEWLEADER was sent after them.
     Proposing { told: bool },
 }
 
-/// What there is to send.
+/// What the leader can send from.
 pub(super) struct SendContext<'a> {
     pub(super) epoch: u64,
     pub(super) history: &'a History,

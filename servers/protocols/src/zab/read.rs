@@ -1,9 +1,9 @@
 //! Linearizable reads without a transaction (SYNC).
 //!
-//! A leader may have been replaced without knowing it. So, before it serves a read from its own state, it
-//! makes sure that it led after the read came: it pings all, and waits until a quorum has answered that very
-//! round. Whoever answers has promised no later epoch by then; so no later leader had a quorum of promises,
-//! and none had committed anything. Reads that come during a round share the next.
+//! A leader may have been replaced without knowing it. So, before it serves a read from its own state, it makes sure
+//! that it led after the read came: it pings all, and waits until a quorum has answered that very round. A node that
+//! answers has promised no later epoch by then; so no later leader had a quorum of promises, and none had committed
+//! anything. Reads that come during a round share the next.
 //!
 //! A follower serves reads, too: it asks its leader how far it must have applied (SYNC), the leader confirms
 //! that it leads in the same way and names the last committed transaction, and the follower serves the read
@@ -21,7 +21,7 @@ use crate::common::{refusal, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, Query, RequestId};
 
-/// Who waits for a round.
+/// A read that waits for a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PendingRead {
     /// A client of the leader's own.
@@ -147,7 +147,7 @@ impl Zab {
         self.begin_read_round(effects);
     }
 
-    /// The leader says how far this follower must have applied, for what it asked up to this number.
+    /// The leader answers the SYNCs up to this number with the zxid that the follower must have applied.
     pub(super) fn hear_synced(&mut self, number: u64, commit: Zxid, effects: &mut Effects) {
         let State::Following(following) = &mut self.state else {
             return;

@@ -1,5 +1,5 @@
-//! What is kept on disk: a log of changes to the state that must survive (paper section 4.1: f.p, f.a, and
-//! the history), and the snapshots that take the place of its beginning.
+//! The contents of the disk: records of changes to the persistent state (paper section 4.1: f.p, f.a and the history),
+//! and the snapshot that replaces older ones.
 
 use std::sync::Arc;
 
@@ -12,14 +12,13 @@ use crate::codec::formats::{Batch, Bytes};
 use crate::coded;
 use crate::protocol::{OnDisk, RecoverError};
 
-/// One change.
+/// A record of the write-ahead log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Record {
-    /// The accepted epoch (f.p) and the current one (f.a) are these from here on. Two numbers, because a node
-    /// that has promised an epoch has not yet the history of its leader: of the two, only the current epoch
-    /// says how recent the history is.
+    /// Sets the accepted epoch (f.p) and the current one (f.a). There are two because a node that has promised an epoch
+    /// doesn't have its leader's history yet. Only the current epoch says how recent the history is.
     Epochs { accepted: Accepted, current: u64 },
-    /// The history ends at this place, and goes on with these transactions.
+    /// The history ends at this place, and continues with these transactions.
     History {
         index: u64,
         previous: Zxid,
@@ -36,7 +35,7 @@ pub(super) struct Snapshot {
     pub(super) state: Arc<[u8]>,
 }
 
-/// The state that survived.
+/// The state read back from disk.
 #[derive(Debug)]
 pub(super) struct Recovered {
     pub(super) accepted: Accepted,

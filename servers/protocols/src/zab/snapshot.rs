@@ -1,4 +1,4 @@
-//! Snapshots: taken here, which cut the log, and taken over from a leader.
+//! Taking snapshots, which compact the log, and installing a leader's snapshot.
 
 use std::sync::Arc;
 

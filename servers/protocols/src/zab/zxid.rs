@@ -1,4 +1,4 @@
-//! Names of transactions, and what a vote compares.
+//! Zxids, and the votes that compare them.
 
 use crate::coded;
 use crate::config::NodeId;
@@ -33,8 +33,8 @@ impl std::fmt::Debug for Zxid {
     }
 }
 
-/// How recent a node's history is: the epoch of the last leader with which it was in agreement (f.a), then
-/// its last transaction (paper section 4.1, phase 1: how the leader picks the history to go on with).
+/// How recent a node's history is: the epoch of the last leader with which it was in agreement (f.a), then its last
+/// transaction (paper section 4.1, phase 1: how the leader picks the history to continue with).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Recency {
     /// The current epoch.

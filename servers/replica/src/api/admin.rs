@@ -14,7 +14,7 @@ enum Body {
     Snapshot,
 }
 
-/// Reads the body of a request; or says what is wrong with it.
+/// Parses the body of a request, or describes what is wrong with it.
 pub(super) fn parse(body: &[u8]) -> Result<Request, String> {
     let node = |name: String| NodeId::new(&name).map_err(|error| error.to_string());
     let body = serde_json::from_slice(body).map_err(|error| error.to_string())?;

@@ -1,7 +1,7 @@
-//! HTTP and JSON: clients post to `/v1/op`, operators to `/v1/admin`, and whoever wants to know gets
-//! `/v1/status`, or `/v1/checksum`: `{"applied":812,"checksum":"5f0a11c3"}`, the same at every node that has applied
-//! as much. `/v1/applied` has checksums of the operations applied lately, in blocks of 64 log positions:
-//! `{"blocks":[{"last":64,"checksum":"0b1de36c"}]}`. Nodes that applied the same operations tell the same.
+//! The HTTP API. Clients post to `/v1/op` and operators to `/v1/admin`. `/v1/status` has the node's status.
+//! `/v1/checksum` returns `{"applied":812,"checksum":"5f0a11c3"}`, which is the same on all nodes that have applied
+//! equally much. `/v1/applied` has checksums of recently applied operations, in blocks of 64 log positions:
+//! `{"blocks":[{"last":64,"checksum":"0b1de36c"}]}`.
 //!
 //! ```json
 //! {"session":"s","sequence":1,"op":{"f":"cas","key":"x","from":1,"to":2}}
@@ -15,10 +15,9 @@
 //! {"session":"c17","sequence":4,"op":{"f":"cas","key":"x","from":7,"to":8}}
 //! ```
 //!
-//! A session numbers its operations upwards from 1, and one that comes again is applied once and answered as
-//! the first time. Without a session, one that is sent twice is applied twice. Operations that only read need
-//! none; with `"consistency":"local"` beside `"op"`, they are answered at once from what this node has applied,
-//! which may be old.
+//! A session numbers its operations from 1. A repeated operation is applied once, and gets the first answer again.
+//! Without a session, an operation that is sent twice is applied twice. Reads need no session. With
+//! `"consistency":"local"` next to `"op"`, they are answered at once from this node's state, which may be stale.
 //!
 //! | `type` | `f` | fields besides `key` | answer |
 //! |---|---|---|---|

@@ -1,4 +1,4 @@
-//! Requests as JSON, read strictly: what is not understood in full is refused, and told why.
+//! Parses JSON requests strictly: anything that is not fully understood is refused with a reason.
 
 use partita_protocols::Encode as _;
 use partita_protocols::store::{Access, Command, Operation, Part, SessionSequence, Value};
@@ -70,7 +70,7 @@ struct Fields {
     token: Option<i64>,
 }
 
-/// A null that is there is not the same as nothing.
+/// An explicit null differs from a missing field.
 fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
     Value::deserialize(deserializer).map(Some)
 }
@@ -158,7 +158,7 @@ impl Fields {
                 let kind_name = format!("{kind:?}").to_lowercase();
                 let functions = kind.functions();
                 return Err(format!(
-                    "a {kind_name} has no function `{f}`, but {functions}; \"type\" names another type"
+                    "a {kind_name} has no function `{f}`, only {functions}; use \"type\" for another type"
                 ));
             }
         })
@@ -183,7 +183,9 @@ fn parts(value: Value) -> Result<Vec<Part>, String> {
             return Err(wrong());
         };
         let access = match f.as_str() {
-            "r" if value != Value::Null => return Err("what a part reads is not known before: null".into()),
+            "r" if value != Value::Null => {
+                return Err("the value of a read in a transaction must be null".into());
+            }
             "r" => Access::Read,
             "w" => Access::Write,
             "append" => Access::Append,
@@ -195,7 +197,7 @@ fn parts(value: Value) -> Result<Vec<Part>, String> {
     parts.into_iter().map(parse).collect()
 }
 
-/// Reads the body of a request; or says what is wrong with it.
+/// Parses the body of a request, or describes what is wrong with it.
 pub(super) fn parse(body: &[u8]) -> Result<Request, String> {
     let Body {
         session,
@@ -211,7 +213,7 @@ pub(super) fn parse(body: &[u8]) -> Result<Request, String> {
     let session = match (session, sequence) {
         (Some(session), Some(sequence)) => Some(SessionSequence { session, sequence }),
         (None, None) => None,
-        _ => return Err("session and sequence belong together".into()),
+        _ => return Err("session and sequence must be given together".into()),
     };
     let command = Command { session, operation };
     command.check()?;
@@ -328,7 +330,7 @@ mod tests {
                 r#"{"f":"release","type":"lock","key":"x","token":"1"}"#,
                 "invalid type",
             ),
-            (r#"{"f":"txn","value":[["r","x",1]]}"#, "not known before"),
+            (r#"{"f":"txn","value":[["r","x",1]]}"#, "must be null"),
             (r#"{"f":"txn","value":[["r","x"]]}"#, "list of [f, key, value]"),
             (
                 r#"{"f":"txn","value":[["cas","x",1]]}"#,
@@ -357,10 +359,7 @@ mod tests {
                 r#"{"op":{"f":"read","key":"x"},"more":1}"#,
                 "unknown field `more`",
             ),
-            (
-                r#"{"session":"s","op":{"f":"read","key":"x"}}"#,
-                "belong together",
-            ),
+            (r#"{"session":"s","op":{"f":"read","key":"x"}}"#, "given together"),
             (
                 r#"{"consistency":"eventual","op":{"f":"read","key":"x"}}"#,
                 "unknown variant `eventual`",

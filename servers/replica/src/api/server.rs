@@ -32,11 +32,11 @@ const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// former.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// What one connection too many is told.
+/// The response to a connection over the limit.
 const OVERLOADED: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\n\
     content-length: 22\r\nconnection: close\r\n\r\n{\"error\":\"overloaded\"}";
 
-/// What requests need.
+/// The state that request handlers share.
 pub(crate) struct Api<M> {
     pub(crate) me: NodeId,
     pub(crate) defect: Option<&'static Defect>,
@@ -114,7 +114,7 @@ async fn answer<M>(
     Ok(http)
 }
 
-/// What there is.
+/// Lists the endpoints in errors.
 const PAGES: &str =
     "there are POST /v1/op, POST /v1/admin, GET /v1/status, GET /v1/checksum and GET /v1/applied";
 

@@ -24,7 +24,7 @@ struct Body<'a> {
     messages_sent: u64,
     fsyncs: u64,
     snapshots_installed: u64,
-    /// The longest of late that the leader was not heard, by who follows one.
+    /// At a follower: the longest recent gap between messages of the leader.
     leader_silence_us: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     defect: Option<&'static str>,

@@ -6,8 +6,8 @@ use partita_protocols::codec::{Reader, put_bytes};
 use partita_protocols::{Decode, DecodeError, Encode, NodeId};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-/// The longest frame, in bytes: a message carries at most some 256 KiB of entries, one entry, or a chunk of a
-/// snapshot. Far above that, since what is longer can not be sent at all.
+/// The longest frame, in bytes: a message carries at most some 256 KiB of entries, one entry, or a chunk of a snapshot.
+/// Far above that, since what is longer can't be sent at all.
 pub(super) const FRAME_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The longest hello, in bytes: until it has come, anybody may be at the other end.
 pub(super) const HELLO_BYTES_MAX: usize = 128;
@@ -15,7 +15,7 @@ pub(super) const HELLO_BYTES_MAX: usize = 128;
 /// How much of a buffer is kept from one frame to the next.
 const BUFFER_BYTES_KEPT: usize = 512 * 1024;
 
-/// Says who connects, to whom, and in which language.
+/// The first frame of a connection: its protocol, sender and recipient.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
     pub(super) protocol: String,

@@ -1,12 +1,10 @@
 //! Messages between peers, over TCP.
 //!
-//! A node opens one connection to each peer and only sends on it; what it receives comes by the connections
-//! that its peers open. So neither side ever waits for the other to agree on who connects, and a broken
-//! direction is one broken connection. Messages may be lost (a queue is full, a connection breaks), which the
-//! protocol expects; they are not damaged or forged on the way, which it does not. What is malformed or too
-//! long closes the connection, and the log says why. Where the driver is slower than the peers, they wait:
-//! nothing more is read from their sockets (back-pressure); where a peer is slower than the driver, messages
-//! to it are dropped.
+//! A node opens one connection to each peer and only sends on it. It receives on the connections that its peers open.
+//! So the two sides need not agree on who connects, and a broken direction is one broken connection. Messages may be
+//! lost when a queue is full or a connection breaks, but are not damaged or forged. A malformed or oversized message
+//! closes the connection, with the reason in the log. If the driver is slower than its peers, it stops reading from
+//! their sockets. If a peer is slower than the driver, messages to it are dropped.
 
 mod frame;
 mod incoming;

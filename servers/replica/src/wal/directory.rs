@@ -1,4 +1,4 @@
-//! The directory: its lock, its names, and how they become durable.
+//! The log's directory: its lock, its file names, and syncing them.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -101,7 +101,7 @@ pub(super) fn lock(path: &Path) -> anyhow::Result<File> {
             Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
                 std::thread::sleep(Duration::from_millis(20));
             }
-            Err(TryLockError::WouldBlock) => bail!("another process has {}", path.display()),
+            Err(TryLockError::WouldBlock) => bail!("another process has locked {}", path.display()),
             Err(TryLockError::Error(error)) => {
                 return Err(error).with_context(|| format!("failed to lock {}", path.display()));
             }

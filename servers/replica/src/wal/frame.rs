@@ -1,4 +1,4 @@
-//! Frames, as bytes.
+//! The binary format of frames.
 
 use std::ops::Range;
 
@@ -18,7 +18,7 @@ pub(super) struct FrameBuilder {
 }
 
 impl FrameBuilder {
-    /// Does one more record of this length fit?
+    /// Whether one more record of this length fits.
     pub(super) fn fits(&self, record_bytes: usize) -> bool {
         self.bytes.len() + RECORD_HEADER_BYTES + record_bytes <= FRAME_HEADER_BYTES + PAYLOAD_BYTES_MAX
     }
@@ -69,7 +69,8 @@ pub(super) fn read(bytes: &[u8], salt: u64, may_have: impl Fn(u64) -> bool) -> O
     good.then_some(payload)
 }
 
-/// How long the frame at the start of `bytes` says that it is, as far as that is here; 0 if it can not be.
+/// The length that the frame at the start of `bytes` declares, or that of a header if even this is incomplete; 0 if it
+/// is invalid.
 pub(super) fn declared_bytes(bytes: &[u8]) -> usize {
     let Some(length) = bytes.first_chunk::<4>() else {
         return FRAME_HEADER_BYTES;

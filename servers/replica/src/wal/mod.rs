@@ -1,4 +1,4 @@
-//! What survives a crash: the write-ahead log, and the snapshot that it goes on from.
+//! The write-ahead log, and the snapshot that it continues from.
 //!
 //! A directory of *segments* and at most one snapshot that counts. A segment is a header and then *frames*; a
 //! frame is a length, a checksum, a sequence number, and records:
@@ -14,14 +14,13 @@
 //!                                                                           all little-endian
 //! ```
 //!
-//! **Frames.** A frame is what one group commit wrote before one fsync, and the next is written only after
-//! it. So a crash can damage the last frame alone, in whatever order its blocks reached the disk, and nothing
-//! in it was promised to anybody: recovery cuts it off. This is why the checksum is that of a commit and not
-//! of each record: a good record after a bad one would be found in a commit that was merely torn. A damaged
-//! frame that is *followed by a good one*, or that is in an earlier segment, was once durable: cutting there
-//! would silently forget promises, so the node refuses to start, and says where. (Damage to the last frame
-//! long after it was written can not be told from a torn write. It is the one case in which a promise can be
-//! forgotten; telling the two apart needs a second place on the disk: Alagappan et al., *Protocol-Aware
+//! **Frames.** A frame is what one group commit wrote before one fsync, and the next frame is written only after that.
+//! So a crash can damage only the last frame, in whatever order its blocks reached the disk. Nothing in it was
+//! acknowledged, and recovery truncates it. This is why the checksum covers a commit and not each record: a torn commit
+//! could have a good record after a bad one. A damaged frame that is *followed by a good one*, or is in an earlier
+//! segment, was once durable. Truncating there would silently lose acknowledged writes, so the node refuses to start
+//! and reports the offset. (Later damage to the last frame looks like a torn write. It is the one case in which an
+//! acknowledged write can be lost; detecting it needs a second location on disk: Alagappan et al., *Protocol-Aware
 //! Recovery*, FAST 2018.)
 //!
 //! **Space.** A segment gets its blocks when it is made, and a stretch of zeros is written ahead of the end,
@@ -29,11 +28,11 @@
 //! of the file's metadata, for which fsync waits as it would for a file that grows. On ext4 an append to
 //! zeros took about half the time at the median, and a tenth at the 99th percentile.
 //!
-//! **Names.** Every file is made whole under another name and then renamed, so that what has a name is whole.
-//! A snapshot is put in place in this order: the snapshot is durable under its temporary name; the segment
-//! with its number, which begins with the records that go with it, gets its name; then the snapshot gets its
-//! own, from which moment all older files mean nothing; then these are removed. A crash leaves what was there
-//! before with the records appended, or the snapshot with the records.
+//! **Names.** Every file is written under a temporary name and then renamed, so a file with its final name is complete.
+//! A snapshot is installed in this order: it becomes durable under its temporary name; the segment with its number,
+//! which begins with the records that go with it, is renamed; the snapshot is renamed, which makes all older files
+//! obsolete; these are removed. A crash leaves either the old log with the records appended, or the snapshot with the
+//! records.
 
 mod directory;
 mod frame;

@@ -1,4 +1,4 @@
-//! Zeros, written ahead of the end of a segment by a thread of their own.
+//! Preallocation: a background thread writes zeros ahead of the end of a segment.
 
 use std::fs::File;
 use std::io;
@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, sync_channel};
 /// How many zeros are written at a time: as many bytes as the segment has, within these limits. Where snapshots come often,
 /// segments stay short, and many zeros would be most of what a node writes.
 const STRIDE_BYTES: RangeInclusive<u64> = 256 << 10..=4 << 20;
-/// What part of that may be left when the next are written.
+/// More zeros are written when less than this fraction of a stride is left.
 const LEFT_ONE_IN: u64 = 4;
 
 /// How far the zeros reach.

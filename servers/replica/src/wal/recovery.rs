@@ -1,7 +1,6 @@
-//! Opening the log: reading what survived, cutting off what was torn.
+//! Opens the log: reads what survived, and truncates a torn write.
 //!
-//! A thread of its own reads ahead of whoever takes the records: the one reads and checks while the other
-//! decodes.
+//! A background thread reads and verifies the log while the caller decodes its records.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -200,7 +199,7 @@ impl Sink for ReadAhead {
     fn take(&mut self, piece: Piece) -> anyhow::Result<()> {
         self.pieces
             .send(piece)
-            .map_err(|_| anyhow!("nobody wants the rest of the log"))
+            .map_err(|_| anyhow!("recovery stopped reading the log"))
     }
 }
 

@@ -1,5 +1,4 @@
-//! Reading a segment, piece by piece: a piece is small enough to stay in the processor's cache from the read
-//! over the checksum to whoever decodes its records.
+//! Reads a segment in pieces that stay in the CPU cache from the read through the checksum to the decoder.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _};
@@ -42,7 +41,7 @@ impl Piece {
     }
 }
 
-/// Who takes the pieces.
+/// The consumer of the pieces.
 pub(super) trait Sink {
     /// A piece whose memory can be used again, or a new one.
     fn spare(&mut self) -> Piece;
@@ -125,9 +124,9 @@ pub(super) fn scan(path: &Path, number: u64, last: bool, sink: &mut impl Sink) -
             path.display(),
             damaged(good_bytes, "and later segments exist")
         );
-        // The damaged frame's own length can not be trusted: look for a good one at every place after it.
-        // It is later, but by no more than there is room for: garbage has such a number only by great chance, and
-        // need not be summed up at each place.
+        // The damaged frame's own length can't be trusted: look for a good one at every place after it. It is later,
+        // but by no more than there is room for: garbage has such a number only by great chance, and need not be summed
+        // up at each place.
         let room = torn_bytes.div_ceil(FRAME_HEADER_BYTES) as u64;
         let later = |sequence: u64| (1..=room).contains(&sequence.wrapping_sub(next_sequence));
         let is_good = |at: &usize| frame::read(&rest[*at..], header.salt, later).is_some();
@@ -180,11 +179,11 @@ fn without_zeros(bytes: &[u8]) -> usize {
     })
 }
 
-/// What to say of damage to what was durable, and what to do about it.
+/// The error for damage to durable data, with advice.
 fn damaged(offset: u64, how: &str) -> String {
     format!(
-        "the log is damaged at offset {offset}, {how}: what it held was durable, and the node will not start as one \
-         that has forgotten it; restore the file, or remove the node from the cluster and add it again with an empty \
+        "the log is damaged at offset {offset}, {how}: the data there was durable, so the node will not start \
+         without it; restore the file, or remove the node from the cluster and add it again with an empty \
          directory"
     )
 }

@@ -1,4 +1,4 @@
-//! Segments: how one is made, appended to, and read.
+//! Creating, opening and appending to a segment of the log.
 
 use std::fs::{self, File, OpenOptions};
 use std::hash::{BuildHasher as _, RandomState};
@@ -69,7 +69,7 @@ impl Header {
         let checked = if cfg!(fuzzing) { 32 } else { HEADER_BYTES };
         ensure!(
             content.len() >= HEADER_BYTES && content.starts_with(&header.to_bytes()[..checked]),
-            "{path} is no segment of a log: its first {HEADER_BYTES} bytes are not those of segment {number}. Restore \
+            "{path} is not a log segment: its first {HEADER_BYTES} bytes are not those of segment {number}. Restore \
              the file, or replace the node by a new member with an empty directory"
         );
         Ok(header)
@@ -193,7 +193,7 @@ impl Segment {
         self.ahead.go_on(&self.file, end)
     }
 
-    /// Gives back what was reserved and is not needed.
+    /// Releases the reserved space that was not used.
     pub(super) fn finish(mut self) -> io::Result<()> {
         self.ahead.make_room(u64::MAX)?;
         self.file.set_len(self.end)?;
@@ -214,8 +214,8 @@ pub(super) fn check_length(record: &[u8]) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::InvalidInput, message))
 }
 
-/// Gives the file its blocks. False where the file system can not, or the disk is too small: the file then
-/// grows with each append.
+/// Allocates the file's blocks. False if the file system can't or the disk is too small; the file then grows with each
+/// append.
 fn reserve_blocks(file: &File, bytes: u64) -> bool {
     #[cfg(target_os = "linux")]
     {

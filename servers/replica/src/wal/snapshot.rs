@@ -1,4 +1,4 @@
-//! Snapshots, as files.
+//! The format of snapshot files.
 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};

@@ -183,7 +183,7 @@ fn damage_before_a_good_frame_is_refused_with_file_and_offset() {
         } else if at == 7 {
             "another version".to_owned()
         } else {
-            "no segment of a log".to_owned()
+            "not a log segment".to_owned()
         };
         assert!(message.contains(&expected), "byte {at}: {message}");
         assert!(
@@ -235,7 +235,7 @@ fn a_segment_cut_in_its_header_is_refused_clearly() {
         let refused = reopen(directory.path()).err().map(|error| format!("{error:#}"));
         let refused = refused.unwrap_or_else(|| panic!("{length} bytes are taken for a log"));
         assert!(
-            refused.contains("is no segment of a log"),
+            refused.contains("is not a log segment"),
             "{length} bytes: {refused}"
         );
     }

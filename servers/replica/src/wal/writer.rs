@@ -1,4 +1,4 @@
-//! The thread that writes.
+//! The thread that writes the log.
 //!
 //! It takes all records that have queued up, writes them as one frame, and calls fsync once for all;
 //! meanwhile the next ones queue up (group commit). So the number of fsyncs follows the disk, and not the
@@ -28,14 +28,14 @@ const UNSYNCED: Duration = Duration::from_millis(1500);
 pub(crate) enum Write {
     /// A record, after those before it.
     Record {
-        /// Names the write.
+        /// Identifies the write.
         write: WriteId,
         /// What to append.
         record: Vec<u8>,
     },
     /// A snapshot and records, in place of all that was written before.
     Compact {
-        /// Names the write.
+        /// Identifies the write.
         write: WriteId,
         /// The snapshot.
         snapshot: Arc<[u8]>,
@@ -52,7 +52,7 @@ impl Write {
     }
 }
 
-/// What the thread has to say.
+/// What the thread reports.
 #[derive(Debug)]
 pub(crate) enum WalEvent {
     /// This write, and all before it, are durable.
@@ -81,7 +81,7 @@ struct Shared {
     fsyncs: AtomicU64,
 }
 
-/// The log, to those who append to it.
+/// The handle by which the driver appends to the log.
 #[derive(Debug)]
 pub(crate) struct Wal {
     queue: Sender<Vec<Write>>,

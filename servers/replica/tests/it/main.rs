@@ -173,7 +173,7 @@ fn bad_requests_are_told_so_and_change_nothing() {
         (r#"{"op":{"f":"write","key":"x","value":1.5}}"#, "a value is null"),
         (
             r#"{"session":"s","op":{"f":"write","key":"x","value":2}}"#,
-            "belong together",
+            "given together",
         ),
         (
             &format!(r#"{{"op":{{"f":"write","key":"x","value":{too_deep}}}}}"#),

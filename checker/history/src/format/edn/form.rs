@@ -1,4 +1,4 @@
-//! EDN's forms, and their reader.
+//! The EDN parser.
 //!
 //! Source: <https://github.com/edn-format/edn>.
 
@@ -28,8 +28,8 @@ pub(super) enum Form {
 }
 
 impl Form {
-    /// What an operation may carry. Names become strings, sets become sorted lists, and tags are passed over. What is
-    /// no number in decimal, such as `1/2`, stays text.
+    /// What an operation may carry. Names become strings, sets become sorted lists, and tags are ignored. What is not a
+    /// number in decimal, such as `1/2`, stays text.
     pub(super) fn into_value(self) -> Value {
         let values = |forms: Vec<Form>| -> Vec<Value> { forms.into_iter().map(Form::into_value).collect() };
         match self {
@@ -105,7 +105,7 @@ impl<'a> Reader<'a> {
         Reader { source, depth: 0 }
     }
 
-    /// Passes over white space, commas, comments, and forms discarded by `#_`; the next byte.
+    /// Skips white space, commas, comments, and forms discarded by `#_`; the next byte.
     pub(in crate::format) fn skip_blank(&mut self) -> Result<Option<u8>, ReadError> {
         while let Some(byte) = self.source.peek()? {
             match byte {

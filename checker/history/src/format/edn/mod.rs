@@ -5,9 +5,9 @@
 //! #jepsen.history.Op{:index 5, :time 240, :type :ok, :process 0, :f :read, :value 3}
 //! {:type :info, :process :nemesis, :f :start, :value {"n1" #{"n2" "n3"}}}
 //! ```
-//! An operation without a function is a transaction if its value is one, `[[:append 9 1] [:r 8 nil]]`, as Elle has it.
-//! Keywords and strings are text, and tags are passed over, but for that of `jepsen.independent`'s tuples:
-//! `#jepsen.independent/tuple [key value]`. Fields that are not known are passed over, unless they may carry meaning.
+//! An operation without a function is a transaction if its value is one, as in Elle: `[[:append 9 1] [:r 8 nil]]`.
+//! Keywords and strings are text. Tags are ignored, except that of `jepsen.independent`'s tuples:
+//! `#jepsen.independent/tuple [key value]`. Unknown fields are ignored unless they may carry meaning.
 
 mod form;
 mod write;
@@ -86,7 +86,7 @@ fn read_all(
         let place = reader.source.place();
         reader.source.begin_item();
         if tagged && !matches!(next, Some(b'#' | b'{' | b'[' | b'(')) {
-            return Err(place.error("expected what the tag is about: an operation, or a list of them"));
+            return Err(place.error("expected an operation or a list of operations after the tag"));
         }
         tagged = false;
         match next {
@@ -209,7 +209,7 @@ fn event(fields: Fields, begin: Location, builder: &mut Builder) -> Result<(Opti
             name.parse().unwrap_or_else(|_| builder.process(&name))
         }
         Form::Name(_) | Form::Text(_) => {
-            // What is odd about such a line has no bearing.
+            // What is odd about such a line does not affect the verdict.
             let index = fields.index.and_then(|index| natural(index).ok().flatten());
             return Ok((index, fault(fields.f, fields.value, fields.time, index)));
         }
@@ -340,7 +340,7 @@ fn json(form: Form) -> Option<serde_json::Value> {
 /// A value that stands alone, as in a line of text.
 pub(super) struct Read {
     pub(super) value: Value,
-    /// Was it written as a name, such as `:timed-out`?
+    /// Whether it was a keyword or symbol, such as `:timed-out`.
     pub(super) is_name: bool,
 }
 

@@ -203,7 +203,7 @@ fn mistakes_are_told_by_line_and_column() {
     );
     check(
         "#a #b ]",
-        "line 2, column 7: expected what the tag is about: an operation, or a list of them",
+        "line 2, column 7: expected an operation or a list of operations after the tag",
     );
     check("[[]]", "line 2, column 2: expected an operation: a map, `{...}`");
     check("(]", "line 2, column 2: expected an operation: a map, `{...}`");

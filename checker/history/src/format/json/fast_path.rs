@@ -1,6 +1,5 @@
-//! A short cut for the plainest of JSON objects, such as our own recorder writes: known fields, each once; strings of
-//! ASCII without escapes; integers, booleans, nulls and lists of these. Whatever else comes, right or wrong, is left to
-//! serde_json.
+//! A fast path for plain JSON objects, such as those of our own recorder: known fields, each once; ASCII strings
+//! without escapes; integers, booleans, nulls and lists of these. Everything else, valid or not, is left to serde_json.
 
 use super::{Fields, Kind, Process, Seen};
 use crate::{EventType, Value};
@@ -8,7 +7,7 @@ use crate::{EventType, Value};
 /// How deep lists may be nested here.
 const DEPTH_MAX: usize = 4;
 
-/// Reads the fields of an object; none if it is not one of the plainest.
+/// Reads the fields of an object; `None` if it is not one of the plainest.
 pub(super) fn scan(text: &[u8], fields: &mut Fields) -> Option<()> {
     let mut rest = Rest(text);
     let mut seen = Seen::default();

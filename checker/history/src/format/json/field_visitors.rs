@@ -1,4 +1,4 @@
-//! The fields of an event that are no values.
+//! Serde visitors for the fields of an event other than its values.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! A buffer for values that are read one after the other.
+//! A reusable buffer for parsed values.
 
 use std::fmt;
 
@@ -31,7 +31,7 @@ impl Slot {
     }
 }
 
-/// Puts a value into a slot, or passes over one that must be read in another way, such as a map; whether it is there.
+/// Puts a value into a slot, or skips one that must be read in another way, such as a map; whether it is there.
 impl<'de> DeserializeSeed<'de> for &mut Slot {
     type Value = bool;
 

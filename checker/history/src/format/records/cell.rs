@@ -1,4 +1,4 @@
-//! What stands in one place of a table, or of a JSON object.
+//! One cell of a table, or one member of a JSON object.
 
 use super::time::refuse_rounded;
 use crate::Value;
@@ -24,7 +24,7 @@ impl Cell {
         }
     }
 
-    /// Does it say that there is nothing?
+    /// Whether it is empty or a word for "no value".
     pub(super) fn is_absent(&self) -> bool {
         let text = self.plain().to_lowercase();
         matches!(
@@ -36,7 +36,7 @@ impl Cell {
     /// What an operation carries.
     ///
     /// # Errors
-    /// In words, if no value is certain.
+    /// A description, if the value is ambiguous.
     pub(super) fn value(&self) -> Result<Value, String> {
         if self.is_json {
             return serde_json::from_str(&self.text).or_else(|error| match self.text.as_str() {

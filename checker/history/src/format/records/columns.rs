@@ -1,4 +1,4 @@
-//! What the columns of a table, or the members of a JSON object, are called, and what we take them for.
+//! Maps the names of CSV columns and JSON members to their meanings.
 
 use super::time::Unit;
 
@@ -46,7 +46,7 @@ struct Entry {
     name: &'static str,
     /// What it is for, in a note.
     meaning: &'static str,
-    /// What people call it, in lower case and without separators. The first that is there counts.
+    /// Its common names, in lower case and without separators, best first.
     names: &'static [&'static str],
 }
 
@@ -339,7 +339,7 @@ pub(super) fn plain(name: &str) -> String {
         .collect()
 }
 
-/// What the user says of the columns: `--columns process=who,start=t_begin:us`.
+/// The user's mapping of columns: `--columns process=who,start=t_begin:us`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Columns {
     named: Vec<(Column, String, Option<Unit>)>,
@@ -348,12 +348,12 @@ pub struct Columns {
 }
 
 impl Columns {
-    /// Are none named?
+    /// Whether no column is mapped or ignored.
     pub fn is_empty(&self) -> bool {
         self.named.is_empty() && self.ignored.is_empty()
     }
 
-    /// Is any said to mean something?
+    /// Whether any column is mapped.
     pub(in crate::format) fn names_any(&self) -> bool {
         !self.named.is_empty()
     }
@@ -367,7 +367,7 @@ impl Columns {
         found.map(|(column, ..)| column.entry().name)
     }
 
-    /// Is it said to mean nothing? `Version` stands for `Input.Version` too.
+    /// Whether this column is to be ignored. `Version` also matches `Input.Version`.
     pub(in crate::format) fn ignores(&self, name: &str) -> bool {
         let own = name.rsplit('.').next().unwrap_or(name);
         self.ignored
@@ -435,7 +435,7 @@ impl Name {
         }
     }
 
-    /// Is it part of an argument or of a result?
+    /// Whether it is part of an argument or a result.
     pub(super) fn is_inner(&self) -> bool {
         matches!(
             self.outer_column(),
@@ -482,7 +482,7 @@ impl std::fmt::Display for Name {
 pub(super) struct Assignment {
     /// For each [`Column`], the place of its name and the unit that it tells.
     pub(super) places: [Option<(usize, Option<Unit>)>; COLUMNS],
-    /// They are not those of the first record, of which a note tells.
+    /// The names differ from those of the first record, which the note on columns describes.
     pub(super) has_new_names: bool,
     /// The user said which is the outcome.
     pub(super) is_status_explicit: bool,
@@ -522,7 +522,7 @@ impl Assignment {
         assignment
     }
 
-    /// All clock times of a record count the same, if only one name says what.
+    /// If only one time column names a unit, the others get the same.
     fn share_unit(&mut self) {
         let times = [Column::Start, Column::End, Column::Time].map(|column| column as usize);
         let units = times.iter().filter_map(|&column| self.places[column]?.1);
@@ -546,7 +546,7 @@ impl Assignment {
         self.places[column as usize].is_some()
     }
 
-    /// How the rows can be read; none if it is not said when operations began and ended.
+    /// How the rows can be read; `None` if it is not said when operations began and ended.
     pub(super) fn rows(&self) -> Option<Rows> {
         let has_interval = self.has(Column::Start) && (self.has(Column::End) || self.has(Column::Duration));
         if has_interval {

@@ -1,7 +1,7 @@
-//! Records that are the rows of a table: CSV as programs and spreadsheets save it, with commas, semicolons, tabs or bars.
+//! Reads records from CSV as programs and spreadsheets save it, separated by commas, semicolons, tabs or bars.
 //!
-//! Quotes are those of RFC 4180. We read them ourselves, because a quote that nobody closed has to be an error with its
-//! place: whatever follows it would be one long value, and the history a short one that is fine.
+//! Quoting follows RFC 4180. We parse it ourselves because an unclosed quote must be an error with a position.
+//! Otherwise the rest of the file would be one value, and the short history would pass.
 
 use std::io::BufRead;
 
@@ -35,7 +35,7 @@ struct Layout {
     above: usize,
 }
 
-/// How the table that is in this text is laid out; none if no line has names that tell enough.
+/// How the table that is in this text is laid out; `None` if no line has names that tell enough.
 fn layout(first_bytes: &[u8], told: &Columns) -> Option<Layout> {
     let lines = first_bytes.split(|&byte| byte == b'\n').take(LINES_ABOVE_MAX);
     lines.enumerate().find_map(|(above, line)| {
@@ -59,7 +59,7 @@ fn names(line: &[u8], separator: u8) -> Option<Vec<Name>> {
     Some(cells.iter().map(|cell| Name::in_header(&cell.text)).collect())
 }
 
-/// Is this a table whose columns have names that we don't know? That has to be said of the columns, not of the file.
+/// Whether this is a table with unknown column names. The error must then be about the columns, not about the format.
 fn looks_like_one(first_bytes: &[u8]) -> bool {
     let lines: Vec<&[u8]> = first_bytes.split(|&byte| byte == b'\n').collect();
     let whole = if lines.len() > 1 {

@@ -6,9 +6,9 @@
 //! ```
 //! Source: `tests/robustness/model/types.go` and `report/client.go` of <https://github.com/etcd-io/etcd>.
 //!
-//! Each key is a register. A request that touches several keys becomes an operation on each, at the same time: if the
-//! whole is linearizable, so is each key by itself. Nothing is taken from a request that no register can judge, and what
-//! was left out is said. Leases matter, though: once one is revoked, its keys may be gone at any time.
+//! Each key is a register. A request on several keys becomes one simultaneous operation per key: if the whole is
+//! linearizable, so is each key. Requests that a register can't model are left out, with a note. Leases do matter: once
+//! one is revoked, its keys may disappear at any time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -149,7 +149,7 @@ struct Pair {
     mod_revision: i64,
 }
 
-/// Is this one of etcd's requests?
+/// Whether this is one of etcd's requests.
 pub(super) fn is_request(element: &[u8]) -> bool {
     #[derive(Deserialize)]
     struct Probe {
@@ -188,7 +188,7 @@ pub(super) struct Seen {
     left_out: BTreeMap<&'static str, usize>,
 }
 
-/// Whose operation it is, and when it was.
+/// An operation's client, times and outcome.
 #[derive(Clone, Copy)]
 struct Frame {
     client: i64,

@@ -1,4 +1,4 @@
-//! What functions are called, and what numbers stand for.
+//! Maps common function names and numeric op codes to our names.
 
 use super::super::Functions;
 use super::columns::plain;
@@ -21,10 +21,10 @@ pub(in crate::format) fn canonical(name: &str) -> &str {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
     pub(super) name: String,
-    /// Did one have an argument, or a result?
+    /// Whether any had an argument, and any a result.
     pub(super) has_input: bool,
     pub(super) has_output: bool,
-    /// Are all of them text?
+    /// Whether all arguments are text.
     pub(super) is_text: bool,
 }
 
@@ -35,7 +35,7 @@ const NUMBERED: [&str; 3] = ["read", "write", "append"];
 /// The name of each function, and what there is to say of it.
 ///
 /// # Errors
-/// In words, if there are numbers that are not certain to be [`NUMBERED`].
+/// A description, if functions are numbers that don't clearly match [`NUMBERED`].
 pub(super) fn names(
     functions: &[Evidence],
     told: &Functions,

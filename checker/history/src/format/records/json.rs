@@ -121,7 +121,8 @@ impl Members<'_> {
     }
 }
 
-/// Does the first object have the names of an operation's call and return, or of an event that is not as ours are?
+/// Whether the first object has the fields of an operation's call and return, or of an event in another format than
+/// ours.
 pub(in crate::format) fn sniff(first_bytes: &[u8]) -> bool {
     let Some(members) = first_members(first_bytes) else {
         return false;
@@ -144,7 +145,7 @@ pub(in crate::format) fn sniff(first_bytes: &[u8]) -> bool {
     }
 }
 
-/// Is the first object an operation or an event, ours or not?
+/// Whether the first object is an operation or an event, in any format.
 pub(in crate::format) fn is_operation(text: &[u8], told: &Columns) -> bool {
     let members = first_members(text).unwrap_or_default();
     let names: Vec<Name> = members
@@ -158,7 +159,7 @@ pub(in crate::format) fn is_operation(text: &[u8], told: &Columns) -> bool {
     assignment.rows().is_some() && says_what
 }
 
-/// The names of the first object's members, each with the text that follows; none if there is no object.
+/// The names of the first object's members, each with the text that follows; `None` if there is no object.
 pub(in crate::format) fn first_members(text: &[u8]) -> Option<Vec<(String, &[u8])>> {
     let rest = without_comments(text);
     let rest = rest.strip_prefix(b"[").unwrap_or(rest).trim_ascii_start();

@@ -1,4 +1,4 @@
-//! Histories of other programs: records of operations or events, whatever their columns are called.
+//! Reads histories of other programs: records of operations or events, with any column names.
 //!
 //! ```text
 //! client;op;key;value;start_ms;end_ms;status
@@ -7,10 +7,10 @@
 //! ```text
 //! [{"ClientId":0,"Input":{"Op":1,"Key":"x","Value":"a"},"Call":10,"Output":{"Value":""},"Return":50}]
 //! ```
-//! A record is an operation with the times of its call and return, or one of these two. [`columns`] knows what people
-//! call things, and the user may say more (`--columns`); what was taken for what is noted in the history.
-//! [`csv`] and [`json`] take files apart, [`etcd`] knows what etcd's own tests write, and [`ordering`] puts the operations
-//! in order.
+//! A record is an operation with the times of its call and return, or one of these two events. [`columns`] knows common
+//! column names, and the user can add others (`--columns`); the history gets a note on the mapping. [`csv`] and
+//! [`json`] parse files, [`etcd`] reads the reports of etcd's own tests, and [`ordering`] sorts the operations into
+//! events.
 
 mod cell;
 pub(super) mod columns;
@@ -89,7 +89,7 @@ impl<'o> Records<'o> {
         if let Some(theirs) = &self.missing {
             return Err(ReadError::at(
                 1,
-                format!("--columns names `{theirs}`, and nothing here is called that"),
+                format!("--columns names `{theirs}`, but there is no such column"),
             ));
         }
         self.etcd
@@ -162,7 +162,7 @@ impl<'o> Records<'o> {
             .unwrap_or_else(|| function_names::canonical(f))
     }
 
-    /// Takes note of what a record of this operation has that nothing was taken from.
+    /// Records the fields of this record that were not used.
     fn note_unknown_fields(&mut self, record: &Record<'_>, row: usize) {
         let row = &self.rows.rows[row];
         let is_ok = row.outcome == Outcome::Ok;
@@ -194,7 +194,7 @@ impl<'o> Records<'o> {
         }
     }
 
-    /// Says what was taken for what.
+    /// Adds a note on how the columns were mapped.
     fn note_columns(&mut self, names: &[Name], assignment: &Assignment) {
         let mut text = "columns: ".to_owned();
         let mut used = vec![false; names.len()];
@@ -226,7 +226,7 @@ impl<'o> Records<'o> {
         self.position += 1;
         let start = self
             .time(record, Column::Start)?
-            .ok_or_else(|| record.error(Column::Start, "an operation has to begin at some time"))?;
+            .ok_or_else(|| record.error(Column::Start, "an operation needs a start time"))?;
         let end = self.end(record, start)?;
         let (said, output) = record.outcome_and_output()?;
         let kind = record.cell(Column::Type);
@@ -328,7 +328,7 @@ impl<'o> Records<'o> {
         self.rows.are_events = true;
         self.position += 1;
         let client = record.text(Column::Process);
-        // What was done to the system has no bearing.
+        // What was done to the system does not affect the verdict.
         if client.trim_start_matches(':') == "nemesis" {
             return Ok(None);
         }
@@ -336,7 +336,7 @@ impl<'o> Records<'o> {
             time: match record.assignment.has(Column::Time) {
                 true => self
                     .time(record, Column::Time)?
-                    .ok_or_else(|| record.error(Column::Time, "an event has to happen at some time"))?,
+                    .ok_or_else(|| record.error(Column::Time, "an event needs a time"))?,
                 false => 0,
             },
             position: self.position,
@@ -352,7 +352,7 @@ impl<'o> Records<'o> {
         if outcome::begins(&kind) || kind == "false" {
             let id = self.invoke(record, &f, when)?;
             if self.open.insert(common, id).is_some() {
-                let text = format!("{who} begins `{f}` while what it began before is still open");
+                let text = format!("{who} begins `{f}` while its previous operation is still open");
                 return Err(record.place.error(text));
             }
             return Ok(Some(id));
@@ -378,7 +378,7 @@ impl<'o> Records<'o> {
             let open = &self.rows.functions.names[row.f];
             return Err(record
                 .place
-                .error(format!("{who} ends `{f}`, but what it began is `{open}`")));
+                .error(format!("{who} ends `{f}`, but it began `{open}`")));
         }
         let key = record.value(Column::Key)?;
         // Go leaves the empty string where a return does not repeat the key.

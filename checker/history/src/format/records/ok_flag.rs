@@ -1,5 +1,5 @@
-//! `Ok: false` in a result, without an error. In Go that is "nothing there" (`value, ok := m[key]`) as often as "no reply"
-//! (`ok := Call(...)`).
+//! Decides what `Ok: false` without an error means. In Go it is "not found" (`value, ok := m[key]`) as often as "no
+//! reply" (`ok := Call(...)`).
 
 use rustc_hash::FxHashMap;
 
@@ -7,10 +7,10 @@ use super::ordering::{Row, Rows, Timestamp};
 use crate::format::ReadError;
 use crate::{Outcome, Value};
 
-/// Settles what it means, by what writes say.
+/// Decides its meaning from the outcomes of writes.
 ///
 /// # Errors
-/// If they don't tell, and a read may show a lost write.
+/// If they don't decide it, and a read may show a lost write.
 pub(super) fn settle(rows: &mut Rows, functions: &[String]) -> Result<(), ReadError> {
     let is_ok_false = |row: &Row| row.details.is_ok_false && row.end.is_some();
     if !rows.rows.iter().any(is_ok_false) {

@@ -1,12 +1,12 @@
-//! Operations that were recorded with their call and return, put in order as events.
+//! Turns operations with call and return times into an ordered sequence of events.
 //!
-//! Two operations that touch, one ending at the very time at which the other begins, count as concurrent: clocks are
-//! coarse, and who recorded both as 12 ms can't say which came first. To take them for concurrent allows more orders, so
-//! that a violation may be missed; to take them for ordered could call a true history invalid. Porcupine does the same.
+//! Two operations that touch, one ending exactly when the other begins, count as concurrent: clocks are coarse, and two
+//! events at 12 ms have no known order. This allows more orders and may miss a violation, but ordering them could call
+//! a valid history invalid. Porcupine does the same.
 //!
-//! That goes for operations of one client too. Programs often number clients carelessly (Porcupine needs no number, so
-//! that all are 0), and a client whose request timed out goes on with the next. So a client that has an operation open
-//! when another begins counts as several, and nothing is concluded from the order in which it did them.
+//! This also holds within one client. Programs often number clients carelessly (Porcupine needs no number, so all may
+//! be 0), and a client whose request timed out continues with the next. So a client with overlapping operations counts
+//! as several, and their order implies nothing.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -43,10 +43,10 @@ pub(super) struct Row {
     pub(super) f: usize,
     pub(super) key: Option<Value>,
     pub(super) input: Value,
-    /// None if it has none beside its argument.
+    /// `None` if it has none beside its argument.
     pub(super) output: Option<Value>,
     pub(super) start: Timestamp,
-    /// None if nobody saw its end.
+    /// `None` if nobody saw its end.
     pub(super) end: Option<Timestamp>,
     pub(super) outcome: Outcome,
     pub(super) node: Option<String>,
@@ -94,7 +94,7 @@ pub(super) struct Rows {
     pub(super) rows: Vec<Row>,
     pub(super) clients: Names,
     pub(super) functions: Names,
-    /// Are records calls and returns, which stand in their order?
+    /// Whether the records are events (calls and returns), which come in order.
     pub(super) are_events: bool,
     /// What numbers count, if something tells. Dates are in nanoseconds.
     pub(super) unit: Option<Unit>,
@@ -120,7 +120,7 @@ impl Rows {
     /// The history of all operations.
     ///
     /// # Errors
-    /// If functions are numbers that can't be told, or what a compare-and-set returned says nothing.
+    /// If the meaning of numeric functions is unclear, or the result of a compare-and-set is.
     pub(super) fn finish(mut self, options: &Options) -> Result<History, ReadError> {
         let mut functions = self.name_functions(options)?;
         self.take_words_for_values(&functions);
@@ -310,8 +310,8 @@ impl Rows {
         Ok(names)
     }
 
-    /// Are the records calls and returns in the order in which they happened? If clocks say otherwise, they are several
-    /// files in one, and times tell more than places.
+    /// Whether the records are events in chronological order. If their times disagree with their order, they are
+    /// concatenated files, and the times win.
     fn put_in_order(&mut self) -> bool {
         if !self.are_events {
             return false;
@@ -354,7 +354,7 @@ impl Rows {
     }
 }
 
-/// Gives argument and result the places that they have in events.
+/// Moves argument and result to where events have them.
 fn settle(row: &mut Row, f: &str) -> Result<(), ReadError> {
     let refused = |output: &Value| output.to_string() == "false";
     match (f, &row.output) {

@@ -1,14 +1,14 @@
-//! How an operation ended, in people's words.
+//! Maps words for outcomes to `ok`, `fail` and `info`.
 //!
-//! What may have happened must count as unknown, or a true history is called invalid. So only words that say that the
-//! operation was refused are a `fail`; an error, a timeout and whatever else went wrong may still take effect. A read of
-//! unknown outcome says nothing, and neither does one that failed: for reads nothing is lost.
+//! Whatever may have happened must count as unknown, or a valid history is called invalid. So only words for a refusal
+//! are `fail`; after an error or a timeout the operation may still take effect. Reads lose nothing by this, since
+//! neither failed nor unknown reads constrain the history.
 
 use super::columns::plain;
 use crate::Outcome;
 use crate::format::missing_key::words;
 
-/// The outcome that a word stands for; none if it is not known.
+/// The outcome that a word stands for; `None` if it is not known.
 pub(in crate::format) fn named(word: &str) -> Option<Outcome> {
     let word = plain(word);
     match word.as_str() {
@@ -30,7 +30,7 @@ pub(in crate::format) fn named(word: &str) -> Option<Outcome> {
     }
 }
 
-/// Does this error say that the condition of a compare-and-set did not hold, so that it did nothing?
+/// Whether this error says that a compare-and-set failed its condition, and so had no effect.
 pub(super) fn is_mismatch(error: &str) -> bool {
     let error = words(error).concat();
     let phrases = [
@@ -45,7 +45,7 @@ pub(super) fn is_mismatch(error: &str) -> bool {
     phrases.iter().any(|phrase| error.contains(phrase))
 }
 
-/// Is this what some call a refusal, and others any error?
+/// Whether this word means a refusal in some programs, and any error in others.
 pub(super) fn is_doubtful(word: &str) -> bool {
     matches!(
         word.trim().to_lowercase().as_str(),
@@ -53,7 +53,7 @@ pub(super) fn is_doubtful(word: &str) -> bool {
     )
 }
 
-/// Does an event of this name begin an operation?
+/// Whether an event of this type invokes an operation.
 pub(super) fn begins(word: &str) -> bool {
     let names = [
         "invoke",

@@ -1,4 +1,4 @@
-//! One record: what its cells say of an operation.
+//! Extracts an operation's fields from the cells of one record.
 
 use super::cell::{Cell, integer};
 use super::columns::{Assignment, Column, Name};

@@ -1,8 +1,8 @@
-//! When something happened, as people write it: a number of some unit, or an ISO date.
+//! Parses times: a number with some unit, or an ISO date.
 
 use crate::format::date;
 
-/// Parts of a unit that are told apart: a float of seconds may go down to nanoseconds.
+/// The resolution of a time, in parts per unit: seconds may have nine decimals.
 const PARTS: i128 = 1_000_000_000;
 
 /// What numbers count.
@@ -71,7 +71,7 @@ impl Unit {
         }
     }
 
-    /// So many parts of this unit, in parts of a nanosecond.
+    /// Converts parts of this unit to parts of a nanosecond.
     pub(super) fn convert(self, time: i128) -> i128 {
         time.saturating_mul(self.nanoseconds())
     }
@@ -98,7 +98,7 @@ pub(super) enum Time {
 /// Reads a time.
 ///
 /// # Errors
-/// In words, if it is none, or not one that can be put in order.
+/// A description, if it is not a time or is too imprecise to be ordered.
 pub(super) fn parse(text: &str) -> Result<Time, String> {
     if let Some(number) = decimal(text)? {
         return Ok(Time::Number(number));
@@ -124,13 +124,13 @@ pub(super) fn nanoseconds(time: i128) -> u64 {
     u64::try_from(time / PARTS).unwrap_or(if time < 0 { 0 } else { u64::MAX })
 }
 
-/// Is this no whole number of its unit?
+/// Whether this is not a whole number of its unit.
 pub(super) fn is_fraction(time: i128) -> bool {
     time % PARTS != 0
 }
 
-/// Reads a number without rounding it: floats can't tell one nanosecond of our century from the next. None if it is
-/// no number.
+/// Reads a number without rounding it: floats can't tell one nanosecond of our century from the next. `None` if it is
+/// not a number.
 ///
 /// # Errors
 /// If a spreadsheet rounded it.

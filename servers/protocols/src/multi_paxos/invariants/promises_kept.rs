@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use crate::multi_paxos::{Ballot, Message, MultiPaxos};
 use crate::{Invariant, NodeId, Observed};
 
-/// An acceptor can accept a proposal only if it has not answered a request with a greater number (P1a, Lamport
-/// 2001, 2.2); not in any later life of its process either.
+/// An acceptor can accept a proposal only if it has not answered a request with a greater number (P1a, Lamport 2001,
+/// 2.2), even across restarts.
 #[derive(Debug, Default)]
 pub struct PromisesKept {
     /// The last ballot that each node has promised to another.

@@ -1,4 +1,4 @@
-//! Who has proposed and accepted what, as far as it can be seen from outside.
+//! All proposals and acceptances that can be observed from outside.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,7 +32,7 @@ impl Acceptances {
         self.quorum
     }
 
-    /// Takes in a step. Gives the proposals that are new in it.
+    /// Observes a step, and returns its new proposals.
     pub(super) fn observe(&mut self, observed: &Observed<'_, Paxos>) -> Result<Vec<(Key, Ballot)>, String> {
         use crate::Protocol as _;
         let mut new = Vec::new();

@@ -44,8 +44,8 @@ fn sent_bodies<'a>(observed: &Observed<'a, Paxos>) -> impl Iterator<Item = &'a B
     observed.sent().flat_map(|(_, message)| &message.0)
 }
 
-/// Of what all nodes have said, what this one must have recovered if it has just started: its own word on each key that
-/// it does not know to be decided.
+/// What a node that has just started must have recovered: its own earlier statement for each key that it does not know
+/// to be decided.
 fn to_recover<'a, T>(
     observed: &Observed<'a, Paxos>,
     words: &'a BTreeMap<(NodeId, Key), T>,

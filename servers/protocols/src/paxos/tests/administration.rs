@@ -1,4 +1,4 @@
-//! What is not served, and who is no member.
+//! What is not served, and who is not a member.
 
 use super::*;
 use crate::protocol::{Administration, Role};

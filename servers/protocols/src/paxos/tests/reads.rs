@@ -1,4 +1,4 @@
-//! When a register may be read.
+//! Linearizable reads of write-once registers.
 
 use super::super::defects;
 use super::*;

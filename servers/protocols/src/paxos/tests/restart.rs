@@ -53,7 +53,7 @@ fn check(paxos: &mut Paxos) {
         accepted,
     };
     assert_eq!(said(&persist_all(paxos)), to(&[2], &promise));
-    // It never uses a ballot of an earlier life again.
+    // It never uses a ballot of an earlier incarnation again.
     let effects = [step(paxos, propose(1, 7)), persist_all(paxos)].concat();
     match &said(&effects)[..] {
         [(_, Body::Prepare { ballot, .. }), ..] => assert!(ballot.round > 100, "{ballot:?}"),

@@ -1,13 +1,12 @@
-//! What was acknowledged stays.
+//! Acknowledged entries are not lost.
 
 use std::collections::BTreeMap;
 
 use crate::raft::{Body, Message, Raft};
 use crate::{Invariant, NodeId, Observed};
 
-/// Whoever acknowledged an entry to the leader of a term has it for as long as that term lasts, whatever
-/// crashes come between (Raft paper, figure 2: persistent state, and when entries are removed). Only the leader
-/// of a later term may take it away.
+/// A node that acknowledged an entry to the leader of a term keeps it for the rest of that term, across crashes (Raft
+/// paper, figure 2). Only the leader of a later term may remove it.
 #[derive(Debug, Default)]
 pub struct Acknowledgements {
     given: BTreeMap<NodeId, Acknowledged>,

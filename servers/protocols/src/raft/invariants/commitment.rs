@@ -1,12 +1,12 @@
-//! What a leader takes for committed.
+//! A leader commits only what a majority has.
 
 use std::collections::BTreeMap;
 
 use crate::raft::{Membership, Position, Raft};
 use crate::{Invariant, NodeId, Observed, Role};
 
-/// A leader takes for committed only what a majority has, up to an entry of its own term (Raft paper 5.3 and
-/// 5.4.2); while members change, what a majority of the old and one of the new has (section 6).
+/// A leader commits only entries that a majority has, up to an entry of its own term (Raft paper 5.3 and 5.4.2). During
+/// a membership change it needs majorities of the old and of the new members (section 6).
 #[derive(Debug, Default)]
 pub struct Commitment {
     seen: BTreeMap<NodeId, Seen>,

@@ -1,12 +1,12 @@
-//! Who is a member is what the log says.
+//! A node uses the membership that its log names.
 
 use std::collections::BTreeMap;
 
 use crate::raft::{Membership, Payload, Raft};
 use crate::{Invariant, Observed, Role};
 
-/// A node uses the latest membership in its log, whether it is committed or not; or, of what is gone from its
-/// log, the latest that was committed (Raft paper 6 and 7).
+/// A node uses the latest membership in its log, committed or not. If its log has none, it uses the latest committed
+/// one that was compacted (Raft paper 6 and 7).
 #[derive(Debug, Default)]
 pub struct Configuration {
     /// Those that leaders put into their logs, by index and term, and that may yet be committed.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::raft::Raft;
 use crate::{Invariant, NodeId, Observed, Role};
 
-/// An entry that was committed in some term is in the log of whoever leads a later one (Raft paper 5.4.3).
+/// An entry that was committed in some term is in the log of a node that leads a later one (Raft paper 5.4.3).
 ///
 /// A leader of an *earlier* term need not have it: a candidate that was paused may still gather its votes,
 /// and lead, after the others have gone on to later terms. It can commit nothing.

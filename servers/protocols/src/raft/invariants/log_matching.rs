@@ -7,12 +7,11 @@ use crate::{Invariant, NodeId, Observed};
 
 /// If two logs hold an entry with the same index and term, they are the same up to it (Raft paper 5.3).
 ///
-/// By induction that is so if index and term determine what the entry says and the term of the entry before
-/// it, in all logs that there ever were: which can be checked entry by entry, as they come. Of what is gone
-/// from the front of a log, the last entry must be one that some log had.
+/// By induction this holds if, across all logs, index and term determine an entry's payload and the term of its
+/// predecessor. That can be checked entry by entry. The last compacted entry of a log must be one that some log had.
 #[derive(Debug, Default)]
 pub struct LogMatching {
-    /// By index and term: the term before it, and what it says.
+    /// By index and term: the predecessor's term, and the payload.
     entries: BTreeMap<(u64, u64), (u64, Payload)>,
     /// For each node, its log as it was last seen.
     seen: BTreeMap<NodeId, Seen>,

@@ -1,12 +1,12 @@
-//! Whoever leads was elected by a majority, of which nobody votes twice.
+//! Every leader was elected by a majority, and no node votes twice in a term.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::raft::{Body, Message, Raft};
 use crate::{Invariant, NodeId, Observed, Role};
 
-/// A node votes for at most one candidate in a term, and remembers it in all its lives; and whoever leads has
-/// the votes of a majority in its term, of two majorities while members change (Raft paper 5.2 and 6, figure 2).
+/// A node votes for at most one candidate per term, across restarts. A leader has the votes of a majority in its term,
+/// or of two majorities during a membership change (Raft paper 5.2 and 6, figure 2).
 #[derive(Debug, Default)]
 pub struct Votes {
     /// Whom each node voted for, by term and voter.
@@ -32,7 +32,7 @@ impl Invariant<Raft> for Votes {
         for (to, Message { term, body }) in observed.sent() {
             let candidate = match body {
                 Body::Vote { granted: true } => to,
-                // Whoever asks for votes has given itself its own.
+                // A node that asks for votes has given itself its own.
                 Body::RequestVote { .. } => node,
                 _ => continue,
             };

@@ -1,4 +1,4 @@
-//! What was acknowledged stays.
+//! Acknowledged operations are not lost.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ impl Invariant<Viewstamped> for Acknowledgements {
     }
 }
 
-/// Does the log with this outline hold another operation at that op-number?
+/// Whether the log with this outline has another operation at that op-number.
 fn differs(outline: &[Position], position: Position) -> bool {
     let run = outline.iter().rfind(|run| run.op >= position.op);
     run.is_some_and(|run| run.view != position.view)

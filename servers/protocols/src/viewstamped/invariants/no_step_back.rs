@@ -1,13 +1,13 @@
-//! Who has sent DoViewChange acknowledges nothing in an earlier view.
+//! A replica that has sent DoViewChange acknowledges nothing in an earlier view.
 
 use std::collections::BTreeMap;
 
 use crate::viewstamped::{Body, View, Viewstamped};
 use crate::{Invariant, NodeId, Observed};
 
-/// A replica that has sent DoViewChange for a view sends no PrepareOK, and no DoViewChange, for an earlier
-/// one, in no later life either. The argument of section 8.1 rests on it: what is not in the log that the
-/// replica sent can then not become committed in the earlier view.
+/// A replica that has sent DoViewChange for a view sends no PrepareOK, and no DoViewChange, for an earlier one, in no
+/// later incarnation either. The argument of section 8.1 rests on it: what is not in the log that the replica sent can
+/// then not become committed in the earlier view.
 #[derive(Debug, Default)]
 pub struct NoStepBack {
     /// For each node, the last view for which it has sent DoViewChange.

@@ -8,7 +8,7 @@ use crate::{Invariant, NodeId, Observed, Role};
 /// A leader begins to broadcast only when a quorum has taken over its history (paper phase 2, step l.2.2).
 #[derive(Debug, Default)]
 pub struct Establishment {
-    /// Who has taken over the history of which epoch's leader.
+    /// The nodes that have adopted the history of each epoch's leader.
     synchronized: BTreeSet<(u64, NodeId)>,
     /// The epochs whose leader has begun.
     established: BTreeSet<u64>,

@@ -6,10 +6,10 @@ use super::delivered;
 use crate::zab::{Zab, Zxid};
 use crate::{Invariant, NodeId, Observed};
 
-/// If a primary broadcasts a before b, then whoever delivers b has delivered a before it (paper 3.2, local
-/// primary order); and what a later primary broadcast is delivered after what an earlier one did (global
-/// primary order). A primary numbers what it broadcasts from 1, so what follows a delivery is the next of the
-/// same epoch, or the first of a later one.
+/// If a primary broadcasts a before b, then a node that delivers b has delivered a before it (paper 3.2, local primary
+/// order); and what a later primary broadcast is delivered after what an earlier one did (global primary order). A
+/// primary numbers what it broadcasts from 1, so what follows a delivery is the next of the same epoch, or the first of
+/// a later one.
 #[derive(Debug, Default)]
 pub struct PrimaryOrder {
     /// For each node, what it delivered last, and where.

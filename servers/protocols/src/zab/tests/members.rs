@@ -53,7 +53,7 @@ fn a_new_member_is_synchronized_first_and_both_quorums_commit_the_change() {
     assert!(done(&acknowledge(&mut zab, 4, z(2, 2)), 1));
 }
 
-/// It was synchronized in its earlier life, with a disk that it has no more.
+/// It was synchronized in its earlier incarnation, with a disk that it has no more.
 #[test]
 fn who_was_removed_and_comes_back_at_once_with_an_empty_disk_is_synchronized_anew() {
     let mut zab = leader(&[(1, 1)], None);
@@ -125,8 +125,8 @@ fn a_new_leader_says_that_the_reconfiguration_it_found_is_committed() {
 
 #[test]
 fn who_alone_holds_the_activation_of_its_own_removal_still_takes_part() {
-    // Node 3 has removed itself; the others hold the reconfiguration, and can not know that it is committed.
-    // Of the old members, of whom they need a majority, it may be the one they lack.
+    // Node 3 has removed itself; the others hold the reconfiguration, and can't know that it is committed. Of the old
+    // members, of whom they need a majority, it may be the one they lack.
     let reconfigure = made(z(1, 1), Payload::Reconfigure(vec![n(1), n(2)]));
     let records = [Record::History {
         index: 0,

@@ -305,7 +305,7 @@ fn a_follower_whose_promise_was_lost_is_asked_for_it_again() {
 #[test]
 fn a_late_truncation_cuts_nothing_that_was_acknowledged_to_this_leader() {
     let late = || receive(3, 2, Body::Truncate { to: Zxid::ZERO });
-    // It goes by the leader's history, and nothing was proposed since.
+    // It has adopted the leader's history, and nothing was proposed since.
     let mut zab = follower(&[(1, 1)], 2, None);
     step(&mut zab, receive(3, 2, Body::NewLeader { last: z(1, 1) }));
     persist_all(&mut zab);

@@ -113,7 +113,7 @@ fn a_late_answer_serves_no_read_after_a_rejoin_or_a_restart() {
             },
         )
     };
-    // Both ways round, so that the earlier life has the larger numbers once.
+    // Both ways round, so that the earlier incarnation has the larger numbers once.
     for (earlier, later) in [(1, 2), (2, 1)] {
         let before_restart = join_and_ask(&mut life(earlier), 1);
         let mut zab = life(later);
