@@ -1,4 +1,4 @@
-//! Runs as processes of their own, as each needs namespaces of its own; and if one breaks, the others do not.
+//! Starts runs as child processes: each needs its own namespaces, and one that crashes must not end the others.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -23,16 +23,16 @@ use crate::plan::{Options, Plan};
 use crate::program;
 use crate::verdict::{CheckKind, EndReason};
 
-/// How long a run may take beside its load and its checker: to start, to recover, to be reported.
+/// How long a run may take apart from its load and its checker: to start, to recover and to write its report.
 const BESIDE_LOAD: Duration = Duration::from_secs(180);
-/// How long the checker of a run may take that does not say so.
+/// The time allowed for the checker if the options are not known.
 const CHECKER_TIME: Duration = Duration::from_secs(60);
-/// How often it is asked whether a child is still needed.
+/// How often to ask whether a child is still needed.
 const ASK_EVERY: Duration = Duration::from_millis(100);
-/// How much of what a child complained of is told, in bytes.
+/// How much of a child's standard error is quoted, in bytes.
 const COMPLAINT_BYTES_MAX: usize = 4_000;
 
-/// What is of interest in the JSON of `partita run`.
+/// The members that are needed from the output of `partita run --json`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Outcome {
@@ -49,20 +49,20 @@ pub(crate) struct Outcome {
     pub(crate) command: String,
 }
 
-/// A violation, as far as its kind is concerned.
+/// The name of an anomaly.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct Anomaly {
     pub(crate) name: String,
 }
 
-/// What is printed in place of a result: it alone has this member.
+/// The object that is printed instead of a result. Only it has this member.
 #[derive(Deserialize)]
 struct Refused {
     #[serde(rename = "error")]
     _error: String,
 }
 
-/// What one checker said.
+/// The verdict of one check.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Check {
@@ -85,12 +85,12 @@ impl Outcome {
         self.failed().any(|check| check == CheckKind::Invariants)
     }
 
-    /// Is all that is wrong that the cluster did not recover in time? On a busy machine a correct one may need longer.
+    /// Whether the only violation is a late recovery, which a correct cluster can have on a busy machine.
     pub(crate) fn is_only_late(&self) -> bool {
         self.verdict == Verdict::Invalid && self.failed().all(|check| check == CheckKind::Recovery)
     }
 
-    /// What was found, by name; in a violation without an anomaly, such as a node that ended by itself, in words.
+    /// The names of the violations. If there is no name, as for a node that exited, the reason instead.
     pub(crate) fn findings(&self) -> Vec<String> {
         if self.verdict != Verdict::Invalid {
             return Vec::new();
@@ -110,29 +110,29 @@ impl Outcome {
     }
 }
 
-/// This program again. It ends when we do, even if we are killed.
+/// A command that starts this program. The child ends when we do, even if we are killed.
 pub(crate) fn partita() -> anyhow::Result<Command> {
     Ok(ours(Command::new(program::path()?), &[]))
 }
 
-/// The same, by a command that begins with these arguments.
+/// Like [`partita`], through a command that begins with these arguments.
 pub(crate) fn ours(mut command: Command, arguments: &[&OsStr]) -> Command {
     command.args(arguments);
     command.args(["--with-parent", &std::process::id().to_string()]);
-    // Who starts many runs sums them up.
+    // The parent writes one summary for all of its runs.
     command.env_remove(STEP_SUMMARY);
     command
 }
 
-/// How long something with so much time for its load, and the defaults for all else, may take in all.
-pub(crate) fn patience(load: Duration) -> Duration {
+/// The timeout for a child with this much load and default options.
+pub(crate) fn timeout(load: Duration) -> Duration {
     load.saturating_mul(2)
         .saturating_add(BESIDE_LOAD)
         .saturating_add(CHECKER_TIME)
 }
 
-/// How long a run with these options may take in all.
-pub(crate) fn patience_with(options: &Options) -> Duration {
+/// The timeout for a run with these options.
+pub(crate) fn run_timeout(options: &Options) -> Duration {
     // A run whose options are refused ends at once.
     let Ok(plan) = Plan::settled(options.clone()) else {
         return BESIDE_LOAD;
@@ -160,7 +160,7 @@ pub(crate) fn run_program(
 ) -> anyhow::Result<Outcome> {
     program.args(words).args(["--json", "--quiet", "--runs-dir"]);
     program.arg(runs_dir);
-    json_until(program, patience_with(options), is_needless)
+    json_until(program, run_timeout(options), is_needless)
 }
 
 /// [`run_program`] with this program, to the end.
@@ -195,16 +195,17 @@ pub(crate) fn run(
 /// with it.
 ///
 /// # Errors
-/// When it can't be started, is not done in time (it is then killed), or prints anything else: then with what it
-/// complained of.
-pub(crate) fn json<T: DeserializeOwned>(command: Command, patience: Duration) -> anyhow::Result<T> {
-    json_until(command, patience, &|| false)
+/// When it can't be started, times out (it is then killed), or prints anything else. The error quotes its standard
+/// error.
+pub(crate) fn json<T: DeserializeOwned>(command: Command, timeout: Duration) -> anyhow::Result<T> {
+    json_until(command, timeout, &|| false)
 }
 
-/// The same, and interrupts the command once `is_needless` says so. It then heals its faults and ends, as after Ctrl-C.
+/// Like [`json`], but interrupts the command once `is_needless` returns true. It then heals its faults and ends, as
+/// after Ctrl-C.
 fn json_until<T: DeserializeOwned>(
     mut command: Command,
-    patience: Duration,
+    timeout: Duration,
     is_needless: &dyn Fn() -> bool,
 ) -> anyhow::Result<T> {
     let mut child = command
@@ -222,15 +223,15 @@ fn json_until<T: DeserializeOwned>(
         let done = done.clone();
         std::thread::spawn(move || {
             let mut bytes = Vec::new();
-            // What could be read until it broke is all there is.
+            // After a read error, keep what was read.
             let _ = pipe.map(|mut pipe| pipe.read_to_end(&mut bytes));
-            // Who waited may have given up.
+            // The receiver may have timed out.
             let _ = done.send((number, bytes));
         });
     }
     drop(done);
     let mut printed: [Vec<u8>; 2] = Default::default();
-    let deadline = std::time::Instant::now() + patience;
+    let deadline = std::time::Instant::now() + timeout;
     let mut is_interrupted = false;
     loop {
         let left = deadline.saturating_duration_since(std::time::Instant::now());
@@ -247,14 +248,14 @@ fn json_until<T: DeserializeOwned>(
                 child
                     .kill()
                     .and_then(|()| child.wait())
-                    .context("it hangs, and can't be killed")?;
-                bail!("was not done after {} s, and was killed", patience.as_secs());
+                    .context("the run hangs and can't be killed")?;
+                bail!("was not done after {} s, and was killed", timeout.as_secs());
             }
         }
     }
-    let status = child.wait().context("nobody can say how it ended")?;
+    let status = child.wait().context("can't get the exit status of the run")?;
     let [out, complaint] = printed;
-    // One that came to nothing says why instead, in an object of another form.
+    // A child without a result prints an error object instead.
     let refused = serde_json::from_slice::<Refused>(&out).is_ok();
     let result = (!refused).then(|| serde_json::from_slice(&out).ok()).flatten();
     result.ok_or_else(|| {
@@ -265,7 +266,7 @@ fn json_until<T: DeserializeOwned>(
     })
 }
 
-/// Has this process killed when its parent ends.
+/// Makes the kernel kill this process when its parent ends.
 pub(crate) fn end_with(parent: i32) {
     let asked = prctl::set_pdeathsig(Signal::SIGKILL);
     // It may have ended before that took effect.
@@ -314,6 +315,6 @@ mod tests {
     fn a_checker_with_much_time_is_waited_for() {
         let line = "run --time-limit 30s --operation-timeout 2s --checker-time 600s";
         let options = Options::parse(line.split(' ')).unwrap();
-        assert_eq!(patience_with(&options), Duration::from_secs(60 + 180 + 600 + 2));
+        assert_eq!(run_timeout(&options), Duration::from_secs(60 + 180 + 600 + 2));
     }
 }

@@ -1,8 +1,8 @@
-//! The last step of all that is printed: whatever a history, a node or a client program put into a text, a terminal and
-//! a CI system show it and don't obey it.
+//! Sanitizes everything that is printed, so that terminals and CI systems show text from a history, a node or a client
+//! program and never obey it.
 //!
-//! Which line ends are ours can't be known here. Whoever puts the words of others on a line makes them
-//! [`printable`] first.
+//! This module can't tell our line breaks from theirs. Code that puts foreign text on a line must make it [`printable`]
+//! first.
 
 use std::fmt::Write as _;
 use std::io::{self, Write};
@@ -26,7 +26,7 @@ pub(crate) fn plain(text: &str) -> String {
     inert(text, false)
 }
 
-/// The same with its color, for a text in which the words of others are [`printable`] already.
+/// Like [`plain`], but keeps color. Foreign text in it must be [`printable`] already.
 pub(crate) fn painted(text: &str) -> String {
     inert(text, true)
 }
@@ -37,7 +37,7 @@ pub(crate) fn line(text: &str) -> String {
 }
 
 fn inert(text: &str, keeps_color: bool) -> String {
-    // Written as JSON escapes them, the characters of a JSON object keep their meaning.
+    // JSON escapes keep the meaning of a JSON object.
     let is_json = text.starts_with('{');
     let mut out = String::with_capacity(text.len());
     let (mut rest, mut begins_line) = (text, true);

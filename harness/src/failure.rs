@@ -12,7 +12,7 @@ const EXIT_USAGE: u8 = 254;
 pub(crate) enum Failure {
     /// The user has to change something: exit code 254.
     Usage(anyhow::Error),
-    /// We broke, or the target would not start: exit code 255.
+    /// Partita failed, or the target would not start: exit code 255.
     Harness(anyhow::Error),
 }
 
@@ -35,7 +35,7 @@ impl Failure {
         Failure::Usage(error.into())
     }
 
-    /// What is wrong with a command line, without how it is used.
+    /// A command-line error on one line, without the usage text.
     pub(crate) fn of_words(error: &clap::Error) -> Failure {
         let text = error.to_string();
         let text = text.split("\n\nUsage:").next().unwrap_or_default();
@@ -49,7 +49,7 @@ impl Failure {
         Failure::Usage(anyhow!("{}", parts.join("; ")))
     }
 
-    /// What broke is the program itself.
+    /// A bug in Partita.
     pub(crate) fn of_panic(panic: &(dyn std::any::Any + Send)) -> Failure {
         let text = panic.downcast_ref::<&str>().copied();
         let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
@@ -57,7 +57,7 @@ impl Failure {
         Failure::Harness(anyhow!("bug in partita, please report it: {text}"))
     }
 
-    /// For a failure that may quote a history, whose line ends are not ours.
+    /// Makes line breaks visible, for a message that may quote a history.
     pub(crate) fn on_one_line(self) -> Failure {
         let error = anyhow!("{}", printable(&self.message()));
         match self {
@@ -108,19 +108,19 @@ mod tests {
     fn a_failure_is_one_documented_object() {
         let cause: anyhow::Result<()> = Err(anyhow!("no such file"));
         let error = cause.context("`a.jsonl`").unwrap_err();
-        let told = Failure::Usage(error).json();
-        assert_documented("an error", &told);
+        let output = Failure::Usage(error).json();
+        assert_documented("an error", &output);
         assert_eq!(
-            told,
+            output,
             serde_json::json!({
                 "format": 1, "verdict": "usage-error", "exit_code": 254,
                 "reason": "`a.jsonl`: no such file", "error": "`a.jsonl`: no such file",
             })
         );
-        let told = Failure::of_panic(&"out of cheese").json();
-        assert_documented("an error", &told);
+        let output = Failure::of_panic(&"out of cheese").json();
+        assert_documented("an error", &output);
         assert_eq!(
-            (&told["verdict"], &told["exit_code"]),
+            (&output["verdict"], &output["exit_code"]),
             (&"harness-failure".into(), &255.into())
         );
     }

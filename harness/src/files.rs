@@ -12,6 +12,9 @@ use serde::de::DeserializeOwned;
 /// How long a killed process may take to exit. Until then it may create files, and it holds its locks.
 pub(crate) const DYING: Duration = Duration::from_secs(2);
 
+/// The file that makes a directory a hunt. `serve` needs to know it where hunts can't run.
+pub(crate) const HUNT: &str = "corpus.json";
+
 /// Reads a text file.
 pub(crate) fn read(path: &Path) -> anyhow::Result<String> {
     fs::read_to_string(path).with_context(|| format!("`{}`", path.display()))

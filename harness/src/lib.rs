@@ -57,6 +57,7 @@ mod formats;
 mod html;
 mod hunt;
 mod matrix;
+mod names;
 mod night;
 mod plan;
 mod program;

@@ -34,12 +34,13 @@ use partita_workloads::Workload;
 use serde::Serialize;
 
 pub(crate) use self::attach::Attached;
-pub(crate) use self::command_line::{command, quoted, words};
+pub(crate) use self::command_line::words;
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
-pub(crate) use self::options::{OnViolation, Options, first_line, node_names, seed};
+pub(crate) use self::options::{OnViolation, Options, node_names, seed};
 pub(crate) use self::schedule_tables::Track;
-use crate::registry::{self, unknown};
+use crate::names::{self, unknown};
+use crate::registry;
 
 /// Few enough that a node that was away for some seconds needs a snapshot, at the default rate.
 const SNAPSHOT_ENTRIES: u64 = 500;
@@ -360,7 +361,7 @@ fn check_own_faults(target: &dyn Target) -> anyhow::Result<()> {
 
 /// Whether the verdict on a workload depends on an isolation level.
 fn has_levels(workload: &dyn Workload) -> bool {
-    registry::checks(workload)
+    names::checks(workload)
         .filter_map(Model::by_name)
         .any(Model::has_levels)
 }
@@ -374,7 +375,7 @@ pub(crate) fn missing_function(workload: &dyn Workload, target: &dyn Target) -> 
 
 /// The workload asked for, or the first that fits the target.
 fn workload(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<&'static dyn Workload> {
-    let mut all = registry::workloads();
+    let mut all = names::workloads();
     let Some(name) = asked else {
         let fitting = all.find(|workload| missing_function(*workload, target).is_none());
         return fitting.with_context(|| format!("no workload fits target `{}`", target.name()));
@@ -383,7 +384,7 @@ fn workload(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<&'static
         unknown(
             "workload",
             name,
-            registry::workloads().map(|workload| workload.name()),
+            names::workloads().map(|workload| workload.name()),
         )
     })?;
     if let Some(missing) = missing_function(workload, target) {
@@ -419,7 +420,7 @@ fn isolation(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<Option<
 fn check_settings(options: &Options, workload: &dyn Workload) -> anyhow::Result<()> {
     let settings = options.settings();
     if let Some(name) = settings.given().find(|name| !workload.settings().contains(name)) {
-        let heeding = registry::workloads().filter(|workload| workload.settings().contains(&name));
+        let heeding = names::workloads().filter(|workload| workload.settings().contains(&name));
         let heeding: Vec<_> = heeding.map(|workload| workload.name()).collect();
         bail!(
             "--{name} is for the workloads {}, not for `{}`",

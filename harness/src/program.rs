@@ -1,4 +1,4 @@
-//! This program: its command line, and how it is started again.
+//! This program: its command line, the commands that it prints, and how it is started again.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ static NAME: OnceLock<String> = OnceLock::new();
 /// What starts this program, if that takes more than its own file.
 static STARTER: OnceLock<PathBuf> = OnceLock::new();
 
-/// Sets the command line. The first one stands: a process has only one.
+/// Sets the command line. Only the first call counts.
 pub(crate) fn set_line(line: Vec<OsString>) -> &'static [OsString] {
     LINE.get_or_init(|| line)
 }
@@ -45,6 +45,28 @@ pub(crate) fn set_starter(starter: PathBuf) {
 pub(crate) fn path() -> anyhow::Result<PathBuf> {
     match STARTER.get() {
         Some(starter) => Ok(starter.clone()),
-        None => std::env::current_exe().context("our own program can't be found"),
+        None => std::env::current_exe().context("can't find the path of this program"),
     }
+}
+
+/// A command line of this program, quoted for a shell.
+pub(crate) fn command(words: &[String]) -> String {
+    let words: Vec<_> = words.iter().map(|word| quoted(word)).collect();
+    format!("{} {}", quoted(name()), words.join(" "))
+}
+
+/// Quotes a word for a shell, if necessary.
+pub(crate) fn quoted(word: &str) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:=,@%".contains(c);
+    if !word.is_empty() && word.chars().all(plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+/// What is wrong with a command line, without the usage text.
+pub(crate) fn first_line(error: &clap::Error) -> String {
+    let text = error.to_string();
+    let line = text.lines().next().unwrap_or_default();
+    line.trim_start_matches("error: ").to_owned()
 }

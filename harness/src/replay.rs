@@ -9,7 +9,8 @@ use partita_reports::run::Summary;
 use crate::child::{self, Outcome};
 use crate::failure::{Failure, usage};
 use crate::files;
-use crate::plan::{Plan, quoted};
+use crate::plan::Plan;
+use crate::program::quoted;
 
 /// The result to reproduce.
 pub(crate) struct Original {

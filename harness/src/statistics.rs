@@ -1,4 +1,4 @@
-//! Confidence intervals for proportions and medians.
+//! Confidence intervals and quantiles.
 
 use partita_history::{History, Outcome};
 
@@ -23,8 +23,8 @@ pub(crate) fn wilson(hits: u64, trials: u64) -> (f64, f64) {
     )
 }
 
-/// The 95 % confidence interval of the median of whatever these sorted numbers were drawn from. It rests on their ranks
-/// alone, whatever the distribution. Fewer than six numbers allow none.
+/// A distribution-free 95 % confidence interval for the median, from the ranks of a sorted sample. None for fewer than
+/// six values.
 pub(crate) fn median_interval(sorted: &[f64]) -> Option<(f64, f64)> {
     let count = sorted.len();
     // The chance that exactly `below` of them are less than the median.

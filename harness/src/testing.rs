@@ -27,8 +27,9 @@ use partita_workloads::Workload;
 
 use crate::child::{self, Outcome};
 use crate::cli;
-use crate::plan::{Options, quoted};
+use crate::plan::Options;
 use crate::program;
+use crate::program::quoted;
 use crate::registry::{self, Added};
 
 /// Begins each word of our command line among the arguments of a test program. These are names of tests to it, and no test
@@ -155,7 +156,7 @@ impl Test {
             .arg("--json")
             .arg("--runs-dir")
             .arg(folder.join("runs"));
-        let outcome: Outcome = child::json(command, child::patience_with(&options))?;
+        let outcome: Outcome = child::json(command, child::run_timeout(&options))?;
         if outcome.verdict == Verdict::HarnessFailure {
             bail!("{}", outcome.reason);
         }

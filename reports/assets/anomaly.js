@@ -6,7 +6,7 @@ function anomalyView(anomaly, strips) {
   const state = { attempt: 0, step: Infinity, folded: true, zoom: 1 };
   let groups = new Map();
   const partial = () => anomaly.partials[state.attempt];
-  /** The steps, and one more in which it is seen that there is no next. */
+  /** The steps, plus a last one that shows why no step can follow. */
   const lastStep = () => partial().steps.length + (partial().stuck.length > 0 ? 1 : 0);
   const step = () => clamp(state.step, partial().steps.length > 0 ? 1 : lastStep(), lastStep());
   const box = make("div", {
@@ -133,7 +133,7 @@ function dragToScroll(box) {
 
 const ANSWERS = { yes: ["✓", "holds"], no: ["✗", "violated"], unknown: ["?", "unknown"] };
 
-/** How wrong: the sizes in sentences, and a chip for each guarantee, with its meaning on hover and beneath. */
+/** The severity: its sizes in sentences, and a chip for each guarantee. */
 function severityView(severity) {
   const told = (level) => {
     const [, answer] = ANSWERS[level.answer];

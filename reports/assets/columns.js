@@ -1,4 +1,4 @@
-// The operations: read from the compressed columns that `src/columns` wrote.
+// Decodes the operations from the compressed columns that `src/columns` wrote.
 
 const OUTCOMES = ["ok", "failed", "unknown", "never ended"];
 const [NULL, SAME, PAIR, TEXT, INT] = [0, 1, 2, 3, 4];
@@ -15,7 +15,7 @@ async function inflateJson(base64) {
   return JSON.parse(new TextDecoder().decode(await inflate(base64)));
 }
 
-/** Reads one number after the other: seven bits a byte, the lowest first; all bytes but the first stand apart. */
+/** Reads varints, whose first bytes are stored apart from their other bytes. */
 function numbers({ first, rest }) {
   let [at, apart] = [0, 0];
   return () => {
@@ -43,7 +43,7 @@ function column(bytes, into) {
   return into;
 }
 
-/** What is known of the operations: `count` of them, a column for each thing. */
+/** The decoded operations: their `count`, and a column for each field. */
 async function readOperations(meta, text) {
   const chunks = text.trim().split(" ");
   const bytes = {};
@@ -134,7 +134,7 @@ function valueText(operations, value, i) {
   return kind === TEXT ? operations.lists.value[value.a[i]] : String(value.a[i]);
 }
 
-/** What was asked and what came of it: `9`, `1→2, saw 5`, `3 → 4`. */
+/** The argument and the result: `9`, `1→2, saw 5`, `3 → 4`. */
 function actText(operations, i) {
   const { input, output, lists, outcome } = operations;
   const f = lists.f[operations.f[i]];
@@ -186,7 +186,7 @@ function summarise(operations, from, to, f) {
   const histogram = new Uint32Array(buckets * fine);
   let [ended, drawn, low, high] = [0, 0, HIGHEST, LOWEST];
   const { begin, end, outcome } = operations;
-  // What took less than a tick took half of one, for all that is known.
+  // An operation shorter than a tick counts as half a tick.
   const least = Math.max(operations.meta.tick / 2, 1e-6);
   for (let i = 0; i < operations.count; i += 1) {
     const time = end[i];

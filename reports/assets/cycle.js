@@ -1,11 +1,11 @@
-// Why there is no order: operations in a circle, each of which had to come before the next.
+// Draws a cycle of operations, each of which had to precede the next.
 
 const CYCLE_RADIUS = 74;
 const KINDS = { "real-time": "real time", "reads-from": "read from", "version-order": "versions" };
 
 function cycleView(cycle, label, brief) {
   return make("div", { class: "cycle" },
-    make("h3", {}, "Why no order is possible: each must come before the next, in a circle"),
+    make("h3", {}, "Why no order is possible: each must come before the next, in a cycle"),
     make("div", { class: "round" },
       cycle.length <= 8 && cycleFigure(cycle, brief),
       make("ol", {}, cycle.map((edge) => make("li", {},
@@ -16,7 +16,7 @@ function cycleFigure(cycle, brief) {
   const texts = cycle.map((edge) => brief(edge.before));
   const wide = Math.min(190, Math.max(...texts.map((text) => measure(text, 12, 600))) + 20);
   const [width, height] = [2 * CYCLE_RADIUS + wide + 40, 2 * CYCLE_RADIUS + 70];
-  const svg = draw("svg", { width, height, viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": `A circle of ${counted(cycle.length, "operation")}; the list tells each step` });
+  const svg = draw("svg", { width, height, viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": `A cycle of ${counted(cycle.length, "operation")}; the list tells each step` });
   const angle = (i) => (i / cycle.length) * 2 * Math.PI - Math.PI / 2;
   const point = (turn, radius) => [width / 2 + Math.cos(turn) * radius * 1.15, height / 2 + Math.sin(turn) * radius];
   // An arrow leaves and reaches its boxes at their sides, not at their middle.

@@ -4,7 +4,7 @@
 
 const SVG = "http://www.w3.org/2000/svg";
 
-/** The text with characters made visible that show as nothing, or change how others show. */
+/** Makes control characters and bidirectional marks visible. */
 function visible(text) {
   return text.replace(/[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu, (char) =>
     (char === "\n" || char === "\t" ? char : `\\u{${char.codePointAt(0).toString(16)}}`));
@@ -49,9 +49,9 @@ function short(number) {
   return String(Number(number.toFixed(size >= 10 ? 1 : size >= 0.1 ? 2 : 3)));
 }
 
-/** A moment, read as a clock is read: 12.8589 is within the millisecond 12.858. So it is told in texts, too. */
+/** A time, rounded down as in the texts: 12.8589 becomes 12.858. */
 function clock(seconds, digits = 3) {
-  // Moments come in whole microseconds, and numbers with a point may lie a little beneath them.
+  // Times are whole microseconds, but floating point may be slightly below them.
   const microseconds = Math.round(seconds * 1e6);
   return (Math.floor(microseconds / 10 ** (6 - digits)) / 10 ** digits).toFixed(digits);
 }

@@ -1,5 +1,5 @@
-// The drawing of an anomaly: a lane for each client, a bar for each operation, arrows for what contradicts, numbered
-// steps for how far an order could be found, and beneath, what each node took itself for.
+// Draws an anomaly: a lane per client, a bar per operation, arrows for the contradiction, the numbered steps of a
+// partial linearization, and the role of each node.
 
 function describe(operation, timed) {
   const parts = [operation.label, `client ${operation.process}`];
@@ -108,7 +108,7 @@ function placeOfTime(layout, time, left, total) {
   return place.get(a) + part * (place.get(b) - place.get(a));
 }
 
-/** What a node took itself for, and a mark wherever it answered. */
+/** The role of a node, and a mark wherever it answered. */
 function drawNodeLane(svg, anomaly, layout, strip, bars, { top, left, total }) {
   svg.append(draw("text", { x: 10, y: top + 12, "font-size": 12, "font-weight": 600 }, fit(strip.node, left - 16, 12, 600), draw("title", {}, strip.node)));
   const first = layout.moments.get(layout.order[0]);
@@ -120,7 +120,7 @@ function drawNodeLane(svg, anomaly, layout, strip, bars, { top, left, total }) {
     svg.append(roleShape(strip.node, stretch, x1, x2, top, 15));
   }
   for (const { operation, x2: x, open } of bars) {
-    // Of what ended unknown, or never, nobody knows whether the node answered.
+    // If the outcome is unknown, so is whether the node answered.
     if (operation.node !== strip.node || operation.part === "context" || open) continue;
     svg.append(draw("path", { class: `answered ${operation.part === "culprit" ? "culprit" : ""}`, d: `M${x} ${top - 1}l4.5 8.5l-4.5 8.5l-4.5 -8.5Z` },
       draw("title", {}, `${strip.node}: ${operation.label}`)));

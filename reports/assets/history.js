@@ -24,7 +24,7 @@ function fillOperation(operations, cells, i) {
   return `outcome-${outcome[i]}`;
 }
 
-/** What is asked for, as numbers where there are numbers: none where nothing is asked. */
+/** The search criteria; null for those that are not set. */
 function asked(operations, fields) {
   const { lists } = operations;
   const text = (name) => fields[name].value.trim().toLowerCase();
@@ -119,7 +119,7 @@ function historyBrowser(operations) {
   const detail = make("div", { class: "detail small", "aria-live": "polite" });
   const at = (row) => (found === null ? row : found[row]);
   const list = longList({
-    label: "Operations. Arrow keys move, Enter shows all of one.",
+    label: "Operations. Arrow keys move, Enter shows the details.",
     heads: operations.meta.timed ? HISTORY_HEADS : [["begin", "number"], ["events", "number took"], ...HISTORY_HEADS.slice(2)],
     fill: (cells, row) => fillOperation(operations, cells, at(row)),
     choose: (row) => detail.replaceChildren(...operationDetail(operations, at(row))),

@@ -1,4 +1,4 @@
-// Where the moments of an anomaly go: time is stretched so that each can be seen.
+// Places the events of an anomaly on a time axis that is stretched so that each is visible.
 
 /** How close moments, and how short labels, may get: the first that fits is taken. */
 const DENSITIES = [[24, 330], [18, 150], [14, 100], [11, 78]];

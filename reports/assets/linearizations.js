@@ -1,4 +1,4 @@
-// The orders that explain a valid history, as they were drawn when the page was made.
+// Shows the linearizations of a valid history, which are embedded as images.
 
 function ordersView() {
   const pictures = [...document.querySelectorAll("#orders > img")];

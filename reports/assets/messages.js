@@ -1,4 +1,4 @@
-// The messages between nodes, as they were drawn when the page was made.
+// Shows the message sequence diagram, which is embedded as SVG.
 
 function messagesView() {
   const picture = document.querySelector("#messages > svg");

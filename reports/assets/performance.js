@@ -1,4 +1,4 @@
-// Numbers that people who run services ask for.
+// The section on latency, outages and leaders.
 
 function span(seconds) {
   return seconds >= 1 ? `${short(seconds)} s` : `${short(seconds * 1000)} ms`;
@@ -21,7 +21,7 @@ function latencyTable(rows) {
       rows.map((row) => make("tr", {}, make("th", { scope: "row" }, row.f), make("td", {}, row.outcome), number(row.count), [row.p50, row.p90, row.p99, row.max].map(ms)))));
 }
 
-/** A moment that can be gone to. */
+/** A link to a moment of the run. */
 function momentButton(time) {
   return make("button", { type: "button", class: "moment", click: () => { shared.setMoment(time, "measures"); goTo(document.getElementById("time")); } }, `${clock(time)} s`);
 }

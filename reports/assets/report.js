@@ -49,7 +49,7 @@ function repeatView(command) {
       await navigator.clipboard.writeText(command);
       button.textContent = "Copied";
     } catch {
-      // A file opened from disk may not be let near the clipboard: the text is selected, and keys still work.
+      // A file opened from disk may have no access to the clipboard, so the text is selected for copying.
       button.textContent = document.execCommand("copy") ? "Copied" : "Press Ctrl+C";
     }
     setTimeout(() => { button.textContent = "Copy"; }, 1500);
@@ -86,7 +86,7 @@ function anomaliesView(anomalies, more, strips) {
   return { view, render: () => current.render() };
 }
 
-/** What is compressed is read when all else is there to be seen. */
+/** The compressed parts are decoded after everything else is visible. */
 async function readLarge(page, views) {
   const text = (id) => document.getElementById(id).textContent;
   const read = async (view, reading) => {

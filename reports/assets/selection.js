@@ -1,4 +1,4 @@
-// What the parts of the page share: the stretch of time that is looked at, the moment and the operation pointed at.
+// State that all sections share: the visible time range, and the selected moment and operation.
 
 const shared = (() => {
   const state = { from: 0, to: 0, end: 0, moment: null, operation: null };
@@ -62,7 +62,7 @@ function goTo(element) {
   element.focus({ preventScroll: true });
 }
 
-/** Lets a browser draw and obey between two pieces of long work. */
+/** Yields to the browser between two pieces of long work. */
 function breathe() {
   return new Promise((resume) => { setTimeout(resume, 0); });
 }

@@ -1,4 +1,4 @@
-// How hard the run looked, the faults and their evidence, the facts.
+// The tables: coverage, faults with their evidence, and the facts of the run.
 
 function chip(verdict, word) {
   return make("span", { class: `chip ${verdict}` }, word);
@@ -14,7 +14,7 @@ function table(kind, caption, heads, rows) {
     make("table", {}, make("thead", {}, make("tr", {}, head)), make("tbody", {}, rows)));
 }
 
-/** Of a set or queue: what became of each item that something is wrong with. */
+/** For a set or queue: the items with a problem. */
 function ledgerView(ledger) {
   const rows = ledger.rows.map((row) => make("tr", {}, make("th", { scope: "row" }, row.item),
     [row.fate, row.added, row.missed, row.seen].map((text) => make("td", {}, text))));

@@ -258,7 +258,7 @@ function drawStrip(view, strip, top) {
   }
 }
 
-/** What a node took itself for: tall if it led, woven if it did not answer. */
+/** The role of a node: tall if it led, hatched if it did not answer. */
 function roleShape(node, stretch, x1, x2, top, height) {
   const known = ["leader", "candidate", "follower", "down"].includes(stretch.role);
   const leads = stretch.role === "leader";
@@ -275,7 +275,7 @@ function roleShape(node, stretch, x1, x2, top, height) {
   return group;
 }
 
-/** When something was missing: no operation succeeded, no write did, nobody led. */
+/** Outages: no successful operation, no successful write, no leader. */
 function withoutRows({ unavailable, leaders }) {
   return [
     { name: "nothing ok", gaps: unavailable.all.stretches },
@@ -338,7 +338,7 @@ function drawProgress(view, panel) {
   });
 }
 
-/** What is told of a moment. */
+/** The readout for a moment. */
 function tellMoment({ line, summary }, time) {
   const { ok, fail, info } = summary.throughput;
   const bucket = clamp(Math.floor((time - summary.from) / summary.bucket), 0, ok.length - 1);

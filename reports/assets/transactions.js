@@ -16,10 +16,10 @@ function ladderView(ladder) {
     make("span", { class: `level ${rung.answer}` }, `${ANSWERS[rung.answer][0]} ${rung.name}`),
     make("span", {}, rung.name === ladder.asked && make("b", {}, "Asked for. "), rung.gloss,
       rung.broken_by && make("span", { class: "broken" }, make("b", {}, ` Broken by ${rung.broken_by[0]}. `), rung.broken_by[1]),
-      rung.answer === "unknown" && make("span", { class: "soft" }, " Not found out.")));
+      rung.answer === "unknown" && make("span", { class: "soft" }, " Could not be determined.")));
   return make("section", { "aria-labelledby": "levels" },
     make("h2", { id: "levels" }, "Isolation levels"),
-    make("p", { class: "lead" }, "Which level did the transactions keep to? The strongest comes first."),
+    make("p", { class: "lead" }, "Which isolation levels held, from the strongest to the weakest."),
     make("ol", { class: "ladder" }, ladder.rungs.map(row)));
 }
 

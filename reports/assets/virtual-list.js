@@ -1,4 +1,4 @@
-// A list of a million rows, of which only those in sight are elements of the page.
+// A virtual list: only the visible rows are elements, so it can have millions.
 
 const ROW_HEIGHT = 26;
 /** Browsers do not draw elements of any height: beyond this a pixel of the scrollbar is more than a row's pixel. */

@@ -1,14 +1,14 @@
-// The whole run as a small strip, and on it the stretch of time that all figures show.
+// An overview strip of the whole run, for choosing the time range that all figures show.
 
 const BRUSH_HEIGHT = 40;
 /** How near to an end of the stretch the pointer takes hold of that end, in pixels. */
 const GRIP = 9;
 
 function brushView(line, choice) {
-  const svg = draw("svg", { class: "brush", height: BRUSH_HEIGHT, width: 100, role: "group", "aria-label": "The whole run: drag to choose the stretch of time that is shown" });
+  const svg = draw("svg", { class: "brush", height: BRUSH_HEIGHT, width: 100, role: "group", "aria-label": "The whole run: drag to choose the time range" });
   const tools = make("div", { class: "buttons", role: "group", "aria-label": "Stretch of time" },
-    make("button", { type: "button", "aria-label": "Zoom in on time", click: () => shared.zoom(0.5, shared.state.moment) }, "+"),
-    make("button", { type: "button", "aria-label": "Zoom out of time", click: () => shared.zoom(2, shared.state.moment) }, "−"),
+    make("button", { type: "button", "aria-label": "Zoom in on the timeline", click: () => shared.zoom(0.5, shared.state.moment) }, "+"),
+    make("button", { type: "button", "aria-label": "Zoom out of the timeline", click: () => shared.zoom(2, shared.state.moment) }, "−"),
     make("button", { type: "button", click: () => shared.setStretch(0, shared.state.end) }, "Whole run"));
   const told = make("span", { class: "small soft", "aria-live": "polite" });
   const view = make("div", { class: "brushing" }, svg, make("div", { class: "beneath" }, tools, choice, told));
@@ -18,7 +18,7 @@ function brushView(line, choice) {
 
   /** An end of the stretch, for the keyboard. */
   const handle = (which) => draw("rect", {
-    class: "handle", width: 7, height: 22, y: 9, rx: 2, tabindex: 0, role: "slider", "aria-label": which === "from" ? "Begin of the stretch" : "End of the stretch",
+    class: "handle", width: 7, height: 22, y: 9, rx: 2, tabindex: 0, role: "slider", "aria-label": which === "from" ? "Start of the time range" : "End of the time range",
     keydown: (event) => {
       const steps = { ArrowLeft: -1, ArrowDown: -1, ArrowRight: 1, ArrowUp: 1, PageDown: -10, PageUp: 10 }[event.key];
       if (!steps) return;

@@ -1,4 +1,4 @@
-//! What can be measured of a run, for whoever compares it with another.
+//! Availability figures of a run, for comparing it with another: outages and changes of leader.
 
 use partita_checker::run::all_and_write_outages;
 
@@ -7,27 +7,27 @@ use std::path::Path;
 use crate::load::{LoadError, Run, load};
 use crate::roles::roles;
 
-/// How well a cluster was led, in numbers.
+/// How stable the leadership of a cluster was.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Leadership {
     /// How often another leader was elected.
     pub changes: usize,
-    /// How long there was no leader, at the longest, in nanoseconds.
+    /// The longest time without a leader, in nanoseconds.
     pub longest_without_ns: u64,
 }
 
-/// How well a cluster served and was led.
+/// How available a cluster was.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Availability {
-    /// The longest that clients asked and nothing succeeded, in nanoseconds.
+    /// The longest time in which clients sent requests and none succeeded, in nanoseconds.
     pub longest_without_success_ns: u64,
-    /// The same of operations that change something; none where it is not known which do.
+    /// The same for writes; none if it is unknown which operations are writes.
     pub longest_without_write_ns: Option<u64>,
-    /// None where the nodes do not tell who leads.
+    /// None if the nodes do not report their roles.
     pub leadership: Option<Leadership>,
 }
 
-/// How well the cluster of a run served and was led until a time, in nanoseconds.
+/// Measures the availability of a run up to `until_ns`.
 pub fn availability(run: &Run, until_ns: u64) -> Availability {
     let (all, writes) = all_and_write_outages(&run.summary.checks, &run.history, until_ns, u64::MAX);
     let led = crate::leadership::leadership(run, &roles(run), until_ns);

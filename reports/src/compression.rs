@@ -1,6 +1,4 @@
-//! The line files of a run. While it goes on they are plain lines, so that a run that is killed loses no more than its
-//! last line; when it is over they are packed with gzip, which everybody has the tools for (`zcat`, `zgrep`). That there
-//! are two forms is known here alone.
+//! Compresses the JSONL files of a run, and reads them in either form.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -11,25 +9,25 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use partita_history::format::decompressed;
 
-/// The files that are packed: of the others, none grows as fast.
+/// The files that are compressed: no other grows as fast.
 const PACKED: [&str; 2] = ["history.jsonl", "metrics.jsonl"];
-/// Measured on histories of ours: 12.5 % of the size, at 17 MB a second. The next levels take more than twice as long
-/// for hardly less, and zstd at its own default is larger.
+/// Gives 12.5 % of the size on our histories, at 17 MB/s. Higher levels take over twice as long for little gain.
 const LEVEL: u32 = 6;
 /// How much is read at once, in bytes.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// The file of this path or its packed form, whichever is there; the plain one if both are.
+/// This file or its compressed form, whichever exists; the plain one if both do.
 pub fn find(path: &Path) -> Option<PathBuf> {
     [path.to_owned(), with(path, ".gz")]
         .into_iter()
         .find(|path| path.is_file())
 }
 
-/// Packs the line files of a run that is over.
+/// Compresses the JSONL files of a finished run with gzip. During the run they are plain, so that a run that is killed
+/// loses at most its last line.
 ///
 /// # Errors
-/// When one can't be read, or its packed form not be written. It then stays as it was.
+/// When a file can't be read, or its compressed form can't be written. The file then stays as it was.
 pub fn pack(directory: &Path) -> io::Result<()> {
     for name in PACKED {
         match pack_file(&directory.join(name)) {
@@ -41,7 +39,7 @@ pub fn pack(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Whoever reads meanwhile finds one form or the other, and whole.
+/// A concurrent reader finds one form or the other, and always complete.
 fn pack_file(path: &Path) -> io::Result<()> {
     let mut plain = File::open(path)?;
     let unfinished = with(path, ".gz.tmp");
@@ -49,7 +47,7 @@ fn pack_file(path: &Path) -> io::Result<()> {
         .and_then(|()| fs::rename(&unfinished, with(path, ".gz")))
         .and_then(|()| fs::remove_file(path));
     if written.is_err() {
-        // What went wrong first is what to tell.
+        // The first error is the one to report.
         let _ = fs::remove_file(&unfinished);
     }
     written
@@ -68,7 +66,7 @@ fn with(path: &Path, ending: &str) -> PathBuf {
     name.into()
 }
 
-/// The lines of a file in either form, and whether they end as lines do.
+/// Reads a plain or compressed file, and notes whether it ends with a newline.
 pub(crate) struct Lines {
     input: Box<dyn BufRead>,
     last: u8,
@@ -82,7 +80,7 @@ impl Lines {
         })
     }
 
-    /// Once all is read: was there nothing after the last end of a line?
+    /// Whether the last byte read was a newline.
     pub(crate) fn ended_whole(&self) -> bool {
         self.last == b'\n'
     }

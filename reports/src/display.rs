@@ -1,11 +1,11 @@
-//! How things are called and written, the same in every format.
+//! Formats operations, values, numbers and sentences, in the same way for every kind of report.
 
 use partita_checker::{Analysis, Verdict};
 pub(crate) use partita_history::printable;
 use partita_history::{Operation, Outcome, Value};
 
 use crate::run::FaultCount;
-use crate::transactions::Sight;
+use crate::transactions::KeyFilter;
 
 /// The longest value that is written out, in characters.
 const VALUE_CHARS_MAX: usize = 60;
@@ -31,10 +31,10 @@ pub(crate) fn verdict_id(verdict: Verdict) -> &'static str {
 
 /// What an operation did, in a few words: `write x=9 ok`, `cas x 1→2 failed, saw 5`.
 pub(crate) fn operation(operation: &Operation) -> String {
-    if let Some(told) = Sight::default().told(operation) {
+    if let Some(text) = KeyFilter::default().describe(operation) {
         return format!(
             "{} {}",
-            clip(&told, VALUE_CHARS_MAX * 2),
+            clip(&text, VALUE_CHARS_MAX * 2),
             outcome(operation.outcome)
         );
     }
@@ -152,7 +152,7 @@ pub(crate) fn clip(text: &str, chars_max: usize) -> String {
     }
 }
 
-/// The first letter made large.
+/// Capitalizes the first letter.
 pub(crate) fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
@@ -225,16 +225,15 @@ pub(crate) fn counted(count: u64, noun: &str) -> String {
     format!("{} {noun}{}", thousands(count), if count == 1 { "" } else { "s" })
 }
 
-/// The roles that a fault hit: `leader 2, follower 3 of 4`, where it was tried on four and is known to have taken on
-/// three.
+/// The roles that a fault hit: `leader 2, follower 3 of 4` if it was confirmed on three of four followers.
 pub(crate) fn roles(count: &FaultCount) -> String {
-    let told = |(role, took): (&String, &u64)| format!("{role} {took}");
+    let text = |(role, took): (&String, &u64)| format!("{role} {took}");
     if count.coverage.is_empty() {
         // An older run.
-        return count.roles.iter().map(told).collect::<Vec<_>>().join(", ");
+        return count.roles.iter().map(text).collect::<Vec<_>>().join(", ");
     }
     let parts = count.coverage.iter().map(|(role, of)| match of.uncertain {
-        0 => told((role, &of.took)),
+        0 => text((role, &of.took)),
         uncertain => format!("{role} {} of {}", of.took, of.took + uncertain),
     });
     parts.collect::<Vec<_>>().join(", ")
@@ -258,7 +257,7 @@ pub(crate) fn rate(per_second: f64) -> String {
     }
 }
 
-/// What the load came to, beside what was asked for.
+/// The achieved rate, compared with the requested one.
 pub(crate) fn rates(rate_of: &crate::run::Rate) -> String {
     let asked = if rate_of.asked > 0.0 {
         format!(

@@ -1,4 +1,4 @@
-//! Reports made from a history alone: for a run that was killed before its verdict, and for `partita check --html`.
+//! Summarizes a history that has no `verdict.json`: that of a killed run, or one given to `partita check --html`.
 
 use std::collections::BTreeSet;
 use std::path::Path;

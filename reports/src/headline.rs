@@ -6,12 +6,12 @@ use crate::display;
 use crate::evidence::{self, Evidence};
 use crate::load::Run;
 
-/// What is said first.
+/// The first lines of a report.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Headline {
     /// `Stale read: n5 was cut off and still answered as leader.`
     pub(crate) text: String,
-    /// How many keys it is about, where the headline doesn't say so.
+    /// How many keys are affected, unless the text already says so.
     pub(crate) extent: Option<String>,
 }
 
@@ -30,7 +30,7 @@ impl Headline {
                 display::printable(&of_anomaly(anomaly, &evidence::evidence(run, anomaly))).into_owned()
             }
             None => match extent {
-                // The story is still to come.
+                // The violation has not been explained yet.
                 Some(text) => return Headline { text, extent: None },
                 None => run.sentence(&summary.reason),
             },
@@ -49,7 +49,7 @@ impl Headline {
 
 /// `Stale read: n5 was cut off and still answered as leader.` Without a story: `Stale read on key r0, answered by n2.`
 pub(crate) fn of_anomaly(anomaly: &Anomaly, evidence: &Evidence) -> String {
-    // What a name means that few people know says more than the name.
+    // The plain meaning of an obscure name says more than the name.
     let plain = anomaly.gloss.split_once(": ").map(|(plain, _)| plain);
     let text = match &evidence.gist {
         None if !anomaly.gloss.is_empty() => anomaly.gloss.clone(),

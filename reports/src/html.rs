@@ -1,4 +1,4 @@
-//! The page: one file that needs nothing else.
+//! The HTML report: one self-contained file.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +11,7 @@ const STYLE: &str = concat!(
     include_str!("../assets/report.css"),
     include_str!("../assets/sequence.css")
 );
-/// The parts of the one script, in the order in which they need one another.
+/// The parts of the script, in order of dependency.
 const SCRIPT: [&str; 18] = [
     include_str!("../assets/dom.js"),
     include_str!("../assets/selection.js"),
@@ -71,13 +71,13 @@ pub fn html(run: &Run) -> String {
     markup::page(&title, &allowed, STYLE, &body)
 }
 
-/// A drawing as an image within the page: what is in it can neither run nor change how the page looks.
+/// Embeds an SVG as an image, so that it can neither run scripts nor change the page's style.
 fn image(svg: &str) -> String {
     let data = STANDARD.encode(svg);
     format!("<img alt=\"The order, drawn\" src=\"data:image/svg+xml;base64,{data}\">")
 }
 
-/// JSON that may stand in a script element: outside of strings, JSON has none of these characters.
+/// Escapes JSON for a script element. These characters occur only inside strings.
 fn escape_json(json: &str) -> String {
     let mut out = String::with_capacity(json.len());
     for char in json.chars() {

@@ -1,15 +1,15 @@
-//! Who led when, and when nobody did: from what the nodes said of themselves, in their logs and when they were asked,
-//! from the faults that were done to them, and from the writes that they answered meanwhile.
+//! Which node was the leader when, and when there was none. It is derived from the roles that nodes logged or reported,
+//! from the faults that hit them, and from the writes that they acknowledged.
 //!
-//! A leadership begins when the node first says that it leads. It ends at the first of these:
+//! A leadership begins when the node first reports that it leads. It ends at the first of these:
 //!
-//! - the node says that it is something else;
-//! - the node is paused; or it falls silent, and a fault had just been done to it, such as a kill;
-//! - partitions part it from so many others that no majority is left to it. It may go on saying that it leads;
+//! - the node reports another role;
+//! - the node is paused, or stops answering right after a fault such as a kill;
+//! - partitions cut it off from the majority, even if it still reports that it leads;
 //! - another node leads a later term.
 //!
-//! *Without a leader* is all the time between the first leadership and the end that none covers. A leader that comes
-//! back as such, as after a short pause, leads again from then on.
+//! *Without a leader* is all time after the first election that no leadership covers. A node that comes back as the
+//! leader, as after a short pause, leads again from then on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -18,7 +18,7 @@ use partita_checker::run::Writes;
 use partita_history::{FaultEvent, FaultPhase, Operation, Outcome};
 
 use crate::events::{began, injected};
-use crate::evidence::{self, Alone};
+use crate::evidence::{self, NoMajority};
 use crate::load::Run;
 use crate::roles::{RoleSamples, is_pause, leads};
 use crate::run::Metric;
@@ -26,13 +26,13 @@ use crate::run::Metric;
 /// Why a leadership ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    /// The node said that it leads no more.
+    /// The node reported another role.
     SteppedDown,
-    /// A fault hit the node, and it fell silent: what happened to it, to follow "n1 was".
+    /// A fault hit the node, and it stopped answering. The text follows "n1 was".
     Hit(String),
-    /// Partitions left no majority to it.
+    /// Partitions cut it off from the majority.
     CutOff,
-    /// It fell silent, and nobody knows why.
+    /// It stopped answering for no known reason.
     Silent,
     /// Another node led a later term.
     Deposed,
@@ -52,32 +52,45 @@ struct Reign {
     resumed: bool,
 }
 
+impl Reign {
+    /// The time without a leader after this one.
+    fn gap(&self, to: u64, next: Option<&Reign>) -> Gap {
+        Gap {
+            from: self.to,
+            to,
+            last: self.node.clone(),
+            why: self.end.clone(),
+            next: next.map(|next| (next.node.clone(), next.term)),
+        }
+    }
+}
+
 /// A stretch of time without a leader, in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Gap {
     pub(crate) from: u64,
     pub(crate) to: u64,
-    /// Who led before, and why no longer.
+    /// The previous leader, and why its leadership ended.
     pub(crate) last: String,
     pub(crate) why: End,
-    /// Who led next, and in which term; none until the end.
+    /// The next leader and its term; none if there was none until the end.
     pub(crate) next: Option<(String, Option<u64>)>,
 }
 
-/// Another leader.
+/// A change of leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Change {
     pub(crate) node: String,
     pub(crate) term: Option<u64>,
     pub(crate) at: u64,
-    /// How long there was none before; 0 where one followed the other at once.
+    /// How long there was no leader before; 0 if one followed the other at once.
     pub(crate) without_ns: u64,
 }
 
-/// Who led when.
+/// The leaders of a run, and the gaps between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LeaderHistory {
-    /// Who led first.
+    /// The first leader.
     pub(crate) first: String,
     pub(crate) changes: Vec<Change>,
     pub(crate) gaps: Vec<Gap>,
@@ -97,27 +110,27 @@ impl LeaderHistory {
     }
 }
 
-/// When each node answered writes with success, in order: a sign that it still led.
-pub(crate) struct Signs<'a>(BTreeMap<&'a str, Vec<u64>>);
+/// The times at which each node acknowledged writes, in order. They show that it still led.
+pub(crate) struct Acknowledgements<'a>(BTreeMap<&'a str, Vec<u64>>);
 
-impl<'a> Signs<'a> {
-    /// Of a run; there are none where it is not known which operations are writes.
-    pub(crate) fn of(run: &'a Run) -> Signs<'a> {
-        let mut signs: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+impl<'a> Acknowledgements<'a> {
+    /// Empty if it is unknown which operations are writes.
+    pub(crate) fn of(run: &'a Run) -> Acknowledgements<'a> {
+        let mut acks: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
         if let Some(writes) = Writes::of(&run.summary.checks, &run.history) {
             let is_sign =
                 |operation: &Operation<'_>| operation.outcome == Outcome::Ok && writes.has(operation);
             for operation in run.history.operations().filter(is_sign) {
                 if let (Some(node), Some(ended)) = (operation.node, operation.completed) {
-                    signs.entry(node).or_default().push(ended.time);
+                    acks.entry(node).or_default().push(ended.time);
                 }
             }
         }
-        signs.values_mut().for_each(|times| times.sort_unstable());
-        Signs(signs)
+        acks.values_mut().for_each(|times| times.sort_unstable());
+        Acknowledgements(acks)
     }
 
-    /// The last sign of a node between two times; the first of them if there is none.
+    /// The node's last acknowledged write between two times, or `from` if there is none.
     fn last(&self, node: &str, from: u64, to: u64) -> u64 {
         let times = self.0.get(node).map_or(&[][..], Vec::as_slice);
         let before = times.partition_point(|&at| at <= to).checked_sub(1);
@@ -125,12 +138,12 @@ impl<'a> Signs<'a> {
     }
 }
 
-/// Who led until a time, in nanoseconds; none where no node ever said that it leads.
-pub(crate) fn leadership(run: &Run, told: &RoleSamples<'_>, until: u64) -> Option<LeaderHistory> {
+/// The leaders up to `until`, in nanoseconds; none if no node ever reported that it leads.
+pub(crate) fn leadership(run: &Run, samples: &RoleSamples<'_>, until: u64) -> Option<LeaderHistory> {
     let (faults, nodes) = (&run.history.faults, &run.summary.nodes);
-    let signs = Signs::of(run);
+    let acks = Acknowledgements::of(run);
     let mut by_node: BTreeMap<&str, Vec<&Metric>> = BTreeMap::new();
-    let metrics = told.with_pauses(faults);
+    let metrics = samples.with_pauses(faults);
     for metric in metrics.iter().filter(|metric| metric.time < until) {
         by_node.entry(&metric.node).or_default().push(metric);
     }
@@ -140,12 +153,12 @@ pub(crate) fn leadership(run: &Run, told: &RoleSamples<'_>, until: u64) -> Optio
     let mut reigns = Vec::new();
     for (node, said) in by_node {
         let cuts = evidence::without_majority(faults, &nodes, node, until);
-        let own = reigns_of(node, &said, faults, &signs, until);
-        reigns.extend(own.into_iter().flat_map(|reign| less(reign, &cuts, &signs)));
+        let own = reigns_of(node, &said, faults, &acks, until);
+        reigns.extend(own.into_iter().flat_map(|reign| outside(reign, &cuts, &acks)));
     }
     let reigns = without_replaced(deposed(reigns));
     let first = reigns.first()?;
-    let mut led = LeaderHistory {
+    let mut leaders = LeaderHistory {
         first: first.node.clone(),
         watched_ns: until - first.from,
         ..LeaderHistory::default()
@@ -155,17 +168,11 @@ pub(crate) fn leadership(run: &Run, told: &RoleSamples<'_>, until: u64) -> Optio
     for reign in &reigns {
         let gap = covered.filter(|before| before.to < reign.from);
         if let Some(before) = gap {
-            led.gaps.push(Gap {
-                from: before.to,
-                to: reign.from,
-                last: before.node.clone(),
-                why: before.end.clone(),
-                next: Some((reign.node.clone(), reign.term)),
-            });
+            leaders.gaps.push(before.gap(reign.from, Some(reign)));
         }
         let is_another = |before: &Reign| before.node != reign.node || !reign.resumed;
         if leader.is_some_and(is_another) {
-            led.changes.push(Change {
+            leaders.changes.push(Change {
                 node: reign.node.clone(),
                 term: reign.term,
                 at: reign.from,
@@ -178,23 +185,17 @@ pub(crate) fn leadership(run: &Run, told: &RoleSamples<'_>, until: u64) -> Optio
         }
     }
     if let Some(last) = covered.filter(|last| last.to < until) {
-        led.gaps.push(Gap {
-            from: last.to,
-            to: until,
-            last: last.node.clone(),
-            why: last.end.clone(),
-            next: None,
-        });
+        leaders.gaps.push(last.gap(until, None));
     }
-    Some(led)
+    Some(leaders)
 }
 
-/// When a node led, as far as its own words and its silence tell.
+/// When a node led, judging only by its reports and its silence.
 fn reigns_of(
     node: &str,
     said: &[&Metric],
     faults: &[FaultEvent],
-    signs: &Signs<'_>,
+    acks: &Acknowledgements<'_>,
     until: u64,
 ) -> Vec<Reign> {
     let mut reigns: Vec<Reign> = Vec::new();
@@ -204,15 +205,14 @@ fn reigns_of(
     let mut silent: Option<u64> = None;
     let faults: Vec<&FaultEvent> = faults
         .iter()
-        // What is done to links leaves the process alone.
+        // Network faults leave the process running.
         .filter(|fault| fault.value.links.is_empty() && fault.value.nodes.iter().any(|hit| hit == node))
         .collect();
-    // When a leadership ended of which the node was last heard at one time, and of which it was known at another that it
-    // was over; `otherwise`, if no fault explains it.
+    // When a fault ended a leadership that was last seen at `heard`, and was known to be over at `known`.
     let hit = |heard: u64, known: u64| {
         let fault = hit(&faults, heard, known)?;
         // Before a fault acts, its victims are chosen, for which all nodes are asked.
-        let at = signs.last(node, began(fault).max(heard), fault.time.min(known));
+        let at = acks.last(node, began(fault).max(heard), fault.time.min(known));
         Some((at, fault))
     };
     let ended = |heard: u64, known: u64, otherwise: End| match hit(heard, known) {
@@ -276,14 +276,14 @@ fn reigns_of(
     reigns
 }
 
-/// Of the faults that were done to a node, the one that was under way between two times.
+/// The first of a node's faults that was being injected between two times.
 fn hit<'a>(faults: &[&'a FaultEvent], heard: u64, known: u64) -> Option<&'a FaultEvent> {
     let injected = faults.iter().copied().filter(|fault| injected(fault));
     let near = injected.filter(|fault| began(fault) <= known && fault.time >= heard);
     near.min_by_key(|fault| began(fault))
 }
 
-/// When the node was let go on, between two times; the later one if nobody knows.
+/// When the node was resumed between two times; `to` if that is unknown.
 fn healed(faults: &[&FaultEvent], from: u64, to: u64) -> u64 {
     let healed = faults
         .iter()
@@ -294,12 +294,12 @@ fn healed(faults: &[&FaultEvent], from: u64, to: u64) -> u64 {
     times.max().unwrap_or(to)
 }
 
-/// What is left of a leadership without these times, which are in order.
-fn less(reign: Reign, cuts: &[Alone], signs: &Signs<'_>) -> Vec<Reign> {
+/// The parts of a leadership outside of these sorted intervals.
+fn outside(reign: Reign, cuts: &[NoMajority], acks: &Acknowledgements<'_>) -> Vec<Reign> {
     let mut left = Vec::new();
     let mut rest = reign;
-    for &Alone { from, sure, to } in cuts {
-        let from = signs.last(&rest.node, from, sure.min(to));
+    for &NoMajority { from, sure, to } in cuts {
+        let from = acks.last(&rest.node, from, sure.min(to));
         if to <= rest.from || from >= rest.to {
             continue;
         }
@@ -319,7 +319,7 @@ fn less(reign: Reign, cuts: &[Alone], signs: &Signs<'_>) -> Vec<Reign> {
     left
 }
 
-/// In order of time, and without what was left of a leadership when a later term had begun.
+/// Ends each leadership when a later term begins, and sorts them by time.
 fn deposed(mut reigns: Vec<Reign>) -> Vec<Reign> {
     // When a term or a later one began.
     let mut begins: BTreeMap<u64, u64> = BTreeMap::new();
@@ -347,7 +347,7 @@ fn deposed(mut reigns: Vec<Reign>) -> Vec<Reign> {
     reigns
 }
 
-/// Where there are no terms: without a leader that comes back and has not yet heard that another was elected meanwhile.
+/// For systems without terms: drops a leader that comes back and does not yet know that it was replaced.
 fn without_replaced(reigns: Vec<Reign>) -> Vec<Reign> {
     let mut left: Vec<Reign> = Vec::new();
     for reign in reigns {

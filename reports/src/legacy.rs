@@ -1,5 +1,4 @@
-//! What runs of older builds say in other forms: brought into today's when a run is loaded, so that nothing else has to
-//! know them.
+//! Converts runs of older builds to the current form on loading, so that no other module has to know the old forms.
 
 use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultPhase};
 
@@ -7,11 +6,11 @@ use crate::events::{injected, phase_of};
 use crate::log_timestamps;
 use crate::run::Summary;
 
-/// The name of the fact that says which wall-clock time the run's clock calls 0. [`Summary::time_zero_us`] says the same
+/// The name of the fact that holds the wall-clock time at the start of the run. [`Summary::time_zero_us`] has the same
 /// as a number.
 pub const TIME_ZERO: &str = "time zero";
 
-/// When the run's clock read 0 stood only among the facts.
+/// Older runs have the start time only among their facts.
 pub(crate) fn fill_in(summary: &mut Summary) {
     if summary.time_zero_us.is_none() {
         let fact = summary.facts.get(TIME_ZERO);
@@ -21,7 +20,7 @@ pub(crate) fn fill_in(summary: &mut Summary) {
     }
 }
 
-/// What a fault did followed from its name, its links as text, and the words of its plan.
+/// Older fault events have no effect. It follows from their name, their links and the text of their plan.
 pub(crate) fn fill_in_effects(faults: &mut [FaultEvent]) {
     for at in 0..faults.len() {
         if injected(&faults[at]) && faults[at].value.effect.is_none() {
@@ -48,7 +47,7 @@ fn effect(faults: &[FaultEvent], fault: &FaultEvent) -> Option<FaultEffect> {
             })
         }
         name if name.starts_with("clock-") => {
-            // Which of its clocks is not known: that of its log may be one.
+            // It is unknown which clock was changed, so assume the one that stamps its log.
             let change = |node: &String| ClockChange {
                 node: node.clone(),
                 clock: "wall".to_owned(),

@@ -1,18 +1,21 @@
-//! Run directory in; one offline HTML file out.
+//! Turns a run directory into reports: one offline HTML file, text, Markdown, JUnit XML and SVG.
 //!
-//! - [`run`]: what a run directory holds: the files and their shapes; [`compression`]: its line files, plain or packed.
-//! - [`load()`]: reads one, whole or half-written, and [`load_judged()`] what is not yet at hand; [`write()`] and
-//!   [`write_loaded()`] also put the reports into it. Only these and [`compression`] touch
-//!   the disk.
-//! - [`Run::of_history`]: a history that was checked by itself, for [`html()`].
-//! - [`sequence`]: message sequence diagrams of simulated runs, as SVG.
-//! - [`html()`], [`text()`], [`junit()`], [`markdown()`]: the same run for a browser, a terminal, a CI system, a page
-//!   that renders Markdown. [`svg()`]: the anomaly alone.
-//! - `evidence`: what the nodes were at the time of an anomaly; `ledger`: what became of the items of a set or queue;
-//!   `clock`: logs on the run's clock; `columns`: every operation, small enough for a page.
+//! From the bottom up:
 //!
-//! The page is made of two halves: a view model that this crate computes (so that a million operations become
-//! a small file), and a script in `assets/` that draws it.
+//! - Files. [`run`]: the files of a run directory. [`compression`]: its JSONL files, plain or gzipped. [`load()`] reads a
+//!   directory, complete or not, into a [`Run`]; `legacy` and `from_history` fill in what old and killed runs lack.
+//!   [`write()`] puts the reports into it. Nothing else touches the disk.
+//! - Analysis. `roles` and `leadership`: who led when. [`availability()`], `failover`: how much a run shows.
+//!   `evidence`: the state of the nodes during an anomaly. `lost_items`: the items of a set or queue.
+//! - Text. `display`, `op_labels`, `transactions`, `headline`: wording that all formats share. [`markup`]: all escaping,
+//!   and the HTML document. [`junit_xml`]: the JUnit writer.
+//! - Formats. [`html()`], [`text()`], [`markdown()`], [`junit()`]; [`svg()`] draws the anomaly alone, and [`sequence`] a
+//!   message sequence diagram.
+//!
+//! The HTML report has two halves. `view` and `columns` compute its data, so that a million operations make a small file,
+//! and the script in `assets/` draws it.
+//!
+//! No verdict is decided here. The only import cycle is that of `run` with `deprecated`, which keeps a released path.
 
 mod availability;
 mod columns;
@@ -43,7 +46,6 @@ mod svg;
 mod text;
 mod transactions;
 mod view;
-mod weak_pass;
 
 pub use availability::{Availability, Leadership, availability, leadership};
 #[expect(deprecated, reason = "their released paths")]

@@ -1,11 +1,11 @@
-//! Reading a run directory: the only module that touches the disk.
+//! Reads a run directory.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use partita_checker::{Analysis, Anomaly, Verdict};
-use partita_history::{History, Operation, Outcome, ReadError, jsonl};
+use partita_history::{History, Operation, ReadError, jsonl};
 
 use crate::compression::{self, Lines};
 use crate::display;
@@ -21,28 +21,28 @@ const LOG_BYTES_MAX: u64 = 8 << 20;
 /// The most that is read of `verdict.json`, `metrics.jsonl` or `plan.toml`, in bytes.
 const TEXT_BYTES_MAX: u64 = 256 << 20;
 
-/// All that a report is made from.
+/// Everything that a report is made from.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Run {
     /// The run directory, as it was given.
     pub directory: PathBuf,
-    /// `verdict.json`; where there is none, what can be said from the rest, with [`Verdict::Unknown`].
+    /// `verdict.json`. Without one: counts from the history, with [`Verdict::Unknown`].
     pub summary: Summary,
     /// Whether there was a `verdict.json`.
     pub judged: bool,
-    /// The history; empty where there was none.
+    /// The history; empty if there was none.
     pub history: History,
-    /// What the nodes said of themselves, in the order of the file.
+    /// The status samples of the nodes, in the order of the file.
     pub metrics: Vec<Metric>,
-    /// `plan.toml`, as it stands.
+    /// The text of `plan.toml`.
     pub plan: Option<String>,
     /// The ends of the nodes' logs, in the order of the nodes.
     pub logs: Vec<NodeLog>,
     /// The messages of a simulated run.
     pub messages: Option<Diagram>,
-    /// Orders that explain a valid history, as [`order`](crate::order) draws them.
+    /// Linearizations of a valid history, as SVGs from [`order`](crate::order).
     pub orders: Vec<String>,
-    /// What was missing or cut short, in words.
+    /// Notes on files that were missing or truncated.
     pub notes: Vec<String>,
 }
 
@@ -57,7 +57,7 @@ pub struct NodeLog {
     pub cut: bool,
 }
 
-/// Why a run directory could not be read, or its report not be written.
+/// Why a run directory could not be read, or its report could not be written.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     /// The directory holds no file of a run.
@@ -137,7 +137,7 @@ pub fn load(directory: &Path) -> Result<Run, LoadError> {
     read_rest(directory, summary, judged, history, notes)
 }
 
-/// The same of a run that was just judged, whose verdict and history are at hand: only the rest is read.
+/// Like [`load`], for a run whose summary and history are already in memory.
 ///
 /// # Errors
 /// As [`load`].
@@ -145,7 +145,7 @@ pub fn load_judged(directory: &Path, summary: Summary, history: History) -> Resu
     read_rest(directory, summary, true, history, Vec::new())
 }
 
-/// Reads what stands beside the verdict and the history.
+/// Reads everything but the summary and the history.
 fn read_rest(
     directory: &Path,
     mut summary: Summary,
@@ -159,7 +159,7 @@ fn read_rest(
     let metrics = read_metrics(&at("metrics.jsonl"), &mut notes)?;
     let plan = read_text(&at("plan.toml"))?;
     if summary.tested.is_none() {
-        // That of an older build, or of a run that was killed.
+        // Older builds did not store it, and neither do killed runs.
         summary.tested = summary
             .effort()
             .strength(&summary.checks, &history)
@@ -183,7 +183,7 @@ fn read_rest(
     })
 }
 
-/// The history of a run, whole or cut short; none if there is none.
+/// Reads only the history of a run, which may be truncated; none if there is none.
 ///
 /// # Errors
 /// When it can't be read or does not parse.
@@ -191,7 +191,7 @@ pub fn history(directory: &Path) -> Result<Option<History>, LoadError> {
     read_history(&directory.join("history.jsonl"), &mut Vec::new())
 }
 
-/// Whether it says that there is no such file, or something else in its place.
+/// Whether the error means that there is no such file.
 fn is_absent(error: &io::Error) -> bool {
     use io::ErrorKind::{IsADirectory, NotADirectory, NotFound};
     matches!(error.kind(), NotFound | NotADirectory | IsADirectory)
@@ -220,7 +220,7 @@ fn read_text(path: &Path) -> Result<Option<String>, LoadError> {
     Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
 }
 
-/// Opens a file of lines, in either form; none if there is no such file.
+/// Opens a plain or compressed file; none if there is no such file.
 fn open_lines(path: &Path) -> Result<Option<Lines>, LoadError> {
     let path = compression::find(path).unwrap_or_else(|| path.to_owned());
     let Some(file) = open(&path)? else {
@@ -247,7 +247,7 @@ fn read_history(path: &Path, notes: &mut Vec<String>) -> Result<Option<History>,
     Ok(Some(history))
 }
 
-/// Metrics only add to what is known: a line that does not parse is noted, and left out.
+/// Metrics are optional, so a line that does not parse is skipped with a note.
 fn read_metrics(path: &Path, notes: &mut Vec<String>) -> Result<Vec<Metric>, LoadError> {
     let text = read_text(path)?.unwrap_or_default();
     let mut metrics = Vec::new();
@@ -282,7 +282,7 @@ fn read_messages(path: &Path) -> Result<Option<Diagram>, LoadError> {
     read_text(path)?.map(parse).transpose()
 }
 
-/// Where a mistake is.
+/// An error with the position in the file.
 fn json_error(path: &Path, error: &serde_json::Error) -> LoadError {
     let full = error.to_string();
     LoadError::Json {
@@ -293,7 +293,7 @@ fn json_error(path: &Path, error: &serde_json::Error) -> LoadError {
     }
 }
 
-/// Notes a verdict that speaks of operations that the history does not have.
+/// Adds a note if the verdict refers to operations that the history does not have.
 fn check_references(summary: &Summary, history: &History, notes: &mut Vec<String>) {
     let known = history.len();
     let anomalies = summary.checks.iter().flat_map(|check| &check.anomalies);
@@ -309,7 +309,7 @@ fn check_references(summary: &Summary, history: &History, notes: &mut Vec<String
     }
 }
 
-/// Notes a violation without its story: that of a run that was ended between the two.
+/// Adds a note if the run was killed after it found a violation, but before it explained it.
 fn check_explained(directory: &Path, summary: &Summary, notes: &mut Vec<String>) {
     let is_bare = |check: &Analysis| {
         let is_judged_by_key = !check.keys.is_empty();
@@ -374,7 +374,7 @@ fn read_log(path: &Path, node: String) -> Result<Option<NodeLog>, LoadError> {
     let text = String::from_utf8_lossy(&bytes);
     let mut lines: Vec<&str> = text.lines().collect();
     if skipped && lines.len() > 1 {
-        // Where reading began is hardly ever where a line begins.
+        // The first line is almost certainly partial.
         lines.remove(0);
     }
     let first = lines.len().saturating_sub(LOG_LINES_MAX);
@@ -384,8 +384,8 @@ fn read_log(path: &Path, node: String) -> Result<Option<NodeLog>, LoadError> {
 }
 
 impl Run {
-    /// What can be shown of a history from `file` and what a checker said of it: the anomalies, the operations around
-    /// them, the counts. `command` is what checks it again; `notes` are shown with the verdict.
+    /// A report for a history that was checked without a run. `command` repeats the check, and `notes` are shown with
+    /// the verdict.
     pub fn of_history(
         file: &Path,
         mut history: History,
@@ -430,17 +430,5 @@ impl Run {
     /// The verdict that all formats show.
     pub(crate) fn verdict(&self) -> Verdict {
         self.summary.verdict
-    }
-
-    /// How often an operation ended in a way, over all functions.
-    pub(crate) fn total(&self, outcome: Outcome) -> u64 {
-        let counts = self.summary.operations.values();
-        counts
-            .map(|count| match outcome {
-                Outcome::Ok => count.ok,
-                Outcome::Fail => count.fail,
-                Outcome::Info => count.info,
-            })
-            .sum()
     }
 }

@@ -1,27 +1,27 @@
-//! Whose clock says what: the stamps of logs on the clock of the run.
+//! Finds and parses the timestamp in a line of a log.
 
 use std::time::UNIX_EPOCH;
 
-/// How far into a line a stamp may begin, in bytes.
+/// How far into a line a timestamp may begin, in bytes.
 const STAMP_WITHIN: usize = 60;
 
-/// A stamp found in a line.
+/// A timestamp in a line.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Stamp {
     /// Microseconds since 1970, in UTC.
     pub(crate) at_us: i64,
-    /// Where it stands in the line, in bytes.
+    /// Its position in the line, in bytes.
     pub(crate) from: usize,
     pub(crate) to: usize,
 }
 
-/// When a line of a log was written, by the clock of its node: in microseconds since 1970 (UTC). None if it does not say.
+/// The timestamp of a log line, by its node's clock, in microseconds since 1970 (UTC). None if it has none.
 pub fn logged_us(line: &str) -> Option<i64> {
     stamp(line).map(|stamp| stamp.at_us)
 }
 
-/// The first `2026-11-21T19:08:31.926906Z` near the beginning of a line; a blank may stand for the `T`, a comma for
-/// the point, and an offset from UTC for the `Z`.
+/// The first timestamp like `2026-11-21T19:08:31.926906Z` near the start of a line. It may have a space instead of the
+/// `T`, a comma instead of the point, and a UTC offset instead of the `Z`.
 pub(crate) fn stamp(line: &str) -> Option<Stamp> {
     (0..line.len().min(STAMP_WITHIN)).find_map(|from| at(line, from))
 }
@@ -42,7 +42,7 @@ fn at(line: &str, from: usize) -> Option<Stamp> {
     })
 }
 
-/// What stands behind the point, in microseconds, and where it ends.
+/// The fraction of a second, in microseconds, and where it ends.
 fn fraction(bytes: &[u8], from: usize) -> (i64, usize) {
     if !matches!(bytes.get(from), Some(b'.' | b',')) {
         return (0, from);

@@ -1,4 +1,4 @@
-//! The summary for a page that renders Markdown: a step summary of GitHub Actions, a bug report.
+//! The summary of a run in Markdown, for a step summary of GitHub Actions or a bug report.
 
 use std::fmt::Write as _;
 
@@ -9,16 +9,17 @@ use crate::evidence;
 use crate::failover::no_failover;
 use crate::headline::{self, Headline};
 use crate::load::Run;
-use crate::lost_items::{self, Ledger};
+use crate::lost_items::{self, ItemTable, Line};
 use crate::markup::{escape_markdown as plain, fence};
+use crate::run::Summary;
 
-/// How many violations are told in full.
+/// How many violations are shown in full.
 const ANOMALIES_MAX: usize = 3;
-/// How many items of a set or queue are told of.
+/// How many items of a set or queue are listed.
 const ITEMS_MAX: usize = 10;
 
-/// The summary of a run in GitHub's Markdown: verdict and reason, the story of the violation and its evidence, the
-/// command that repeats it, and how hard the run looked.
+/// The summary of a run in GitHub's Markdown: the verdict and its reason, the explanation of each violation, the
+/// command that repeats the run, and counts of operations and faults.
 pub fn markdown(run: &Run) -> String {
     let summary = &run.summary;
     let sign = match run.verdict() {
@@ -39,7 +40,7 @@ pub fn markdown(run: &Run) -> String {
     }
     let anomalies: Vec<_> = run.anomalies().collect();
     for (check, anomaly) in anomalies.iter().take(ANOMALIES_MAX) {
-        told(&mut out, run, check, anomaly);
+        describe(&mut out, run, check, anomaly);
     }
     if anomalies.len() > ANOMALIES_MAX {
         let more = (anomalies.len() - ANOMALIES_MAX) as u64;
@@ -53,8 +54,7 @@ pub fn markdown(run: &Run) -> String {
         let fence = fence(&command, 3);
         let _ = write!(out, "Reproduce:\n\n{fence}sh\n{command}\n{fence}\n\n");
     }
-    operations(&mut out, run);
-    faults(&mut out, run);
+    counts(&mut out, summary);
     if !summary.not_exercised.is_empty() {
         out.push_str("**Not tested:**\n\n");
         for missing in &summary.not_exercised {
@@ -65,7 +65,7 @@ pub fn markdown(run: &Run) -> String {
     out
 }
 
-fn told(out: &mut String, run: &Run, check: &Analysis, anomaly: &Anomaly) {
+fn describe(out: &mut String, run: &Run, check: &Analysis, anomaly: &Anomaly) {
     let title = headline::title(anomaly);
     let _ = write!(out, "### {}\n\n", plain(&title));
     paragraph(out, &display::story(&anomaly.story));
@@ -77,64 +77,46 @@ fn told(out: &mut String, run: &Run, check: &Analysis, anomaly: &Anomaly) {
     if anomaly.severity.is_some() {
         out.push('\n');
     }
-    if let Some(ledger) = lost_items::ledger(run, check, anomaly, ITEMS_MAX) {
+    if let Some(ledger) = lost_items::item_table(run, check, anomaly, ITEMS_MAX) {
         items(out, &ledger);
     }
 }
 
 /// What became of the items of a set or queue.
-fn items(out: &mut String, ledger: &Ledger) {
-    out.push_str("| item | problem | added | contradicted by | last seen |\n|---|---|---|---|---|\n");
-    for line in &ledger.rows {
-        let cells = [
-            line.item.as_str(),
-            line.fate,
-            &line.added,
-            &line.missed,
-            &line.seen,
-        ]
-        .map(plain);
-        let _ = writeln!(out, "| {} |", cells.join(" | "));
-    }
-    out.push('\n');
-    if !ledger.more.is_empty() {
-        paragraph(out, &format!("Also {}.", ledger.more));
+fn items(out: &mut String, items: &ItemTable) {
+    let row = |it: &Line| [&it.item, it.fate, &it.added, &it.missed, &it.seen].map(str::to_owned);
+    let head = "| item | problem | added | contradicted by | last seen |\n|---|---|---|---|---|";
+    table(out, head, items.rows.iter().map(row));
+    if !items.more.is_empty() {
+        paragraph(out, &format!("Also {}.", items.more));
     }
 }
 
-fn operations(out: &mut String, run: &Run) {
-    let summary = &run.summary;
-    if summary.operations.is_empty() {
-        return;
-    }
-    out.push_str("| operations | ok | failed | unknown |\n|---|--:|--:|--:|\n");
-    for (f, count) in &summary.operations {
+fn counts(out: &mut String, summary: &Summary) {
+    let operations = summary.operations.iter().map(|(f, count)| {
         let [ok, fail, info] = [count.ok, count.fail, count.info].map(display::thousands);
-        let _ = writeln!(out, "| {} | {ok} | {fail} | {info} |", plain(f));
-    }
-    out.push('\n');
+        [f.clone(), ok, fail, info]
+    });
+    table(
+        out,
+        "| operations | ok | failed | unknown |\n|---|--:|--:|--:|",
+        operations,
+    );
+    let faults = summary.faults.iter().map(|(name, it)| {
+        let counts = [it.planned, it.took, it.skipped, it.uncertain, it.healed].map(|n| n.to_string());
+        [std::slice::from_ref(name), &counts, &[display::roles(it)]].concat()
+    });
+    let head = "| faults | planned | injected | skipped | uncertain | healed | nodes hit |\n|---|--:|--:|--:|--:|--:|---|";
+    table(out, head, faults);
 }
 
-fn faults(out: &mut String, run: &Run) {
-    let summary = &run.summary;
-    if summary.faults.is_empty() {
-        return;
+/// A table with escaped cells; nothing if it has no rows.
+fn table(out: &mut String, head: &str, rows: impl Iterator<Item = impl IntoIterator<Item = String>>) {
+    let rows = rows.map(|cells| cells.into_iter().map(|cell| format!("| {} ", plain(&cell))));
+    let rows: String = rows.map(|cells| String::from_iter(cells) + "|\n").collect();
+    if !rows.is_empty() {
+        let _ = writeln!(out, "{head}\n{rows}");
     }
-    out.push_str("| faults | planned | injected | skipped | uncertain | healed | nodes hit |\n|---|--:|--:|--:|--:|--:|---|\n");
-    for (name, count) in &summary.faults {
-        let _ = writeln!(
-            out,
-            "| {} | {} | {} | {} | {} | {} | {} |",
-            plain(name),
-            count.planned,
-            count.took,
-            count.skipped,
-            count.uncertain,
-            count.healed,
-            plain(&display::roles(count)),
-        );
-    }
-    out.push('\n');
 }
 
 fn paragraph(out: &mut String, text: &str) {

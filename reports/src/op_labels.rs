@@ -1,5 +1,5 @@
-//! What operations found, as their model understands it: of a list that nobody has appended to, systems answer null, and
-//! the checker's sentences speak of `[]`. So do the pictures.
+//! Labels for the operations of an anomaly, with results as their model sees them. Systems return null for a list that
+//! is still empty, while the checker's explanation says `[]`. The labels must agree with the explanation.
 
 use partita_checker::model::Specification;
 use partita_checker::{Anomaly, Model, Options};
@@ -7,20 +7,20 @@ use partita_history::{OpId, Operation, Outcome, Value};
 
 use crate::display;
 use crate::load::Run;
-use crate::transactions::{self, Sight};
+use crate::transactions::{self, KeyFilter};
 
 /// The longest text of a transaction, in characters.
 const TRANSACTION_CHARS_MAX: usize = 160;
 
-/// Understands the results of the operations that an anomaly speaks of.
-pub(crate) struct Findings {
+/// Labels the operations of one anomaly.
+pub(crate) struct OpLabels {
     specification: Option<Box<dyn Specification>>,
-    /// What matters of transactions.
-    sight: Sight,
+    /// The parts of transactions that are shown.
+    filter: KeyFilter,
 }
 
-impl Findings {
-    pub(crate) fn of(run: &Run, anomaly: &Anomaly) -> Findings {
+impl OpLabels {
+    pub(crate) fn of(run: &Run, anomaly: &Anomaly) -> OpLabels {
         let mut checks = run.summary.checks.iter();
         let check = checks.find(|check| {
             let allowed = check.isolation.iter().flat_map(|isolation| &isolation.allowed);
@@ -31,13 +31,13 @@ impl Findings {
                 .any(|own| std::ptr::eq(own, anomaly))
         });
         let model = check.and_then(|check| Model::by_name(&check.model));
-        Findings {
+        OpLabels {
             specification: model.map(|model| (model.specification)(&Options::default())),
-            sight: Sight::of(anomaly),
+            filter: KeyFilter::of(anomaly),
         }
     }
 
-    /// What null stands for as the result of this operation; none if it is no null, or stands for nothing else.
+    /// The value that a null result stands for in the model; none if the result is not null, or means just null.
     pub(crate) fn meant(&self, operation: &Operation<'_>) -> Option<Value> {
         if operation.outcome != Outcome::Ok || !operation.output.is_null() {
             return None;
@@ -60,22 +60,18 @@ impl Findings {
         self.label(operation, display::operation)
     }
 
-    /// The same, with the number by which stories call a transaction: `T17: append x 3`.
+    /// Like [`OpLabels::operation`], with the number that explanations give a transaction: `T17: append x 3`.
     pub(crate) fn numbered(&self, id: OpId, operation: &Operation<'_>) -> String {
-        let told = self.operation(operation);
-        match transactions::is_one(operation) {
-            true => format!("T{id}: {told}"),
-            false => told,
-        }
+        transactions::numbered(id, operation, self.operation(operation))
     }
 
-    /// The same without its key.
+    /// Like [`OpLabels::operation`], without the key.
     pub(crate) fn operation_briefly(&self, operation: &Operation<'_>) -> String {
         self.label(operation, display::operation_briefly)
     }
 
     fn label(&self, operation: &Operation<'_>, format: fn(&Operation<'_>) -> String) -> String {
-        match self.sight.told(operation) {
+        match self.filter.describe(operation) {
             Some(text) => display::clip(&text, TRANSACTION_CHARS_MAX),
             None => format(&with(operation, self.meant(operation).as_ref())),
         }

@@ -1,5 +1,4 @@
-//! What nodes said of themselves: when they were asked, now and then; and in the logs of our own servers, at every
-//! change.
+//! The roles that nodes reported: when they were polled, and in their logs, where some systems record every change.
 
 use std::collections::BTreeSet;
 
@@ -12,24 +11,24 @@ use crate::load::Run;
 use crate::log_timestamps;
 use crate::run::Metric;
 
-/// How long an answer may be on its way, in nanoseconds: about until the next question.
+/// How long an answer to a poll may take, in nanoseconds: about one polling interval.
 const ANSWER_NS_MAX: u64 = 200_000_000;
 
-/// What all nodes said.
+/// The role samples of all nodes.
 pub(crate) struct RoleSamples<'a> {
     /// In order of time.
     pub(crate) metrics: Vec<Metric>,
-    /// Nodes whose logs tell of every change.
+    /// Nodes that log every change of role.
     pub(crate) logged: BTreeSet<&'a str>,
 }
 
-/// From the metrics, and to the microsecond from logs that tell.
+/// Merges the polled samples with the exact changes from logs.
 pub(crate) fn roles(run: &Run) -> RoleSamples<'_> {
     let mut metrics = run.metrics.clone();
     let mut logged = BTreeSet::new();
     if let Some(zero_us) = run.summary.time_zero_us {
-        let bent = bent(run);
-        for log in run.logs.iter().filter(|log| !bent.contains(log.node.as_str())) {
+        let skewed = skewed(run);
+        for log in run.logs.iter().filter(|log| !skewed.contains(log.node.as_str())) {
             let said: Vec<Metric> = log
                 .lines
                 .iter()
@@ -54,7 +53,7 @@ pub(crate) fn roles(run: &Run) -> RoleSamples<'_> {
     RoleSamples { metrics, logged }
 }
 
-/// Whether an answer was on its way while the node was elected, as its log tells: it did not step down again.
+/// Whether a polled answer is outdated: the log shows that the node was elected just before, and it did not step down.
 fn is_overtaken(answer: &Metric, logged: &[Metric]) -> bool {
     let is_leader = |metric: &Metric| metric.role.as_deref().is_some_and(leads);
     let before = logged.partition_point(|said| said.time <= answer.time);
@@ -64,8 +63,8 @@ fn is_overtaken(answer: &Metric, logged: &[Metric]) -> bool {
 }
 
 impl RoleSamples<'_> {
-    /// The metrics, in which a node is silent from the moment at which it was paused. Asking does not show that: after a
-    /// short pause the answer only comes late.
+    /// The samples, with each node down from the moment it was paused. Polling misses a short pause: the answer is only
+    /// late.
     pub(crate) fn with_pauses(&self, faults: &[FaultEvent]) -> Vec<Metric> {
         let mut metrics = self.metrics.clone();
         let heard: BTreeSet<&str> = self.metrics.iter().map(|metric| metric.node.as_str()).collect();
@@ -73,7 +72,7 @@ impl RoleSamples<'_> {
             let healed = phase_of(faults, pause, FaultPhase::Healed);
             let during = pause.time..healed.map_or(u64::MAX, began);
             let nodes = &pause.value.nodes;
-            // What is stamped meanwhile was said before.
+            // An answer stamped during the pause was given before it.
             metrics.retain(|metric| {
                 !(metric.up && during.contains(&metric.time) && nodes.contains(&metric.node))
             });
@@ -89,15 +88,15 @@ impl RoleSamples<'_> {
     }
 }
 
-/// Whether nodes were seen to stand still, to go on later as they were.
+/// Whether this event is a confirmed pause.
 pub(crate) fn is_pause(fault: &FaultEvent) -> bool {
     matches!(fault.f.as_str(), "pause" | "freeze")
         && fault.value.phase == FaultPhase::Injected
         && fault.value.outcome == Some(FaultOutcome::Took)
 }
 
-/// The nodes whose wall clocks a fault changed: their logs are stamped by those.
-fn bent(run: &Run) -> BTreeSet<&str> {
+/// The nodes whose wall clock was changed by a fault, so that the timestamps in their logs are wrong.
+fn skewed(run: &Run) -> BTreeSet<&str> {
     let effects = run
         .history
         .faults

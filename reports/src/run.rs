@@ -1,4 +1,4 @@
-//! What a run directory holds. The harness writes these files; reports are made from nothing else.
+//! The files of a run directory. The harness writes them, and reports are made from nothing else.
 //!
 //! ```text
 //! plan.toml        all that is needed to repeat the run
@@ -6,13 +6,15 @@
 //! faults.jsonl     the fault events alone
 //! metrics.jsonl    one [`Metric`] a line
 //! verdict.json     one [`Summary`]
-//! violation.json   of a run that stopped at its first violation: that moment, and how the nodes were then
-//! messages.json    of a simulated run: the messages at its end, one [`crate::sequence::Diagram`]
+//! violation.json   if the run stopped at its first violation: its time, and the status of the nodes
+//! messages.json    the last messages of a simulated run: one [`crate::sequence::Diagram`]
 //! nodes/<name>/    the node's log (node.log) and files
-//! report.html      made from the above, as are junit.xml and, of a violation, anomaly.svg
+//! report.html      made from the above, as are junit.xml and, after a violation, anomaly.svg
 //! ```
 //!
-//! When a run is over, `history.jsonl` and `metrics.jsonl` are packed ([`crate::lines`]).
+//! When a run is over, `history.jsonl` and `metrics.jsonl` are compressed ([`crate::compression`]).
+
+mod weak_pass;
 
 use std::collections::BTreeMap;
 
@@ -27,7 +29,7 @@ pub use crate::deprecated::count_faults;
 /// meaning or goes away; members may be added at any time.
 pub const FORMAT: u32 = 1;
 
-/// `verdict.json`: what a run came to, and how hard it looked.
+/// `verdict.json`: the verdict of a run, and what it tested.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Summary {
@@ -35,7 +37,7 @@ pub struct Summary {
     pub format: u32,
     /// The run's name, which is that of its directory.
     pub run: String,
-    /// The worst of all checks.
+    /// The worst verdict of all checks.
     pub verdict: Verdict,
     /// The exit code that goes with the verdict.
     pub exit_code: u8,
@@ -63,30 +65,30 @@ pub struct Summary {
     pub duration_ms: u64,
     /// Why the load ended: `time limit`, `interrupted`, `violation`, ...
     pub ended: String,
-    /// Operations a second: asked for, and done.
+    /// The requested and the achieved rate.
     pub rate: Rate,
     /// Operations by function.
     pub operations: BTreeMap<String, Outcomes>,
     /// Faults by name.
     pub faults: BTreeMap<String, FaultCount>,
-    /// What was asked for or expected and never happened, in words.
+    /// What was requested or expected and never happened, in words.
     pub not_exercised: Vec<String>,
-    /// How hard the run tested; none where nothing was asked.
+    /// How hard the run tested; none if it has no operations.
     pub tested: Option<Tested>,
-    /// How many snapshots of other nodes took the place of a node's state, as far as the nodes say so.
+    /// How many snapshots nodes installed from other nodes, if they report that.
     pub snapshots_installed: Option<u64>,
-    /// What the checkers said.
+    /// The result of each check.
     pub checks: Vec<Analysis>,
     /// Further facts of the run (versions, settings, times), by name.
     pub facts: BTreeMap<String, String>,
-    /// How long each phase of the run took, in the order in which they began. Some go on side by side.
+    /// How long each phase of the run took, in the order in which they began. Some overlap.
     pub phases: Vec<Phase>,
 }
 
 /// A phase of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Phase {
-    /// What was done.
+    /// Its name.
     pub name: String,
     /// When it began, in milliseconds since the command was given.
     pub from_ms: u64,
@@ -94,40 +96,40 @@ pub struct Phase {
     pub ms: u64,
 }
 
-/// How long phases took, in words: `load 30.0 s, recovery 0.4 s`. Those that were over at once are left out.
+/// How long the phases took, as text: `load 30.0 s, recovery 0.4 s`. Very short ones are left out.
 pub fn times(phases: &[Phase]) -> String {
-    let long = phases.iter().filter(|phase| phase.ms >= TOLD_MS_MIN);
-    let told = long.map(|phase| format!("{} {:.1} s", phase.name, phase.ms as f64 / 1e3));
-    told.collect::<Vec<_>>().join(", ")
+    let long = phases.iter().filter(|phase| phase.ms >= SHOWN_MS_MIN);
+    let parts = long.map(|phase| format!("{} {:.1} s", phase.name, phase.ms as f64 / 1e3));
+    parts.collect::<Vec<_>>().join(", ")
 }
 
-/// What is told of as a tenth of a second, in milliseconds.
-const TOLD_MS_MIN: u64 = 50;
+/// The shortest time that rounds to a tenth of a second, in milliseconds.
+const SHOWN_MS_MIN: u64 = 50;
 
 /// How hard a run tested. A pass says no more than what was tried.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Tested {
-    /// Whether a pass is weak for it.
+    /// Whether a pass is only weak evidence.
     pub weakly: bool,
-    /// Why so, each in a few words.
+    /// The reasons, each in a few words.
     pub why: Vec<String>,
-    /// The share of the asked rate that was reached; none where no rate was asked for.
+    /// The share of the requested rate that was reached; none if no rate was requested.
     pub rate_share: Option<f64>,
-    /// For how long clients asked, in milliseconds.
+    /// For how long clients sent requests, in milliseconds.
     pub asked_ms: u64,
-    /// How much of that was in stretches of half a second or more in which nothing succeeded.
+    /// How much of that time was in outages: half a second or more in which nothing succeeded.
     pub without_success_ms: u64,
-    /// The longest such stretch, however short.
+    /// The longest such outage, however short.
     pub longest_without_success_ms: u64,
-    /// The same of operations that change something; none where it is not known which do.
+    /// The same for writes; none if it is unknown which operations are writes.
     pub without_write_ms: Option<u64>,
-    /// The longest such stretch, however short.
+    /// The longest such outage, however short.
     pub longest_without_write_ms: Option<u64>,
 }
 
 impl Summary {
-    /// The verdict in words, as it stands above all else: `valid, weakly tested`.
+    /// The verdict as a report's headline has it: `valid, weakly tested`.
     pub fn headline(&self) -> String {
         match self.weakness() {
             Some(_) => format!("{}, weakly tested", self.verdict),
@@ -135,11 +137,11 @@ impl Summary {
         }
     }
 
-    /// Why a pass is a weak one, and what to change; none if it is not, and of every other verdict.
+    /// Why a pass is weak, and what to change; none for a strong pass and for any other verdict.
     pub fn weakness(&self) -> Option<String> {
         let tested = self.tested.as_ref().filter(|tested| tested.weakly)?;
         (self.verdict == Verdict::Valid).then(|| {
-            let remedy = crate::weak_pass::remedy(self, tested);
+            let remedy = weak_pass::remedy(self, tested);
             format!("{}. To test more, {remedy}", tested.why.join(", "))
         })
     }
@@ -148,7 +150,7 @@ impl Summary {
 /// The rate of operations over the time of the load, per second.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Rate {
-    /// What was asked for.
+    /// The requested rate.
     pub asked: f64,
     /// Operations invoked.
     pub invoked: f64,
@@ -159,35 +161,35 @@ pub struct Rate {
 /// How operations ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcomes {
-    /// Happened.
+    /// Took effect.
     pub ok: u64,
-    /// Certainly did not.
+    /// Certainly did not take effect.
     pub fail: u64,
-    /// Unknown.
+    /// May have taken effect.
     pub info: u64,
 }
 
-/// How often a fault was tried, and what came of it.
+/// How often a fault was planned, and with which results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultCount {
     /// Planned by the schedule.
     pub planned: u64,
-    /// Seen to be in force.
+    /// Confirmed to be in force.
     pub took: u64,
     /// Not applied.
     pub skipped: u64,
     /// Applied, but not confirmed.
     pub uncertain: u64,
-    /// Seen to be healed.
+    /// Confirmed to be healed.
     pub healed: u64,
-    /// Those that took, by the role of the nodes that they hit.
+    /// The confirmed ones, by the role of the nodes that they hit.
     pub roles: BTreeMap<String, u64>,
-    /// What came of them, by the role of the nodes that they hit.
+    /// The results, by the role of the nodes that were hit.
     #[serde(default)]
     pub coverage: BTreeMap<String, Coverage>,
 }
 
-/// What came of a fault at nodes of one role. One that was skipped hit nobody.
+/// The results of a fault on nodes of one role. A skipped fault hit no node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
     /// Nodes at which it was seen to be in force.
@@ -224,7 +226,7 @@ impl From<FaultTally> for FaultCount {
     }
 }
 
-/// One line of `metrics.jsonl`: what a node said of itself at a moment.
+/// One line of `metrics.jsonl`: the status that a node reported at some time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Metric {
@@ -238,7 +240,7 @@ pub struct Metric {
     pub role: Option<String>,
     /// The leadership number: Raft's term, and so on.
     pub term: Option<u64>,
-    /// The node that it takes for the leader.
+    /// The node that it believes to be the leader.
     pub leader: Option<String>,
     /// The highest log position that it knows to be committed.
     pub commit: Option<u64>,
@@ -246,7 +248,7 @@ pub struct Metric {
     pub applied: Option<u64>,
     /// The size of its log on disk, in bytes.
     pub log_bytes: Option<u64>,
-    /// The longest that it did not hear its leader of late, in microseconds.
+    /// The longest recent gap between messages from its leader, in microseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader_silence_us: Option<u64>,
 }

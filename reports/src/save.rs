@@ -1,4 +1,4 @@
-//! Puts the reports of a run into its directory.
+//! Writes the reports of a run into its directory.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -14,8 +14,8 @@ pub fn write(directory: &Path) -> Result<PathBuf, LoadError> {
     write_loaded(&load(directory)?)
 }
 
-/// Writes `report.html`, `junit.xml` and, of a violation, `anomaly.svg` into the directory of a run that was read
-/// before. Gives the path of the first.
+/// Writes `report.html`, `junit.xml` and, after a violation, `anomaly.svg` into the directory of a loaded run. Returns
+/// the path of the first.
 ///
 /// # Errors
 /// When a file can't be written.

@@ -1,4 +1,4 @@
-//! The summary for the terminal.
+//! The summary of a run for a terminal.
 
 use std::fmt::Write as _;
 
@@ -14,9 +14,9 @@ use crate::run::times;
 
 /// The narrowest text that is still laid out, in columns.
 const WIDTH_MIN: usize = 40;
-/// How many items of a set or queue are told of.
+/// How many items of a set or queue are listed.
 const ITEMS_MAX: usize = 5;
-/// How wide a line's name is, with the margin before it, in columns.
+/// The width of a line's label with its margin, in columns.
 const LABEL: usize = 16;
 
 /// The summary of a run for a terminal of `width` columns: verdict and reason, the anomaly's story, operations,
@@ -28,18 +28,18 @@ pub fn text(run: &Run, width: usize, color: bool) -> String {
     parts.map(|part| text_part(run, part, width, color)).concat()
 }
 
-/// The parts of [`text`], in their order, and two more: for whoever shows each of them as soon as it is known.
+/// A part of the summary, so that each can be printed as soon as it is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
     /// The verdict and the reason for it.
     Verdict,
     /// A note on a leader that never changed, the anomaly's story, operations, faults and checks.
     Story,
-    /// How long each phase took. It is not in [`text`], which the page holds: the page is written before all is over.
+    /// How long each phase took. It is not part of [`text`], because the report is written before the run is over.
     Time,
-    /// How to see more, and to see it again.
+    /// The path of the report, and the command that repeats the run.
     Files,
-    /// The verdict and the headline of a violation once more: what came first has often left the screen by then.
+    /// The verdict and the headline again, because the beginning has often scrolled away by then.
     End,
 }
 
@@ -93,7 +93,7 @@ impl Sheet {
         }
     }
 
-    /// A name and what belongs to it, on one line or wrapped.
+    /// A label and its text, wrapped if necessary.
     fn fact(&mut self, name: &str, text: &str) {
         self.fact_in_lines(name, [text.to_owned()]);
     }
@@ -108,7 +108,7 @@ impl Sheet {
             inner.paragraph(&line, LABEL);
         }
         let label = format!("  {name:<14}");
-        // The margin of the first line gives way to the name.
+        // The label replaces the margin of the first line.
         self.out.push_str(&label);
         self.out.push_str(inner.out.get(LABEL..).unwrap_or("\n"));
     }
@@ -142,7 +142,7 @@ fn head(page: &mut Sheet, run: &Run) {
         Verdict::HarnessFailure => ("!", "1;35"),
     };
     let word = run.verdict().to_string();
-    // What is to be known of a verdict stands in small letters behind it.
+    // A qualifier of the verdict follows in lower case.
     let more = summary.headline().split_off(word.len());
     let verdict = page.painted(&format!("{sign} {}{more}", word.to_uppercase()), code);
     let _ = writeln!(page.out, "{verdict}  {}", display::printable(&summary.run));
@@ -168,7 +168,7 @@ fn story(page: &mut Sheet, run: &Run) {
         for line in anomaly.severity.iter().flat_map(Severity::lines) {
             page.paragraph(&line, 4);
         }
-        if let Some(ledger) = lost_items::ledger(run, check, anomaly, ITEMS_MAX) {
+        if let Some(ledger) = lost_items::item_table(run, check, anomaly, ITEMS_MAX) {
             for line in &ledger.rows {
                 page.paragraph(&line.sentence(), 4);
             }

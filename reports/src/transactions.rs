@@ -1,19 +1,19 @@
-//! What transactions did with some of their keys, in a few words.
+//! Short descriptions of transactions, limited to the keys that an anomaly involves.
 
 use std::collections::BTreeSet;
 
 use partita_checker::Anomaly;
-use partita_history::{Operation, Outcome, Value, counted};
+use partita_history::{OpId, Operation, Outcome, Value, counted};
 
-/// So many elements of a list are shown: the last, which tell what was missed.
+/// How many elements of a list are shown: the last ones, which show what was missed.
 const ELEMENTS_MAX: usize = 6;
 
-/// What matters of transactions.
+/// Which parts of transactions to show.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Sight {
-    /// These keys; none stands for all.
+pub(crate) struct KeyFilter {
+    /// The keys to show; empty means all.
     pub(crate) keys: BTreeSet<Value>,
-    /// Null stands for a list without elements.
+    /// Whether null stands for an empty list.
     pub(crate) has_lists: bool,
 }
 
@@ -53,7 +53,7 @@ fn parts<'a>(operation: &Operation<'a>) -> Option<Vec<Part<'a>>> {
 }
 
 impl Part<'_> {
-    fn told(&self, with_key: bool, has_lists: bool) -> String {
+    fn describe(&self, with_key: bool, has_lists: bool) -> String {
         let key = if with_key {
             format!(" {}", self.key)
         } else {
@@ -81,9 +81,9 @@ fn found(value: &Value) -> String {
     }
 }
 
-impl Sight {
-    /// What a contradiction between transactions is about. If one of them appended, the keys hold lists.
-    pub(crate) fn of(anomaly: &Anomaly) -> Sight {
+impl KeyFilter {
+    /// Shows the keys of an anomaly. If one of its transactions appended, they hold lists.
+    pub(crate) fn of(anomaly: &Anomaly) -> KeyFilter {
         let appends =
             |part: &Value| matches!(part, Value::List(part) if part.first() == Some(&"append".into()));
         let has_lists = anomaly
@@ -92,7 +92,7 @@ impl Sight {
             .any(|operation| matches!(&operation.argument, Value::List(parts) if parts.iter().any(appends)));
         let edges = anomaly.cycle.iter().chain(&anomaly.edges);
         let keys = edges.filter_map(|edge| edge.key.as_ref());
-        Sight {
+        KeyFilter {
             keys: keys.chain(&anomaly.key).cloned().collect(),
             has_lists,
         }
@@ -100,42 +100,45 @@ impl Sight {
 
     /// What a transaction did, as far as it matters: `read x = [1, 2], append y 3`. None if the operation is no
     /// transaction.
-    pub(crate) fn told(&self, operation: &Operation<'_>) -> Option<String> {
+    pub(crate) fn describe(&self, operation: &Operation<'_>) -> Option<String> {
         let parts = parts(operation)?;
         let concerns = |part: &&Part<'_>| self.keys.is_empty() || self.keys.contains(part.key);
-        let told: Vec<String> = parts
+        let text: Vec<String> = parts
             .iter()
             .filter(concerns)
-            .map(|part| part.told(true, self.has_lists))
+            .map(|part| part.describe(true, self.has_lists))
             .collect();
-        let more = if told.len() < parts.len() { ", …" } else { "" };
-        Some(match told.is_empty() {
+        let more = if text.len() < parts.len() { ", …" } else { "" };
+        Some(match text.is_empty() {
             true => format!("txn of {}", counted(parts.len() as u64, "part")),
-            false => format!("{}{more}", told.join(", ")),
+            false => format!("{}{more}", text.join(", ")),
         })
     }
 
     /// What a transaction did with one key, which is not named: `read = [1, 2], append 3`. Empty if nothing.
-    pub(crate) fn told_of(&self, operation: &Operation<'_>, key: &Value) -> String {
+    pub(crate) fn describe_key(&self, operation: &Operation<'_>, key: &Value) -> String {
         let parts = parts(operation).unwrap_or_default();
-        let told: Vec<String> = parts
+        let text: Vec<String> = parts
             .iter()
             .filter(|part| part.key == key)
-            .map(|part| part.told(false, self.has_lists))
+            .map(|part| part.describe(false, self.has_lists))
             .collect();
-        told.join(", ")
+        text.join(", ")
     }
 
-    /// Whether a transaction read or wrote something that matters. Other operations do.
+    /// Whether a transaction touches one of the keys. True for any other operation.
     pub(crate) fn touches(&self, operation: &Operation<'_>) -> bool {
         let concerns = |parts: Vec<Part<'_>>| parts.iter().any(|part| self.keys.contains(part.key));
         self.keys.is_empty() || parts(operation).is_none_or(concerns)
     }
 }
 
-/// Whether the operation is a transaction.
-pub(crate) fn is_one(operation: &Operation<'_>) -> bool {
-    parts(operation).is_some()
+/// Puts the number of a transaction before its label. Other operations have none.
+pub(crate) fn numbered(id: OpId, operation: &Operation<'_>, label: String) -> String {
+    match parts(operation) {
+        Some(_) => format!("T{id}: {label}"),
+        None => label,
+    }
 }
 
 #[cfg(test)]
@@ -154,11 +157,11 @@ mod tests {
             Call::new(1, 4..5, "write", 7),
         ])
         .unwrap();
-        let sight = |keys: &[&str]| Sight {
+        let filter = |keys: &[&str]| KeyFilter {
             keys: keys.iter().map(|&key| key.into()).collect(),
             has_lists: true,
         };
-        let of = |id, keys: &[&str]| sight(keys).told(&history.operation(id));
+        let of = |id, keys: &[&str]| filter(keys).describe(&history.operation(id));
         assert_eq!(
             of(0, &[]).unwrap(),
             "read x = [… 3, 4, 5, 6, 7, 8], append y 3, read z = []"
@@ -167,8 +170,11 @@ mod tests {
         assert_eq!(of(1, &["x"]).unwrap(), "read x, …");
         assert_eq!(of(1, &["other"]).unwrap(), "txn of 3 parts");
         assert_eq!(of(2, &[]), None);
-        assert_eq!(sight(&[]).told_of(&history.operation(0), &"y".into()), "append 3");
-        assert!(sight(&["z"]).touches(&history.operation(0)));
-        assert!(!sight(&["a"]).touches(&history.operation(0)));
+        assert_eq!(
+            filter(&[]).describe_key(&history.operation(0), &"y".into()),
+            "append 3"
+        );
+        assert!(filter(&["z"]).touches(&history.operation(0)));
+        assert!(!filter(&["a"]).touches(&history.operation(0)));
     }
 }

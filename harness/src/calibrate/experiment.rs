@@ -8,7 +8,7 @@ use partita_checker::Verdict;
 use partita_protocols::{Defect, ProtocolKind};
 use partita_simulator::Simulator;
 
-use super::schedules::Aimed;
+use super::schedules::BugSchedule;
 use super::speedup::{GUIDED, UNGUIDED};
 use super::trial::{Row, Trial, is_expected_in_simulation};
 use super::{Settings, time_to_find};
@@ -27,7 +27,7 @@ pub(super) enum Faults<'a> {
     /// The same with invariants checked, as a hunt does: the two then differ only in their faults.
     BesideHunt(&'a str),
     /// A schedule written for one bug.
-    Aimed(Aimed),
+    Schedule(BugSchedule),
 }
 
 /// A protocol with one bug, or with none.
@@ -125,8 +125,10 @@ impl Experiment<'_> {
     pub(super) fn in_processes(&self, faults: Faults<'_>) -> Row {
         let (first, label) = match (faults, self.defect) {
             (Faults::Named(names) | Faults::BesideHunt(names), _) => (None, names.to_owned()),
-            (Faults::Aimed(aimed), Some(_)) => (aimed.seed(), "its own schedule".to_owned()),
-            (Faults::Aimed(aimed), None) => (aimed.seed(), format!("schedule of {}", aimed.defect)),
+            (Faults::Schedule(schedule), Some(_)) => (schedule.seed(), "its own schedule".to_owned()),
+            (Faults::Schedule(schedule), None) => {
+                (schedule.seed(), format!("schedule of {}", schedule.defect))
+            }
         };
         let trials = self.real_trials(|seed| self.run(faults, first.unwrap_or(0) + seed));
         self.row(&label, trials, is_expected_in_processes)
@@ -134,7 +136,7 @@ impl Experiment<'_> {
 
     /// One run, which ends at the first violation.
     fn run(&self, faults: Faults<'_>, seed: u64) -> anyhow::Result<Trial> {
-        let mut schedule = PathBuf::new();
+        let mut file = PathBuf::new();
         let mut options = match faults {
             Faults::Named(name) | Faults::BesideHunt(name) => Options {
                 invariants: matches!(faults, Faults::BesideHunt(_)),
@@ -143,14 +145,14 @@ impl Experiment<'_> {
                 workload: self.workload().map(str::to_owned),
                 ..Options::default()
             },
-            Faults::Aimed(aimed) => {
-                schedule = self
+            Faults::Schedule(schedule) => {
+                file = self
                     .directory
-                    .join(format!("{}-{}.toml", aimed.protocol, aimed.defect));
-                files::save(&schedule, aimed.text)?;
+                    .join(format!("{}-{}.toml", schedule.protocol, schedule.defect));
+                files::save(&file, schedule.text)?;
                 Options {
-                    schedule_file: Some(schedule.clone()),
-                    ..aimed.options()?
+                    schedule_file: Some(file.clone()),
+                    ..schedule.options()?
                 }
             }
         };
@@ -159,7 +161,7 @@ impl Experiment<'_> {
         options.time_limit_ms = self.settings.time_limit.as_millis() as u64;
         options.seed = seed;
         options.on_violation = OnViolation::Stop;
-        let outcome = child::run_words(&plan::words(&options, &schedule)?, &options, self.directory)
+        let outcome = child::run_words(&plan::words(&options, &file)?, &options, self.directory)
             .with_context(|| format!("the run with seed {seed}"))?;
         if matches!(outcome.verdict, Verdict::Unknown | Verdict::HarnessFailure) {
             bail!(

@@ -27,11 +27,11 @@ use partita_simulator::Simulator;
 use crate::failure::{Failure, usage};
 use crate::files;
 use crate::hunt;
-use crate::registry;
+use crate::names;
 use crate::units;
 use experiment::{Experiment, Faults};
 use render::Calibration;
-use schedules::Aimed;
+use schedules::BugSchedule;
 use speedup::Speedup;
 use trial::Row;
 
@@ -174,7 +174,7 @@ fn chosen(settings: &Settings) -> anyhow::Result<(Vec<ProtocolKind>, Vec<&'stati
         [] => Defect::all().collect(),
         names => names
             .iter()
-            .map(|name| registry::defect(name))
+            .map(|name| names::defect(name))
             .collect::<Result<_, _>>()?,
     };
     let protocols: Vec<ProtocolKind> = match settings.protocol.as_slice() {
@@ -186,7 +186,7 @@ fn chosen(settings: &Settings) -> anyhow::Result<(Vec<ProtocolKind>, Vec<&'stati
             .collect(),
         names => names
             .iter()
-            .map(|name| registry::protocol(name))
+            .map(|name| names::protocol(name))
             .collect::<Result<_, _>>()?,
     };
     for defect in &defects {
@@ -204,9 +204,9 @@ fn real_faults(protocol: ProtocolKind, defects: &[&'static Defect]) -> Vec<Fault
     names.retain(|name| partita_nemesis::fault::find(name).is_some());
     let schedules = defects
         .iter()
-        .filter_map(|it| Aimed::at(protocol.name(), it.name));
+        .filter_map(|it| BugSchedule::at(protocol.name(), it.name));
     let named = names.into_iter().map(Faults::Named);
-    named.chain(schedules.map(Faults::Aimed)).collect()
+    named.chain(schedules.map(Faults::Schedule)).collect()
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The table and the heat map, as Markdown and as one HTML file.
+//! The results of a calibration, as Markdown tables and as an HTML heat map.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -17,7 +17,7 @@ pub(crate) struct Calibration {
     pub(crate) format: u32,
     /// The version of the program that was calibrated.
     pub(crate) version: &'static str,
-    /// The day on which it was, in UTC, as `2026-11-21`.
+    /// The date, in UTC, as `2026-11-21`.
     pub(crate) date: String,
     /// In virtual time.
     pub(crate) simulated: Vec<Row>,
@@ -152,7 +152,7 @@ fn median_text(row: &Row) -> String {
     }
 }
 
-/// The heat maps: a defect a line, a kind of faults a column.
+/// The heat maps: one row per defect, one column per kind of faults.
 pub(crate) fn html(calibration: &Calibration) -> String {
     let maps = parts(calibration).map(|(title, seconds, rows)| {
         let faults = distinct(rows.iter().map(|row| &row.faults));
@@ -275,8 +275,8 @@ mod tests {
             "calibration-page",
             html(&calibration).replace(crate::html::STYLE, "")
         );
-        let told = serde_json::to_value(&calibration).unwrap();
-        assert_documented("calibration.json", &told);
-        insta::assert_snapshot!("calibration-json", pretty(&told));
+        let output = serde_json::to_value(&calibration).unwrap();
+        assert_documented("calibration.json", &output);
+        insta::assert_snapshot!("calibration-json", pretty(&output));
     }
 }

@@ -1,21 +1,21 @@
-//! Schedules that expose one bug in real processes where random faults rarely do:
-//! `harness/schedules/PROTOCOL/DEFECT.toml`. Each starts with a comment that explains these faults, and with the command of
-//! the run.
+//! Fault schedules that each expose one bug in real processes, where random faults rarely do. They are in
+//! `harness/schedules/PROTOCOL/DEFECT.toml`. Each starts with a comment that explains its faults, and gives the command
+//! of the run.
 
 use crate::plan::Options;
 
 /// A schedule for a deliberate bug.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Aimed {
+pub(crate) struct BugSchedule {
     pub(crate) protocol: &'static str,
     pub(crate) defect: &'static str,
     /// What `--schedule` reads.
     pub(crate) text: &'static str,
 }
 
-macro_rules! aimed {
+macro_rules! schedule {
     ($($protocol:literal: [$($defect:literal),* $(,)?],)*) => {
-        &[$($(Aimed {
+        &[$($(BugSchedule {
             protocol: $protocol,
             defect: $defect,
             text: include_str!(concat!("../../schedules/", $protocol, "/", $defect, ".toml")),
@@ -23,7 +23,7 @@ macro_rules! aimed {
     };
 }
 
-pub(crate) const ALL: &[Aimed] = aimed! {
+pub(crate) const ALL: &[BugSchedule] = schedule! {
     "raft": [
         "commit-beyond-match",
         "eager-truncation",
@@ -71,11 +71,11 @@ pub(crate) const ALL: &[Aimed] = aimed! {
 /// The start of the line with the command.
 const COMMAND: &str = "# partita run ";
 
-impl Aimed {
+impl BugSchedule {
     /// The schedule for this bug of this protocol, if there is one.
-    pub(crate) fn at(protocol: &str, defect: &str) -> Option<Aimed> {
+    pub(crate) fn at(protocol: &str, defect: &str) -> Option<BugSchedule> {
         let mut all = ALL.iter().copied();
-        all.find(|aimed| aimed.protocol == protocol && aimed.defect == defect)
+        all.find(|schedule| schedule.protocol == protocol && schedule.defect == defect)
     }
 
     /// The words of the command after `partita run`.
@@ -121,27 +121,31 @@ mod tests {
         }
         let registered = ALL
             .iter()
-            .map(|aimed| (aimed.protocol.to_owned(), aimed.defect.to_owned()));
+            .map(|schedule| (schedule.protocol.to_owned(), schedule.defect.to_owned()));
         assert_eq!(registered.collect::<BTreeSet<_>>(), there);
-        for aimed in ALL {
-            let defect = Defect::by_name(aimed.defect).unwrap();
-            assert!(defect.fits(aimed.protocol), "{aimed:?}");
-            let words = aimed.words();
-            let file = format!("harness/schedules/{}/{}.toml", aimed.protocol, aimed.defect);
-            assert_eq!(words[..3], [aimed.protocol, "--defect", aimed.defect], "{file}");
+        for schedule in ALL {
+            let defect = Defect::by_name(schedule.defect).unwrap();
+            assert!(defect.fits(schedule.protocol), "{schedule:?}");
+            let words = schedule.words();
+            let file = format!("harness/schedules/{}/{}.toml", schedule.protocol, schedule.defect);
+            assert_eq!(
+                words[..3],
+                [schedule.protocol, "--defect", schedule.defect],
+                "{file}"
+            );
             assert!(words.ends_with(&["--schedule", &file]), "{file}: {words:?}");
         }
     }
 
     #[test]
     fn options_are_those_that_the_command_adds() {
-        let aimed = Aimed {
+        let schedule = BugSchedule {
             protocol: "raft",
             defect: "stale-reads",
             text: "# Why.\n#\n# partita run raft --defect stale-reads --nodes 3 --seed 40 --time-limit 40s --schedule x.toml\n",
         };
-        let options = aimed.options().unwrap();
+        let options = schedule.options().unwrap();
         assert_eq!((options.nodes.len(), options.time_limit_ms), (3, 40_000));
-        assert_eq!(aimed.seed(), Some(40));
+        assert_eq!(schedule.seed(), Some(40));
     }
 }

@@ -1,4 +1,4 @@
-//! How much sooner guided runs find defects than usual ones.
+//! How much sooner guided simulations find defects than unguided ones.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::trial::Row;
 use crate::statistics::Z;
 
-/// What the faults of usual and of guided simulated runs are called in a row.
+/// The `faults` of the rows of unguided and of guided simulations.
 pub(crate) const UNGUIDED: &str = "all";
 pub(crate) const GUIDED: &str = "guided";
 

@@ -8,15 +8,15 @@ use partita_simulator::{Options, Simulator};
 
 use super::trial::{Trial, is_expected_in_simulation};
 
-/// So many seeds lie between the first ones of two trials. None needs as many.
+/// The distance between the first seeds of two trials. No trial needs that many.
 const SEEDS_APART: u64 = 1 << 32;
 const DEFECTS_APART: u64 = 1 << 24;
 
-/// Tries one seed after another until the defect shows, or, without one, anything at all; for at most so long. The time is
-/// that of this thread, so what else the machine does hardly counts.
+/// Tries one seed after another until the defect is found (without a defect: anything), or `limit` is over. It measures
+/// the CPU time of this thread, so other load on the machine hardly counts.
 ///
 /// # Errors
-/// When the machine does not tell that time.
+/// When the system has no clock for the CPU time of a thread.
 pub(crate) fn until_found(
     simulator: &Simulator,
     options: &Options,
@@ -32,7 +32,7 @@ pub(crate) fn until_found(
             true => (simulator.simulate)(seed, &options.guided(seed)),
             false => (simulator.simulate)(seed, options),
         };
-        // With a defect, what it should not lead to is passed over, such as a cluster that only stands still.
+        // With a defect, skip findings that it should not cause, such as a stalled cluster.
         let counts =
             |property: &&str| options.defect.is_none() || is_expected_in_simulation(options.defect, property);
         found.extend(

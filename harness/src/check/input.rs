@@ -1,4 +1,4 @@
-//! How `check` and `verify` read a recorded history.
+//! The options that say how `check`, `verify` and `shrink` read a history, and the reading itself.
 
 use std::fs::File;
 use std::io::{self, BufReader};
@@ -10,18 +10,18 @@ use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
 
-use super::interpret::{self, Meaning};
-use super::locate::{self, Found};
-use super::run_settings::Judged;
+use super::interpret::{self, Interpretation};
+use super::locate::{self, Location};
+use super::run_settings::RunSettings;
 use crate::failure::Failure;
-use crate::registry::{self, unknown};
+use crate::names::{self, unknown};
 
 /// The name that stands for standard input.
 const STDIN: &str = "-";
 
-/// How a history is written, and what it means.
+/// The format of a history, and how to interpret it.
 #[derive(clap::Args)]
-pub(crate) struct Reading {
+pub(crate) struct InputOptions {
     /// The format of the files (see `partita list formats`); `auto` detects it for each
     #[arg(long, default_value = "auto")]
     format: String,
@@ -50,7 +50,7 @@ pub(crate) struct Reading {
     model: Option<String>,
     /// For transactions: the isolation level that decides the verdict (see `partita list levels`) [default:
     /// strict-serializable]
-    #[arg(long, value_name = "LEVEL", value_parser = registry::level)]
+    #[arg(long, value_name = "LEVEL", value_parser = names::level)]
     consistency: Option<Level>,
     /// The initial value as JSON; `any`: unknown, but the same for all reads; `@FILE`: a value for each key, as JSON:
     /// `{"key": value, ...}` or `[[key, value], ...]` [default: null; for transactions, what was read and never written]
@@ -64,76 +64,76 @@ pub(crate) struct Reading {
     nil_reads: String,
 }
 
-/// A history, and how it was judged before, if it is that of a run.
+/// A history, with the settings of its run if it has one.
 struct Recorded {
     history: History,
-    judged: Judged,
-    /// It is all that a run recorded.
+    settings: RunSettings,
+    /// Whether it is the complete history of a run.
     is_of_run: bool,
 }
 
-impl Reading {
+impl InputOptions {
     /// The model of this name; none if it is to be detected.
     fn model(&self) -> Result<Option<&'static Model>, Failure> {
         self.model
             .as_deref()
-            .map(registry::model)
+            .map(names::model)
             .transpose()
             .map_err(Failure::Usage)
     }
 
     /// Reads a history, and interprets it. `say` gets notes on how it was found.
-    pub(crate) fn load(&self, path: &Path, say: fn(&str)) -> Result<Meaning, Failure> {
+    pub(crate) fn load(&self, path: &Path, say: fn(&str)) -> Result<Interpretation, Failure> {
         // Mistakes in the options are reported before the file is read.
         let (model, format, options) = (self.model()?, self.format()?, self.options()?);
         let recorded = self.read(path, format, say).map_err(Failure::Usage)?;
-        let meaning = self.meaning(recorded, model, options);
-        meaning.map_err(|error| Failure::Usage(error.context(format!("`{}`", path.display()))))
+        let input = self.interpret(recorded, model, options);
+        input.map_err(|error| Failure::Usage(error.context(format!("`{}`", path.display()))))
     }
 
     /// Interprets a history. For that of a run, options that were not given default to the run's.
-    fn meaning(
+    fn interpret(
         &self,
         recorded: Recorded,
         model: Option<&'static Model>,
         mut options: Options,
-    ) -> anyhow::Result<Meaning> {
-        let (history, judged, is_of_run) = (recorded.history, recorded.judged, recorded.is_of_run);
-        options.consistency = self.consistency.or(judged.consistency).unwrap_or_default();
+    ) -> anyhow::Result<Interpretation> {
+        let (history, settings, is_of_run) = (recorded.history, recorded.settings, recorded.is_of_run);
+        options.consistency = self.consistency.or(settings.consistency).unwrap_or_default();
         if is_of_run && self.initial.is_none() {
             options.before = InitialState::nothing();
         }
-        let mut meaning = match (model, judged.model) {
+        let mut input = match (model, settings.model) {
             (None, Some(model)) if is_of_run && self.independent.is_none() => {
-                Meaning::literal(history, model, options)
+                Interpretation::literal(history, model, options)
             }
-            (named, own) => Meaning::new(history, named.or(own), self.independent, options)?,
+            (named, own) => Interpretation::new(history, named.or(own), self.independent, options)?,
         };
         if model.is_none() {
-            for name in judged.checks.iter().filter(|name| *name != meaning.model.name) {
+            for name in settings.checks.iter().filter(|name| *name != input.model.name) {
                 match Model::by_name(name) {
-                    Some(extra) => meaning.extra_checks.push(extra),
-                    None => meaning.notes.push(format!(
+                    Some(extra) => input.extra_checks.push(extra),
+                    None => input.notes.push(format!(
                         "the run was also checked by `{name}`, which this program does not have"
                     )),
                 }
             }
         }
-        let told = judged.told(meaning.model, meaning.options.consistency);
-        meaning.notes.extend(told);
+        let note = settings.note(input.model, input.options.consistency);
+        input.notes.extend(note);
         if self.consistency.is_some()
-            && !meaning
+            && !input
                 .extra_checks
                 .iter()
-                .chain([&meaning.model])
+                .chain([&input.model])
                 .any(|model| model.has_levels())
         {
             bail!(
                 "--consistency is for transactions, and the model `{}` has none; leave it out, or name another --model",
-                meaning.model.name
+                input.model.name
             );
         }
-        Ok(meaning)
+        Ok(input)
     }
 
     /// The format of this name; none if it is to be detected.
@@ -168,17 +168,17 @@ impl Reading {
         })
     }
 
-    /// Reads a history: a file, standard input (`-`), or what there is in a directory. In the directory of a run that
-    /// was killed, the last line may be cut short.
+    /// Reads a history from a file, standard input (`-`) or a directory. The last line of a killed run may be
+    /// truncated.
     fn read(&self, path: &Path, format: Option<&Format>, say: fn(&str)) -> anyhow::Result<Recorded> {
         let foreign = |history| Recorded {
             history,
-            judged: Judged::default(),
+            settings: RunSettings::default(),
             is_of_run: false,
         };
         let mut options = format::Options {
             cut_short: false,
-            // What keys inside values mean is told later, by the whole history.
+            // Whether values hold keys is decided later, from the whole history.
             independent: false,
             columns: self.columns.clone(),
             functions: self.functions.clone(),
@@ -188,11 +188,11 @@ impl Reading {
             return Ok(foreign(history));
         }
         let file = match locate::find(path)? {
-            Found::History { file, note } => {
+            Location::History { file, note } => {
                 note.iter().for_each(|note| say(note));
                 file
             }
-            Found::Clients(files) => return Ok(foreign(together(&files, &options)?)),
+            Location::Clients(files) => return Ok(foreign(together(&files, &options)?)),
         };
         let beside = |name: &str| file.with_file_name(name).exists();
         options.cut_short = beside("plan.toml") && !beside("verdict.json");
@@ -203,12 +203,12 @@ impl Reading {
             ));
         }
         let history = format::read(open(&file)?, format, &options);
-        let judged = Judged::beside(&file);
+        let settings = RunSettings::beside(&file);
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         Ok(Recorded {
-            is_of_run: judged.model.is_some() && name.starts_with("history.jsonl"),
+            is_of_run: settings.model.is_some() && name.starts_with("history.jsonl"),
             history: history.with_context(|| format!("`{}`", file.display()))?,
-            judged,
+            settings,
         })
     }
 }

@@ -1,4 +1,5 @@
-//! What a recorded history means, told in words, with the options that change it.
+//! Chooses the model and the assumptions for a recorded history, and explains these choices with the options that
+//! change them.
 
 use std::collections::BTreeMap;
 
@@ -9,32 +10,33 @@ use partita_history::{History, Value};
 
 use crate::units;
 
-/// More processes than these are not named.
+/// At most this many processes are named.
 const NAMED_MAX: usize = 20;
-/// Nor more keys of which it is assumed what they held.
+/// At most this many keys are named whose initial value was assumed.
 const ASSUMED_MAX: usize = 5;
 
 const FUNCTIONS: &str = "--functions THEIRS=OURS says what a function does (such as lookup=read)";
 
-/// What a history means, and what the checker is to assume of it.
-pub(crate) struct Meaning {
+/// A history with its model, and what the checker is to assume.
+pub(crate) struct Interpretation {
     pub(crate) history: History,
     pub(crate) model: &'static Model,
     /// The other checks of the run that recorded it.
     pub(crate) extra_checks: Vec<&'static Model>,
     pub(crate) options: Options,
-    /// What was taken for what, a sentence each.
+    /// How the history was interpreted, one sentence each.
     pub(crate) notes: Vec<String>,
 }
 
-impl Meaning {
-    /// Of the model named, if any was; `independent` says whether keys are inside values, if it was said.
+impl Interpretation {
+    /// Interprets a history, with the given model or the one that fits. `independent` says whether values hold keys, if
+    /// the user said so.
     pub(crate) fn new(
         history: History,
         model: Option<&'static Model>,
         independent: Option<bool>,
         mut options: Options,
-    ) -> anyhow::Result<Meaning> {
+    ) -> anyhow::Result<Interpretation> {
         let unknown = model.and_then(|model| {
             let known = (model.specification)(&options).functions();
             let is_known = |f: &&str| {
@@ -69,20 +71,20 @@ impl Meaning {
             ));
             options.initial = zero;
         }
-        Ok(Meaning {
+        Ok(Interpretation {
             notes,
-            ..Meaning::literal(history, model, options)
+            ..Interpretation::literal(history, model, options)
         })
     }
 
-    /// Of a history that is in our words, as that of a run is: nothing is guessed.
-    pub(crate) fn literal(history: History, model: &'static Model, mut options: Options) -> Meaning {
+    /// Takes a history as it is, without guessing. For histories that Partita wrote.
+    pub(crate) fn literal(history: History, model: &'static Model, mut options: Options) -> Interpretation {
         if let InitialState::Each(each) = &mut options.before
             && !each.is_empty()
         {
             by_keys_of(&history, each);
         }
-        Meaning {
+        Interpretation {
             history,
             model,
             extra_checks: Vec::new(),
@@ -115,18 +117,18 @@ impl Meaning {
         [held, others].concat()
     }
 
-    /// Why an operation made no sense, and what to do.
+    /// The error for an operation that does not fit the model, with advice.
     pub(crate) fn explain(&self, error: InputError) -> anyhow::Error {
         let fitting = interpret::fitting(&self.history, &self.options);
         let mut fitting: Vec<&str> = fitting.into_iter().map(|model| model.name).collect();
-        // It is not the model that is wrong.
+        // The model fits, so suggest no other.
         if fitting.contains(&self.model.name) {
             fitting.clear();
         }
         anyhow!("{error}{}", advice(&fitting))
     }
 
-    /// What would make a history valid that is not, a sentence each. Gives up when `stop` says so.
+    /// Options that would make an invalid history valid, one sentence each. Gives up when `stop` returns true.
     pub(crate) fn alternatives(&self, stop: &(dyn Fn() -> bool + Sync)) -> Vec<String> {
         let found = interpret::alternatives(&self.history, self.model, &self.options, stop);
         let sentence = |alternative| match alternative {
@@ -209,7 +211,7 @@ fn typed(value: &Value) -> String {
     serde_json::to_string(value).unwrap_or_else(|_| value.to_string())
 }
 
-/// What `--initial` says: the same value for all, or more.
+/// Parses `--initial`.
 pub(crate) fn before(text: &str) -> anyhow::Result<(Value, InitialState)> {
     if text == "any" {
         return Ok((Value::Null, InitialState::Any));

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{anyhow, bail};
 use partita_reports::compression;
 
-/// What the history in a directory may be called, by us and by Jepsen. Each may be packed, with `.gz` after it.
+/// The names that Partita and Jepsen give a history. Each may also end in `.gz`.
 const HISTORIES: [&str; 6] = [
     "history.jsonl",
     "history.jsonl.zst",
@@ -17,7 +17,7 @@ const HISTORIES: [&str; 6] = [
     "jepsen.log",
 ];
 
-/// What only Jepsen can read; the history is beside it.
+/// Extensions of files that only Jepsen can read. The history is beside them.
 const BINARIES: [&str; 2] = ["jepsen", "fressian"];
 
 /// How deep histories are looked for below a directory: `store/NAME/TIME`.
@@ -26,18 +26,18 @@ const DEPTH_MAX: usize = 3;
 /// How many directories are looked into.
 const DIRECTORIES_MAX: usize = 10_000;
 
-/// What a path stands for.
+/// The history that a path refers to.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Found {
-    /// A file with a whole history, and what to tell of how it was found.
+pub(crate) enum Location {
+    /// A file with a whole history, and a note on how it was found.
     History { file: PathBuf, note: Option<String> },
     /// Files that are one history together.
     Clients(Vec<PathBuf>),
 }
 
-/// What this path stands for. A file may have been packed since it was named.
-pub(crate) fn find(path: &Path) -> anyhow::Result<Found> {
-    let history = |file| Found::History { file, note: None };
+/// Finds the history that a path refers to. The file may have been compressed since it was named.
+pub(crate) fn find(path: &Path) -> anyhow::Result<Location> {
+    let history = |file| Location::History { file, note: None };
     if !path.is_dir() {
         let is_binary = path.extension().is_some_and(|extension| {
             BINARIES
@@ -58,7 +58,7 @@ pub(crate) fn find(path: &Path) -> anyhow::Result<Found> {
             )
         })?;
         let note = format!("{}: read {} beside it", path.display(), name_of(&file));
-        return Ok(Found::History {
+        return Ok(Location::History {
             file,
             note: Some(note),
         });
@@ -79,14 +79,14 @@ pub(crate) fn find(path: &Path) -> anyhow::Result<Found> {
         ),
         Some((_, found)) if count == 1 => Ok(found),
         // The names of Jepsen's tests are the times at which they began.
-        Some((directory, Found::History { file, .. })) if are_tests => {
+        Some((directory, Location::History { file, .. })) if are_tests => {
             let note = format!(
                 "{}: the latest of {count} tests in `{}`; name another, or several: partita check {}/*/*/",
                 directory.display(),
                 path.display(),
                 path.display()
             );
-            Ok(Found::History {
+            Ok(Location::History {
                 file,
                 note: Some(note),
             })
@@ -118,12 +118,12 @@ fn history_in(directory: &Path) -> Option<PathBuf> {
         .find_map(|name| compression::find(&directory.join(name)))
 }
 
-fn in_directory(directory: &Path) -> Option<Found> {
+fn in_directory(directory: &Path) -> Option<Location> {
     if let Some(file) = history_in(directory) {
-        return Some(Found::History { file, note: None });
+        return Some(Location::History { file, note: None });
     }
     let clients = clients_in(directory);
-    (!clients.is_empty()).then_some(Found::Clients(clients))
+    (!clients.is_empty()).then_some(Location::Clients(clients))
 }
 
 /// The operations of clients that have a file or a directory each, as etcd's robustness tests report them:
@@ -145,7 +145,7 @@ fn clients_in(directory: &Path) -> Vec<PathBuf> {
 }
 
 /// Collects the directories below this one that have a history. Links are passed over: `latest` is one of the others.
-fn look_below(directory: &Path, depth: usize, seen: &mut usize, found: &mut Vec<(PathBuf, Found)>) {
+fn look_below(directory: &Path, depth: usize, seen: &mut usize, found: &mut Vec<(PathBuf, Location)>) {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
         *seen += 1;
@@ -173,9 +173,9 @@ mod tests {
         }
     }
 
-    fn file_of(found: Found) -> (PathBuf, Option<String>) {
+    fn file_of(found: Location) -> (PathBuf, Option<String>) {
         match found {
-            Found::History { file, note } => (file, note),
+            Location::History { file, note } => (file, note),
             other => panic!("{other:?}"),
         }
     }
@@ -229,12 +229,15 @@ mod tests {
             ["client-1", "client-2"].map(|client| root.join("a/run").join(client).join("operations.json"));
         assert_eq!(
             find(&root.join("a/run")).unwrap(),
-            Found::Clients(expected.to_vec())
+            Location::Clients(expected.to_vec())
         );
-        assert_eq!(find(&root.join("a")).unwrap(), Found::Clients(expected.to_vec()));
+        assert_eq!(
+            find(&root.join("a")).unwrap(),
+            Location::Clients(expected.to_vec())
+        );
         assert_eq!(
             find(&root.join("b")).unwrap(),
-            Found::Clients(vec![root.join("b/client-1-operations.json")])
+            Location::Clients(vec![root.join("b/client-1-operations.json")])
         );
         let both = find(root).unwrap_err().to_string();
         assert!(both.contains("holds 2 histories"), "{both}");

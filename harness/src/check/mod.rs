@@ -15,7 +15,7 @@ use partita_checker::{Analysis, Engine, Finding, Verdict, Witness};
 
 use crate::failure::Failure;
 use crate::units;
-use interpret::Meaning;
+use interpret::Interpretation;
 
 /// How long to look for options that would make an invalid history valid.
 const ALTERNATIVES_MAX: Duration = Duration::from_secs(2);
@@ -35,7 +35,7 @@ pub(crate) struct Limits {
 }
 
 /// The result of checking one file.
-pub(crate) struct Judged<'a> {
+pub(crate) struct CheckedFile<'a> {
     pub(crate) file: &'a Path,
     pub(crate) operations: usize,
     /// The result that decides: the first with the worst verdict.
@@ -51,37 +51,37 @@ pub(crate) struct Judged<'a> {
 /// Checks and lints the history that was read from `file`. Also returns the linearization of each valid key.
 pub(crate) fn check<'a>(
     file: &'a Path,
-    meaning: &mut Meaning,
+    input: &mut Interpretation,
     limits: &Limits,
-) -> Result<(Judged<'a>, Vec<Witness>), Failure> {
-    meaning.options.memory_bytes_max = limits.memory;
-    meaning.options.engine = match limits.engine.as_str() {
+) -> Result<(CheckedFile<'a>, Vec<Witness>), Failure> {
+    input.options.memory_bytes_max = limits.memory;
+    input.options.engine = match limits.engine.as_str() {
         "monitor" => Engine::Monitor,
         "search" => Engine::Search,
         _ => Engine::Auto,
     };
-    let (history, model, options) = (&meaning.history, meaning.model, &meaning.options);
+    let (history, model, options) = (&input.history, input.model, &input.options);
     // A time too long to be counted is no limit.
     let deadline = Instant::now().checked_add(limits.time);
     let stop = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
-    let refused = |error| Failure::Usage(meaning.explain(error).context(format!("`{}`", file.display())));
+    let refused = |error| Failure::Usage(input.explain(error).context(format!("`{}`", file.display())));
     let (mut analysis, witnesses) =
         partita_checker::check_with_witness(history, model, options, &stop).map_err(refused)?;
     let findings = partita_checker::lint(history, model, options);
-    let mut notes = [&history.notes[..], &meaning.notes, &meaning.assumed(&analysis)].concat();
+    let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
         let enough = Instant::now() + ALTERNATIVES_MAX;
-        notes.extend(meaning.alternatives(&|| stop() || Instant::now() >= enough));
+        notes.extend(input.alternatives(&|| stop() || Instant::now() >= enough));
     }
     let mut other_checks = Vec::new();
-    for model in &meaning.extra_checks {
+    for model in &input.extra_checks {
         let mut other = partita_checker::check(history, model, options, &stop).map_err(refused)?;
         if other.verdict > analysis.verdict {
             std::mem::swap(&mut other, &mut analysis);
         }
         other_checks.push(other);
     }
-    let judged = Judged {
+    let checked = CheckedFile {
         file,
         operations: history.len(),
         analysis,
@@ -89,5 +89,5 @@ pub(crate) fn check<'a>(
         findings,
         notes,
     };
-    Ok((judged, witnesses))
+    Ok((checked, witnesses))
 }

@@ -1,4 +1,4 @@
-//! How the run was judged that a history comes from. Whoever checks it again means the same, unless they say otherwise.
+//! Reads how a run checked its history, so that checking it again defaults to the same model and isolation level.
 
 use std::fs;
 use std::path::Path;
@@ -8,11 +8,11 @@ use partita_checker::transactions::Level;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::registry;
+use crate::names;
 
-/// What the directory of a run says of its verdict. All is none for a history that comes from elsewhere.
+/// The settings in a run directory. All are none for a history from elsewhere.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Judged {
+pub(crate) struct RunSettings {
     pub(crate) model: Option<&'static Model>,
     /// The names of all checks of its history, also of those that this program does not have.
     pub(crate) checks: Vec<String>,
@@ -22,16 +22,16 @@ pub(crate) struct Judged {
     pub(crate) isolation: Option<String>,
 }
 
-/// `plan.toml`, as far as it is of interest. A target or a fault that is not known here does not matter.
+/// The members needed from `plan.toml`, so that an unknown target or fault does not matter.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Planned {
+struct PlanFile {
     workload: Option<String>,
     consistency: Option<Level>,
     isolation: Option<String>,
 }
 
-/// `verdict.json`, likewise. Runs that were killed have none.
+/// The members needed from `verdict.json`. Killed runs have none.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Summary {
@@ -51,22 +51,22 @@ struct Isolation {
     consistency: Level,
 }
 
-impl Judged {
-    /// What stands beside the file of the history.
-    pub(crate) fn beside(history: &Path) -> Judged {
+impl RunSettings {
+    /// Reads the settings from the directory of a history file.
+    pub(crate) fn beside(history: &Path) -> RunSettings {
         let read = |name: &str| fs::read_to_string(history.with_file_name(name)).unwrap_or_default();
-        let planned: Planned = toml::from_str(&read("plan.toml")).unwrap_or_default();
+        let planned: PlanFile = toml::from_str(&read("plan.toml")).unwrap_or_default();
         let summary: Summary = serde_json::from_str(&read("verdict.json")).unwrap_or_default();
         // Checks of the nodes have no keys, and no model of ours.
         let is_of_history = |check: &&Check| !check.keys.is_empty() || Model::by_name(&check.model).is_some();
         let stored = summary.checks.iter().filter(is_of_history);
         let mut checks: Vec<String> = stored.map(|check| check.model.clone()).collect();
         if checks.is_empty() {
-            let workload = registry::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
-            checks.extend(workload.into_iter().flat_map(registry::checks).map(str::to_owned));
+            let workload = names::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
+            checks.extend(workload.into_iter().flat_map(names::checks).map(str::to_owned));
         }
         let isolation = summary.checks.iter().find_map(|check| check.isolation.as_ref());
-        Judged {
+        RunSettings {
             model: checks.iter().find_map(|name| Model::by_name(name)),
             checks,
             consistency: isolation.map(|it| it.consistency).or(planned.consistency),
@@ -74,8 +74,8 @@ impl Judged {
         }
     }
 
-    /// In words, what of this a check goes by that has this model and this level; none if it has a model of its own.
-    pub(crate) fn told(&self, model: &Model, consistency: Level) -> Option<String> {
+    /// A note on which of these settings a check uses; none if it uses another model.
+    pub(crate) fn note(&self, model: &Model, consistency: Level) -> Option<String> {
         if self.model.is_none_or(|own| own.name != model.name) {
             return None;
         }
@@ -105,12 +105,12 @@ mod tests {
                 fs::write(run.path().join(name), text).unwrap();
             }
         }
-        let Judged {
+        let RunSettings {
             model,
             consistency,
             isolation,
             ..
-        } = Judged::beside(&run.path().join("history.jsonl.zst"));
+        } = RunSettings::beside(&run.path().join("history.jsonl.zst"));
         (model.map(|model| model.name), consistency, isolation)
     }
 

@@ -8,12 +8,11 @@ use partita_history::{History, printable};
 
 use super::terminal::{BOLD, fitted, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
-use crate::check::input::Reading;
-use crate::check::{Judged, Limits, check};
+use crate::check::input::InputOptions;
+use crate::check::{CheckedFile, Limits, check};
 use crate::console::json_result;
 use crate::failure::usage;
 use crate::files;
-use crate::plan::command;
 use crate::program;
 
 /// Arguments of `check`.
@@ -24,7 +23,7 @@ pub(super) struct Arguments {
     #[arg(required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
-    reading: Reading,
+    input: InputOptions,
     #[command(flatten)]
     limits: Limits,
     /// Write the linearization of a valid history to this file, for `partita verify`
@@ -48,9 +47,9 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             return Err(usage!("{option} is for one history at a time"));
         }
     }
-    let (mut verdict, mut judged) = (Verdict::Valid, Vec::new());
+    let (mut verdict, mut checked) = (Verdict::Valid, Vec::new());
     for file in &arguments.files {
-        let mut input = arguments.reading.load(file, say)?;
+        let mut input = arguments.input.load(file, say)?;
         let (result, witnesses) = check(file, &mut input, &arguments.limits)?;
         if let (Some(path), Verdict::Valid) = (&arguments.witness, result.analysis.verdict) {
             files::save(path, in_json(&witnesses).to_string())?;
@@ -70,20 +69,20 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             files::save(path, result.page(input.history, &orders, &witnesses))?;
         }
         verdict = verdict.join(result.analysis.verdict);
-        judged.push(result);
+        checked.push(result);
     }
     if arguments.json {
-        print_json(&json(verdict, &judged));
+        print_json(&json(verdict, &checked));
     } else if !is_single {
-        print_painted(&total(verdict, &judged));
+        print_painted(&total(verdict, &checked));
     }
     Ok(verdict)
 }
 
-impl Judged<'_> {
-    /// The verdict on a line, and what goes with it; findings about the test in full only `if_alone`.
+impl CheckedFile<'_> {
+    /// The verdict and its explanation. Findings about the test are printed in full only `if_alone`.
     fn line(&self, if_alone: bool) -> String {
-        let Judged {
+        let CheckedFile {
             file,
             operations,
             analysis,
@@ -147,7 +146,7 @@ impl Judged<'_> {
         text
     }
 
-    /// The report as one HTML page, with the orders that were asked for in words, and those of small histories drawn.
+    /// The HTML report, with the linearizations as text if they were asked for, and as drawings if they are small.
     fn page(&self, history: History, orders: &str, witnesses: &[Witness]) -> String {
         let words = program::words().iter();
         let words: Vec<_> = words.map(|word| word.to_string_lossy().into_owned()).collect();
@@ -160,7 +159,7 @@ impl Judged<'_> {
             self.file,
             history,
             self.analysis.clone(),
-            command(&words),
+            program::command(&words),
             self.notes.iter().cloned().chain(notes).collect(),
         );
         run.summary.checks.extend(self.other_checks.iter().cloned());
@@ -172,20 +171,20 @@ impl Judged<'_> {
     }
 }
 
-/// Adds a line, which stays one whatever the history put into it.
+/// Adds one line, whatever characters the history put into it.
 fn put(text: &mut String, line: &str) {
     text.push_str(&printable(line));
     text.push('\n');
 }
 
-/// Of how many keys the order is drawn.
+/// For how many keys the linearization is drawn.
 const DRAWN_MAX: usize = 8;
 
-/// How many operations of a key are told in their order; `--witness` has all.
-const TOLD_MAX: usize = 500;
+/// How many operations of a key `--order` prints; `--witness` has all.
+const PRINTED_MAX: usize = 500;
 
-/// An order that explains what the clients saw, an operation a line, and what it changed.
-fn order_in_words(witness: &Witness, told: &[DescribedStep]) -> String {
+/// A linearization as text: one operation per line, with the state after it.
+fn order_in_words(witness: &Witness, steps: &[DescribedStep]) -> String {
     let of = witness
         .key
         .as_ref()
@@ -196,19 +195,19 @@ fn order_in_words(witness: &Witness, told: &[DescribedStep]) -> String {
         &format!("  An order{of} that explains what the clients saw:"),
     );
     let mut before = None;
-    for (number, told) in (1..).zip(told.iter().take(TOLD_MAX)) {
-        let mut line = format!("    {number}. {}", told.what);
-        if before != Some(&told.state) {
-            line.push_str(&format!("; then {}", told.state));
+    for (number, step) in (1..).zip(steps.iter().take(PRINTED_MAX)) {
+        let mut line = format!("    {number}. {}", step.what);
+        if before != Some(&step.state) {
+            line.push_str(&format!("; then {}", step.state));
         }
-        if !told.why.is_empty() {
-            line.push_str(&format!(" ({})", told.why));
+        if !step.why.is_empty() {
+            line.push_str(&format!(" ({})", step.why));
         }
         put(&mut text, &line);
-        before = Some(&told.state);
+        before = Some(&step.state);
     }
-    if told.len() > TOLD_MAX {
-        text.push_str(&format!("    and {} more\n", told.len() - TOLD_MAX));
+    if steps.len() > PRINTED_MAX {
+        text.push_str(&format!("    and {} more\n", steps.len() - PRINTED_MAX));
     }
     text
 }
@@ -217,9 +216,9 @@ fn in_words(finding: &Finding) -> String {
     format!("{}: {}", finding.kind, finding.text)
 }
 
-fn total(verdict: Verdict, judged: &[Judged<'_>]) -> String {
+fn total(verdict: Verdict, checked: &[CheckedFile<'_>]) -> String {
     let count = |verdict| {
-        let count = judged.iter().filter(|it| it.analysis.verdict == verdict).count();
+        let count = checked.iter().filter(|it| it.analysis.verdict == verdict).count();
         (count > 0).then(|| format!("{count} {verdict}"))
     };
     let verdicts = [
@@ -231,7 +230,7 @@ fn total(verdict: Verdict, judged: &[Judged<'_>]) -> String {
     let counts: Vec<_> = verdicts.into_iter().filter_map(count).collect();
     format!(
         "{} files: {}; together: {}\n",
-        judged.len(),
+        checked.len(),
         counts.join(", "),
         painted(verdict)
     )
@@ -243,8 +242,8 @@ fn in_json(witnesses: &[Witness]) -> serde_json::Value {
 }
 
 /// The one object that `--json` prints (docs/FORMATS.md).
-fn json(verdict: Verdict, judged: &[Judged<'_>]) -> serde_json::Value {
-    let files: Vec<_> = judged
+fn json(verdict: Verdict, checked: &[CheckedFile<'_>]) -> serde_json::Value {
+    let files: Vec<_> = checked
         .iter()
         .map(|result| {
             let mut file = serde_json::json!({
@@ -261,7 +260,7 @@ fn json(verdict: Verdict, judged: &[Judged<'_>]) -> serde_json::Value {
             file
         })
         .collect();
-    let first = judged.iter().find(|result| result.analysis.verdict == verdict);
+    let first = checked.iter().find(|result| result.analysis.verdict == verdict);
     let reason = first.map_or("", |result| result.analysis.reason.as_str());
     json_result(verdict, serde_json::json!({"reason": reason, "files": files}))
 }
@@ -303,7 +302,7 @@ pub(super) mod tests {
         let history = stale();
         let model = Model::by_name("register").unwrap();
         let options = Options::default();
-        let judged = || Judged {
+        let checked = || CheckedFile {
             file: Path::new("history.jsonl"),
             operations: history.len(),
             analysis: partita_checker::check(&history, model, &options, &|| false).unwrap(),
@@ -311,13 +310,13 @@ pub(super) mod tests {
             findings: partita_checker::lint(&history, model, &options),
             notes: vec!["judged as `register`".to_owned()],
         };
-        let both = [judged(), judged()];
-        let lines: String = both.iter().map(|judged| judged.line(false)).collect();
-        let told = both[0].line(true) + &lines + &total(Verdict::Invalid, &both);
-        insta::assert_snapshot!("checked-text", anstream::adapter::strip_str(&told));
-        let told = json(Verdict::Invalid, &both[..1]);
-        assert_documented("partita check --json", &told);
-        insta::assert_snapshot!("checked-json", pretty(&told));
+        let both = [checked(), checked()];
+        let lines: String = both.iter().map(|checked| checked.line(false)).collect();
+        let output = both[0].line(true) + &lines + &total(Verdict::Invalid, &both);
+        insta::assert_snapshot!("checked-text", anstream::adapter::strip_str(&output));
+        let output = json(Verdict::Invalid, &both[..1]);
+        assert_documented("partita check --json", &output);
+        insta::assert_snapshot!("checked-json", pretty(&output));
     }
 
     #[test]
@@ -326,8 +325,8 @@ pub(super) mod tests {
             key: Some("x".into()),
             order: vec![0, 2, 1],
         };
-        let told = in_json(&[witness]);
-        assert_documented("partita check --witness", &told);
-        insta::assert_snapshot!("witness-json", pretty(&told));
+        let output = in_json(&[witness]);
+        assert_documented("partita check --witness", &output);
+        insta::assert_snapshot!("witness-json", pretty(&output));
     }
 }

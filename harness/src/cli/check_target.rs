@@ -8,13 +8,13 @@ use partita_targets::Target;
 
 use super::{Failure, print};
 use crate::check_target::{System, check_target};
+use crate::names;
 use crate::plan::Plan;
-use crate::registry;
 use crate::run::smoke_test::{Attempt, SmokeTest};
 
 pub(super) fn main(system: &System) -> Result<Verdict, Failure> {
     let check = check_target(system)?;
-    print(&told(
+    print(&summary_text(
         check.possible.target,
         &check.version,
         &check.seen,
@@ -23,7 +23,7 @@ pub(super) fn main(system: &System) -> Result<Verdict, Failure> {
     check.verdict()
 }
 
-fn told(target: &dyn Target, version: &str, seen: &SmokeTest, possible: &Plan) -> String {
+fn summary_text(target: &dyn Target, version: &str, seen: &SmokeTest, possible: &Plan) -> String {
     let mut text = format!("{}: {} ({version})\n", target.name(), target.summary());
     for node in &seen.nodes {
         let _ = writeln!(text, "  {node}");
@@ -42,7 +42,7 @@ fn told(target: &dyn Target, version: &str, seen: &SmokeTest, possible: &Plan) -
 /// The workloads and faults that are possible, and what the others need. The plan has all faults.
 pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
     let mut text = "\nworkloads\n".to_owned();
-    for workload in registry::workloads() {
+    for workload in names::workloads() {
         let offered = target.functions(workload.object());
         let mut missing = workload
             .functions()

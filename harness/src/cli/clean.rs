@@ -23,7 +23,7 @@ pub(super) struct Arguments {
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let removed = partita_nemesis::clean::clean();
     let groups = partita_nemesis::clean::clean_groups();
-    print(&told(&removed, &groups));
+    print(&summary_text(&removed, &groups));
     for run in directory::killed(&arguments.runs_dir) {
         directory::remove_data(&run).with_context(|| format!("`{}` can't be cleaned", run.display()))?;
         print(&format!(
@@ -39,7 +39,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 }
 
 /// What was removed.
-fn told(processes: &[Removed], groups: &[PathBuf]) -> String {
+fn summary_text(processes: &[Removed], groups: &[PathBuf]) -> String {
     if processes.is_empty() && groups.is_empty() {
         return "nothing to clean up\n".into();
     }
@@ -55,7 +55,7 @@ fn told(processes: &[Removed], groups: &[PathBuf]) -> String {
     processes.chain(groups).collect()
 }
 
-/// Removes what is too old, and tells of it.
+/// Removes old runs and nights, and prints their names.
 pub(super) fn remove_old(keep: &Retention, directory: &Path, own: Option<&Path>) -> anyhow::Result<()> {
     let removed = keep
         .remove_old(directory, own)
@@ -82,6 +82,6 @@ mod tests {
             run: "20261121T020000Z-raft-7".into(),
         };
         let group = PathBuf::from("/sys/fs/cgroup/partita-7");
-        insta::assert_snapshot!(told(&[], &[]) + &told(&[process], &[group]));
+        insta::assert_snapshot!(summary_text(&[], &[]) + &summary_text(&[process], &[group]));
     }
 }

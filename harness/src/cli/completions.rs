@@ -1,4 +1,4 @@
-//! `partita completions SHELL`: a script with which a shell completes commands, options and names.
+//! `partita completions SHELL`: a shell script that completes commands, options and names.
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, Command, CommandFactory as _};
@@ -48,7 +48,7 @@ fn positional_names(command: &Command) -> String {
         .collect()
 }
 
-/// The command, knowing the names that its arguments take.
+/// Adds the possible values of each argument to the command.
 fn with_names(command: Command) -> Command {
     command.mut_subcommands(|its| {
         its.mut_args(|arg| match names(&arg) {
@@ -89,7 +89,7 @@ mod tests {
         for &shell in Shell::value_variants() {
             let script = script(shell);
             assert!(script.contains("replay"), "{shell}");
-            // Neither PowerShell nor Elvish is told of values.
+            // Neither PowerShell nor Elvish completes values.
             if [Shell::Bash, Shell::Fish, Shell::Zsh].contains(&shell) {
                 for name in [
                     "redis-sentinel",

@@ -9,7 +9,7 @@
 //! nemesis = ["kill", "partition"]
 //! ```
 //!
-//! They take the place of the defaults that clap knows, so an option on the command line beats them.
+//! They replace the defaults of clap, so an option on the command line overrides them.
 
 use std::ffi::OsString;
 use std::ops::Range;
@@ -23,16 +23,16 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::last_run;
-use super::run::first_line;
 use crate::files;
-use crate::registry::unknown;
+use crate::names::unknown;
+use crate::program::first_line;
 
 const FILE: &str = "partita.toml";
 const VARIABLE: &str = "PARTITA_RUNS_DIR";
-/// The folder of runs where nobody says otherwise.
+/// The default folder of runs.
 const RUNS: &str = "runs";
 
-/// What was set.
+/// The user's defaults.
 #[derive(Default)]
 pub(super) struct Defaults {
     file: Option<File>,
@@ -62,8 +62,8 @@ impl Defaults {
         })
     }
 
-    /// The command with these defaults, and the words of a command line with the last run in place of `runs/latest`, if
-    /// there is none.
+    /// Applies these defaults to the command. In the command line, replaces `runs/latest` by the last run if it does
+    /// not exist.
     ///
     /// # Errors
     /// When something in the file is unknown or can't be used: what, and in which line.
@@ -106,7 +106,7 @@ impl Defaults {
     }
 }
 
-/// Would `partita run` alone do something else here than elsewhere?
+/// Whether `partita.toml` sets options of `partita run`.
 pub(super) fn change_runs() -> bool {
     let file = Defaults::read().ok().and_then(|defaults| defaults.file);
     let table = file.as_ref().and_then(|file| file.table().ok());
@@ -122,7 +122,7 @@ fn find(here: &Path, home: Option<&Path>) -> Option<PathBuf> {
     files.find(|file| file.is_file())
 }
 
-/// An argument whose default lies in the folder of runs, with that folder.
+/// Moves the default of an argument into the folder of runs, if it lies under `runs`.
 fn placed(arg: Arg, runs: &Path) -> Arg {
     let default = arg.get_default_values().first().map(PathBuf::from);
     let Some(rest) = default.as_ref().and_then(|path| path.strip_prefix(RUNS).ok()) else {
@@ -132,7 +132,7 @@ fn placed(arg: Arg, runs: &Path) -> Arg {
         last_run::find(runs)
     } else if rest == Path::new("") {
         let of_last = || last_run::find(runs).parent().map(Path::to_owned);
-        // What is read must be there; what is written will be.
+        // A folder to read must exist; one to write will be created.
         let elsewhere = (arg.is_positional() && !runs.is_dir()).then(of_last).flatten();
         elsewhere.unwrap_or_else(|| runs.to_owned())
     } else {
@@ -141,7 +141,7 @@ fn placed(arg: Arg, runs: &Path) -> Arg {
     arg.default_value(path.into_os_string())
 }
 
-/// Is this the name of that option? Both `time-limit` and `time_limit` are.
+/// Whether a name refers to an option. Both `time-limit` and `time_limit` do.
 fn is(name: &str, option: &str) -> bool {
     name.replace('_', "-") == option.replace('_', "-")
 }
@@ -256,7 +256,7 @@ impl File {
             DeValue::Integer(number) => number.as_str().to_owned(),
             DeValue::Float(number) => number.as_str().to_owned(),
             DeValue::Boolean(it) => it.to_string(),
-            _ => bail!(self.error(value.span(), "expected a text, a number, true or false")),
+            _ => bail!(self.error(value.span(), "expected a string, a number, true or false")),
         })
     }
 

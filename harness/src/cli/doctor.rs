@@ -25,21 +25,21 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-/// What `--json` prints, as far as it is read here.
+/// The members needed from the output of `--json`.
 #[derive(Serialize, Deserialize)]
 struct Report {
-    faults: Vec<Ability>,
+    faults: Vec<FaultSupport>,
 }
 
 /// Whether a fault works here.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Ability {
+struct FaultSupport {
     fault: String,
     works: bool,
     /// What prevents it, and how to fix that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     why: Option<String>,
-    /// What does it, where there is more than one way.
+    /// The mechanism that is used, if there are several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     means: Option<String>,
 }
@@ -53,7 +53,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         return Ok(Verdict::Valid);
     }
     let findings = lab::probe(&SearchPath::from_environment());
-    let faults = abilities();
+    let faults = fault_support();
     if arguments.json {
         print_json(&json(&findings, &faults));
     } else {
@@ -63,7 +63,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 }
 
 /// For a program (docs/FORMATS.md).
-fn json(findings: &[Finding], faults: &[Ability]) -> serde_json::Value {
+fn json(findings: &[Finding], faults: &[FaultSupport]) -> serde_json::Value {
     let findings = findings.iter().map(|finding| {
         serde_json::json!({
             "name": finding.name,
@@ -75,38 +75,38 @@ fn json(findings: &[Finding], faults: &[Ability]) -> serde_json::Value {
     serde_json::json!({ "format": partita_reports::run::FORMAT, "findings": findings.collect::<Vec<_>>(), "faults": faults })
 }
 
-/// What this user can do here.
-fn abilities() -> Vec<Ability> {
-    let ability = |fault: &dyn fault::Fault| {
+/// Which faults this user can inject here.
+fn fault_support() -> Vec<FaultSupport> {
+    let support = |fault: &dyn fault::Fault| {
         let why = fault.impossible();
-        Ability {
+        FaultSupport {
             fault: fault.name().to_owned(),
             works: why.is_none(),
             means: fault.means().filter(|_| why.is_none()),
             why,
         }
     };
-    fault::all().map(ability).collect()
+    fault::all().map(support).collect()
 }
 
-/// What is missing here, and how to get it; with everything that was looked into, if asked for.
-fn text(findings: &[Finding], faults: &[Ability], everything: bool) -> String {
+/// What is missing here and how to get it. With `everything`, also all checks and all faults.
+fn text(findings: &[Finding], faults: &[FaultSupport], everything: bool) -> String {
     let columns = table_width();
-    let works = faults.iter().filter(|ability| ability.works).count();
+    let works = faults.iter().filter(|support| support.works).count();
     let mut out = String::new();
     if let Some(network) = findings.iter().find(|finding| finding.name == lab::NETWORK) {
         let _ = writeln!(out, "network  {}", hanging(&network.detail, 9, columns));
     }
     let _ = writeln!(out, "faults   {works} of {} work here", faults.len());
-    // One obstacle may be in the way of many faults.
+    // One obstacle may block many faults.
     let mut obstacles: Vec<(&str, Vec<&str>)> = Vec::new();
-    for ability in faults {
-        let Some(why) = ability.why.as_deref() else {
+    for support in faults {
+        let Some(why) = support.why.as_deref() else {
             continue;
         };
         match obstacles.iter_mut().find(|(known, _)| *known == why) {
-            Some((_, names)) => names.push(&ability.fault),
-            None => obstacles.push((why, vec![&ability.fault])),
+            Some((_, names)) => names.push(&support.fault),
+            None => obstacles.push((why, vec![&support.fault])),
         }
     }
     for (why, names) in &obstacles {
@@ -117,8 +117,10 @@ fn text(findings: &[Finding], faults: &[Ability], everything: bool) -> String {
             hanging(why, 2, columns)
         );
     }
-    let is_told = |finding: &Finding| obstacles.iter().any(|(why, _)| why.contains(&finding.remedy));
-    let gaps = findings.iter().filter(|finding| !finding.ok && !is_told(finding));
+    let is_mentioned = |finding: &Finding| obstacles.iter().any(|(why, _)| why.contains(&finding.remedy));
+    let gaps = findings
+        .iter()
+        .filter(|finding| !finding.ok && !is_mentioned(finding));
     for Finding {
         name, detail, remedy, ..
     } in gaps.filter(|finding| finding.name != lab::NETWORK)
@@ -136,13 +138,13 @@ fn text(findings: &[Finding], faults: &[Ability], everything: bool) -> String {
             row(&mut out, finding.ok, finding.name, &finding.detail, columns);
         }
         let _ = writeln!(out, "\n{BOLD}all faults{BOLD:#}");
-        for ability in faults {
-            let told = ability.why.as_deref().or(ability.means.as_deref());
+        for support in faults {
+            let detail = support.why.as_deref().or(support.means.as_deref());
             row(
                 &mut out,
-                ability.works,
-                &ability.fault,
-                told.unwrap_or_default(),
+                support.works,
+                &support.fault,
+                detail.unwrap_or_default(),
                 columns,
             );
         }
@@ -152,15 +154,15 @@ fn text(findings: &[Finding], faults: &[Ability], everything: bool) -> String {
     out
 }
 
-fn row(out: &mut String, ok: bool, name: &str, told: &str, columns: Option<usize>) {
+fn row(out: &mut String, ok: bool, name: &str, detail: &str, columns: Option<usize>) {
     let mark = if ok { "yes" } else { "no" };
-    let line = format!("  {mark:<3}  {name:31}  {}", hanging(told, 40, columns));
+    let line = format!("  {mark:<3}  {name:31}  {}", hanging(detail, 40, columns));
     let _ = writeln!(out, "{}", line.trim_end());
 }
 
-/// The table of docs/faults.md: each fault, and who can have it here.
+/// A table of the faults, and which users can inject them here.
 fn markdown() -> anyhow::Result<String> {
-    let ours = abilities();
+    let ours = fault_support();
     let is_root = nix::unistd::geteuid().is_root();
     let theirs = if is_root {
         of_an_ordinary_user()?
@@ -170,21 +172,19 @@ fn markdown() -> anyhow::Result<String> {
     Ok(table(is_root.then_some(&ours), &theirs))
 }
 
-/// What root, if that was tried, and what an ordinary user can have.
-fn table(ours: Option<&Vec<Ability>>, theirs: &[Ability]) -> String {
+/// The table for root, if that was tried, and for an ordinary user.
+fn table(ours: Option<&Vec<FaultSupport>>, theirs: &[FaultSupport]) -> String {
     let mut out = String::from("| name | what | as root | as an ordinary user |\n|---|---|---|---|\n");
     for fault in fault::ALL {
-        let cell = |of: &[Ability]| {
-            let ability = of.iter().find(|ability| ability.fault == fault.name());
-            let told = match ability {
-                None => return "?".to_owned(),
-                Some(ability) => (ability.why.as_ref(), ability.means.as_ref()),
-            };
-            match told {
-                (Some(why), _) => format!("no: {}", why.replace('|', "\\|")),
-                (None, Some(means)) => format!("yes: by {means}"),
-                (None, None) => "yes".to_owned(),
-            }
+        let cell = |of: &[FaultSupport]| match of
+            .iter()
+            .find(|it| it.fault == fault.name())
+            .map(|it| (&it.why, &it.means))
+        {
+            None => "?".to_owned(),
+            Some((Some(why), _)) => format!("no: {}", why.replace('|', "\\|")),
+            Some((None, Some(means))) => format!("yes: by {means}"),
+            Some((None, None)) => "yes".to_owned(),
         };
         let root = ours.map_or_else(|| "not tried".to_owned(), |ours| cell(ours));
         out.push_str(&format!(
@@ -197,8 +197,8 @@ fn table(ours: Option<&Vec<Ability>>, theirs: &[Ability]) -> String {
     out
 }
 
-/// Asks the same of ourselves as somebody else.
-fn of_an_ordinary_user() -> anyhow::Result<Vec<Ability>> {
+/// Runs `partita doctor` as an ordinary user.
+fn of_an_ordinary_user() -> anyhow::Result<Vec<FaultSupport>> {
     let mut command = Command::new(program::path()?);
     command.args(["doctor", "--json"]).current_dir("/");
     let output = command.uid(NOBODY).gid(NOBODY).output();
@@ -241,23 +241,23 @@ mod tests {
                 None,
             ),
         ];
-        let faults = faults.map(|(fault, why, means)| Ability {
+        let faults = faults.map(|(fault, why, means)| FaultSupport {
             fault: fault.into(),
             works: why.is_none(),
             why: why.map(str::to_owned),
             means: means.map(str::to_owned),
         });
-        let told = text(&findings, &faults, false) + "\n" + &text(&findings, &faults, true);
-        insta::assert_snapshot!("doctor-text", anstream::adapter::strip_str(&told));
+        let output = text(&findings, &faults, false) + "\n" + &text(&findings, &faults, true);
+        insta::assert_snapshot!("doctor-text", anstream::adapter::strip_str(&output));
         // How many other faults there are is not for this test to say.
-        let told = [Some(&faults.to_vec()), None].map(|ours| table(ours, &faults));
-        let lines = told.iter().flat_map(|told| told.lines()).filter(|line| {
+        let output = [Some(&faults.to_vec()), None].map(|ours| table(ours, &faults));
+        let lines = output.iter().flat_map(|output| output.lines()).filter(|line| {
             let known = ["name", "`kill`", "`slow-fsync`", "`torn-writes`"];
             known.iter().any(|known| line.starts_with(&format!("| {known}")))
         });
         insta::assert_snapshot!("doctor-markdown", lines.collect::<Vec<_>>().join("\n"));
-        let told = json(&findings, &faults);
-        assert_documented("partita doctor --json", &told);
-        insta::assert_snapshot!("doctor-json", pretty(&told));
+        let output = json(&findings, &faults);
+        assert_documented("partita doctor --json", &output);
+        insta::assert_snapshot!("doctor-json", pretty(&output));
     }
 }

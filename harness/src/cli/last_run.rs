@@ -10,7 +10,7 @@ use crate::program;
 
 const FILE: &str = "last-run.json";
 
-/// What is remembered.
+/// `last-run.json`.
 #[derive(Serialize, Deserialize)]
 struct Last {
     run: PathBuf,
@@ -18,9 +18,9 @@ struct Last {
     from: PathBuf,
 }
 
-/// Remembers a run. If that is not possible, it is not needed either.
+/// Remembers a run. Failing to is not an error.
 pub(super) fn remember(run: &Path) {
-    // What another command of ours began is part of that command.
+    // Runs that another command started don't count.
     if program::words().iter().any(|word| word == "--with-parent") {
         return;
     }

@@ -13,8 +13,9 @@ use partita_nemesis::lab::NetworkKind;
 use super::terminal::{BOLD, hanging, table_width};
 use super::{Failure, check_target, print, print_json};
 use crate::failure::usage;
+use crate::names::{self, LISTS};
 use crate::plan::{self, Plan};
-use crate::registry::{self, LISTS};
+use crate::registry;
 
 /// Arguments of `list`.
 #[derive(clap::Args)]
@@ -67,7 +68,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(Verdict::Valid)
 }
 
-/// What can be tested of a system, as its definition says.
+/// The workloads and faults that a definition supports.
 fn offered(definition: &str) -> anyhow::Result<String> {
     let possible = plan::Options::parse(["run", definition, "--nemesis", "all"]).and_then(Plan::new)?;
     let target = possible.target;
@@ -95,7 +96,7 @@ fn definition(path: PathBuf) -> Option<(String, String)> {
     let name = path
         .to_str()
         .filter(|name| partita_targets::is_definition(name))?;
-    // Other files end so, too. This one says how nodes are started.
+    // Other files have the same extension. Only a definition says how nodes are started.
     let table: toml::Table = std::fs::read_to_string(&path).ok()?.parse().ok()?;
     table.get("node")?.get("command")?;
     let summary =
@@ -166,36 +167,36 @@ fn json(only: Option<&str>) -> serde_json::Value {
 }
 
 fn setting(setting: &Setting) -> serde_json::Value {
-    let mut told = serde_json::json!({ "name": setting.name, "summary": setting.summary });
+    let mut out = serde_json::json!({ "name": setting.name, "summary": setting.summary });
     let (kind, bounds) = match setting.allowed {
         Allowed::Whole { least, most } => ("integer", Some((least.into(), most.into()))),
         Allowed::Number { least, most } => ("number", Some((least.into(), most.into()))),
         Allowed::Word(words) => {
-            told["words"] = words.into();
+            out["words"] = words.into();
             ("word", None::<(serde_json::Value, serde_json::Value)>)
         }
         Allowed::Paths => ("paths", None),
     };
-    told["kind"] = kind.into();
+    out["kind"] = kind.into();
     if let Some((least, most)) = bounds {
-        (told["least"], told["most"]) = (least, most);
+        (out["least"], out["most"]) = (least, most);
     }
-    told
+    out
 }
 
-/// What of a fault can be set, and to what.
+/// The settings of a fault, with their allowed values.
 fn settings_of(fault: &dyn Fault) -> String {
-    let told = |setting: &Setting| format!("{} ({})", setting.name, setting.allowed);
+    let describe = |setting: &Setting| format!("{} ({})", setting.name, setting.allowed);
     match fault.settings() {
         [] => String::new(),
         settings => {
-            let told: Vec<String> = settings.iter().map(told).collect();
-            format!(" Settings: {}.", told.join(", "))
+            let out: Vec<String> = settings.iter().map(describe).collect();
+            format!(" Settings: {}.", out.join(", "))
         }
     }
 }
 
-/// What can be set, each with the faults of which it can.
+/// All settings, each with the faults that have it.
 fn settings() -> Vec<(String, String)> {
     let mut found: Vec<(Setting, Vec<&str>)> = Vec::new();
     for fault in fault::all() {
@@ -224,7 +225,7 @@ fn needed_network(fault: &dyn Fault) -> String {
     format!(" Needs --network {}.", names.join(" or "))
 }
 
-/// All that is known of each of these.
+/// The full description of each defect.
 fn catalogue(defects: impl Iterator<Item = &'static partita_protocols::Defect>) -> String {
     let mut out = String::new();
     for defect in defects {
@@ -243,7 +244,7 @@ fn catalogue(defects: impl Iterator<Item = &'static partita_protocols::Defect>) 
     out
 }
 
-/// What clients see of it, and what only those do who look at the nodes.
+/// The anomalies that it causes, and the invariant that it breaks.
 fn shows_as(defect: &partita_protocols::Defect) -> String {
     let invariant = defect.invariant.map(|name| format!("the invariant {name}"));
     let anomalies = defect.anomalies.iter().map(|&name| name.to_owned());
@@ -253,7 +254,7 @@ fn shows_as(defect: &partita_protocols::Defect) -> String {
 /// Every registry, or only one, with the name and summary of each entry.
 pub(crate) fn registered(only: Option<&str>) -> Vec<(&'static str, Vec<(String, String)>)> {
     let row = |name: &str, summary: &str| (name.to_owned(), summary.to_owned());
-    // Shapes that mean the same for many faults are told once.
+    // Shapes that many faults share are listed once.
     let common = fault::common_shapes();
     let faults = fault::all().flat_map(|fault| {
         let own = fault.shapes().iter().chain(fault.shapes_on_request());
@@ -262,7 +263,7 @@ pub(crate) fn registered(only: Option<&str>) -> Vec<(&'static str, Vec<(String, 
         std::iter::once(row(fault.name(), fault.summary())).chain(shapes)
     });
     let targets = registry::targets().map(|it| row(it.name(), it.summary()));
-    let workloads = registry::workloads().map(|it| row(it.name(), it.summary()));
+    let workloads = names::workloads().map(|it| row(it.name(), it.summary()));
     let shapes = common.iter().map(|it| row(it.name, it.summary));
     let sets = SETS.iter().map(|it| row(it.name, it.summary));
     let models = partita_checker::model::all().map(|it| row(it.name, it.summary));
@@ -338,32 +339,32 @@ mod tests {
         write("kv/deeper/three.toml", definition);
         write("Cargo.toml", "[package]\nname = \"kv\"\n");
         let found = definitions(here.path());
-        let told: Vec<_> = found
+        let out: Vec<_> = found
             .iter()
             .map(|(path, summary)| (path.rsplit('/').next().unwrap(), summary.as_str()))
             .collect();
-        assert_eq!(told.len(), 2, "{told:?}");
+        assert_eq!(out.len(), 2, "{out:?}");
         assert!(
-            told[0].0 == "two.toml" && told[0].1.contains("two.toml:5: "),
-            "{told:?}"
+            out[0].0 == "two.toml" && out[0].1.contains("two.toml:5: "),
+            "{out:?}"
         );
-        assert_eq!(told[1], ("one.toml", "mine"));
+        assert_eq!(out[1], ("one.toml", "mine"));
     }
 
     #[test]
     fn on_a_terminal_no_line_is_too_long() {
         for kind in LISTS {
-            let told = text(kind, Some(80));
-            let longest = told.lines().map(|line| line.chars().count()).max().unwrap();
-            assert!(longest <= 80, "{told}");
+            let out = text(kind, Some(80));
+            let longest = out.lines().map(|line| line.chars().count()).max().unwrap();
+            assert!(longest <= 80, "{out}");
         }
     }
 
     #[test]
     fn faults_tell_what_can_be_set() {
-        let told = text("faults", None);
+        let out = text("faults", None);
         let line = |name: &str| {
-            told.lines()
+            out.lines()
                 .find(|line| line.starts_with(&format!("  {name} ")))
                 .unwrap()
         };

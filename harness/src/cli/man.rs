@@ -9,7 +9,7 @@ use partita_checker::Verdict;
 
 use super::{Failure, print};
 use crate::failure::usage;
-use crate::registry::unknown;
+use crate::names::unknown;
 
 /// Arguments of `man`.
 #[derive(clap::Args)]
@@ -40,7 +40,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let mut page = Vec::new();
     Man::new(command)
         .render(&mut page)
-        .context("the page can't be made")?;
+        .context("can't render the page")?;
     print(&String::from_utf8_lossy(&page));
     Ok(Verdict::Valid)
 }

@@ -12,9 +12,9 @@ use super::{Failure, print, print_json, say, simulate, units};
 use crate::console;
 use crate::files;
 use crate::matrix::{self, NightOptions, scheduler};
-use crate::night::cell::Done;
+use crate::night::cell::CellResult;
 use crate::night::store::{Night, NightDir};
-use crate::night::summary::{Tally, json};
+use crate::night::summary::{NightSummary, json};
 use crate::night::{self, markdown};
 use crate::run::retention::Retention;
 use crate::units::stamp;
@@ -41,10 +41,10 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let mut place = match &arguments.resume {
+    let mut dir = match &arguments.resume {
         Some(directory) if arguments.dry_run => {
-            let place = NightDir::read(directory).map_err(Failure::Usage)?;
-            print(&list(&place.night, &place.to_do()));
+            let dir = NightDir::read(directory).map_err(Failure::Usage)?;
+            print(&list(&dir.night, &dir.to_do()));
             return Ok(Verdict::Valid);
         }
         Some(directory) => matrix::resume(directory).map_err(Failure::Usage)?,
@@ -62,42 +62,42 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             NightDir::create(&directory, night).map_err(Failure::Usage)?
         }
     };
-    let all = place.night.cells.len();
+    let all = dir.night.cells.len();
     if !arguments.json {
-        let left = place.to_do().len();
+        let left = dir.to_do().len();
         say(&format!(
             "{left} of {all} cells to do, seed {}, {} at a time, in {}",
-            place.night.seed,
-            place.night.jobs,
-            place.directory.display()
+            dir.night.seed,
+            dir.night.jobs,
+            dir.directory.display()
         ));
     }
-    scheduler::work(&mut place, &|number, done| {
+    scheduler::run_all(&mut dir, &|number, done| {
         if !arguments.json {
             say(&line(number, all, done));
         }
     })?;
-    let tally = Tally::of(&place);
-    night::write_reports(&place, &tally)?;
+    let summary = NightSummary::of(&dir);
+    night::write_reports(&dir, &summary)?;
     if arguments.json {
-        print_json(&json(&place, &tally));
+        print_json(&json(&dir, &summary));
     } else {
-        super::print_painted(&told(&place, &tally));
+        super::print_painted(&summary_text(&dir, &summary));
     }
-    let added = terminal::add_to_step_summary(|| markdown::markdown(&place, &tally));
+    let added = terminal::add_to_step_summary(|| markdown::markdown(&dir, &summary));
     let added = added.context("can't write the step's summary");
     // Neither that nor old nights that can't be removed change the verdict of this one.
-    for error in [added.err(), remove_others(arguments, &place).err()]
+    for error in [added.err(), remove_others(arguments, &dir).err()]
         .into_iter()
         .flatten()
     {
         say(&format!("warning: {error:#}"));
     }
-    Ok(tally.verdict)
+    Ok(summary.verdict)
 }
 
-fn remove_others(arguments: &Arguments, place: &NightDir) -> anyhow::Result<()> {
-    let directory = std::path::absolute(&place.directory).context("can't resolve the path of the night")?;
+fn remove_others(arguments: &Arguments, dir: &NightDir) -> anyhow::Result<()> {
+    let directory = std::path::absolute(&dir.directory).context("can't resolve the path of the night")?;
     match directory.parent() {
         Some(nights) => remove_old(&arguments.keep, nights, Some(&directory)),
         None => Ok(()),
@@ -124,14 +124,14 @@ fn list(night: &Night, to_do: &[usize]) -> String {
         )
 }
 
-fn told(place: &NightDir, tally: &Tally) -> String {
+fn summary_text(dir: &NightDir, summary: &NightSummary) -> String {
     let mut text = format!(
         "{BOLD}{}{BOLD:#}: {}\n{}\n",
-        tally.verdict.to_string().to_uppercase(),
-        console::plain(&tally.reason),
-        tally.work()
+        summary.verdict.to_string().to_uppercase(),
+        console::plain(&summary.reason),
+        summary.work()
     );
-    for done in place.done.values().filter(|done| done.verdict != Verdict::Valid) {
+    for done in dir.done.values().filter(|done| done.verdict != Verdict::Valid) {
         text += &format!(
             "  {}: {}: {}\n",
             done.name,
@@ -142,17 +142,17 @@ fn told(place: &NightDir, tally: &Tally) -> String {
             text += &format!("    reproduce: {}\n", attempt.command);
         }
     }
-    let size = files::size(&place.directory).map_or_else(|_| "?".into(), units::size);
+    let size = files::size(&dir.directory).map_or_else(|_| "?".into(), units::size);
     text + &format!(
         "in {} ({size}); see {}\n",
-        place.directory.display(),
-        place.directory.join("index.html").display()
+        dir.directory.display(),
+        dir.directory.join("index.html").display()
     )
 }
 
 /// The result of a cell, in one line.
-fn line(number: usize, of: usize, done: &Done) -> String {
-    let Done {
+fn line(number: usize, of: usize, done: &CellResult) -> String {
+    let CellResult {
         name,
         verdict,
         reason,
@@ -172,33 +172,34 @@ mod tests {
     use super::*;
     use crate::cli::tests::pretty;
     use crate::formats::assert_documented;
-    use crate::night::summary::tests::place;
+    use crate::night::summary::tests::sample_night;
 
     #[test]
     fn a_night_as_text_and_json() {
         let home = tempfile::tempdir().unwrap();
-        let place = place(home.path());
-        let tally = Tally::of(&place);
+        let dir = sample_night(home.path());
+        let summary = NightSummary::of(&dir);
         let fixed = |text: String| text.replace(&home.path().display().to_string(), "nights");
-        let result = json(&place, &tally);
+        let result = json(&dir, &summary);
         assert_documented("result.json", &result);
         insta::assert_snapshot!("night-json", fixed(pretty(&result)));
-        let cells = &place.night.cells;
-        let lines = place
+        let cells = &dir.night.cells;
+        let lines = dir
             .done
             .iter()
             .map(|(&number, done)| line(number, cells.len(), done) + "\n");
-        let text = list(&place.night, &[0, 1, 2, 3]) + &lines.collect::<String>() + &told(&place, &tally);
+        let text =
+            list(&dir.night, &[0, 1, 2, 3]) + &lines.collect::<String>() + &summary_text(&dir, &summary);
         // The size depends on the length of the directory's name.
         let (text, size) = (
             fixed(console::plain(&text)),
-            units::size(files::size(&place.directory).unwrap()),
+            units::size(files::size(&dir.directory).unwrap()),
         );
         insta::assert_snapshot!("night-text", text.replace(&size, "SIZE"));
-        let plan = serde_json::to_value(&place.night).unwrap();
+        let plan = serde_json::to_value(&dir.night).unwrap();
         assert_documented("night.json", &plan);
         insta::assert_snapshot!("night-plan-json", pretty(&plan));
-        for done in place.done.values() {
+        for done in dir.done.values() {
             assert_documented("cells/N.json", &serde_json::to_value(done).unwrap());
         }
     }

@@ -1,4 +1,4 @@
-//! The command line. Each command has a file.
+//! The command line: one file for each command, which parses its arguments and prints its result.
 
 mod calibrate;
 mod check;
@@ -60,7 +60,7 @@ pub(crate) struct Arguments {
     #[arg(long, global = true, help_heading = terminal::HEADING)]
     no_config: bool,
     #[command(flatten)]
-    manners: terminal::Manners,
+    output: terminal::OutputOptions,
     #[command(subcommand)]
     verb: Verb,
 }
@@ -71,9 +71,9 @@ enum Verb {
     Run(run::Arguments),
     /// Check recorded histories
     Check(check::Arguments),
-    /// Write a sample of a system of your own, to begin with
+    /// Create a sample system of your own to start from
     New(new::Arguments),
-    /// Try a system of your own: start it, call each function once, and tell what can be tested
+    /// Try a system of your own: start it, call each function once, and show what can be tested
     CheckTarget(crate::check_target::System),
     /// Check a linearization that `check --witness` wrote
     Verify(verify::Arguments),
@@ -87,7 +87,7 @@ enum Verb {
     Report(report::Arguments),
     /// Search for a violation with many short runs under overlapping faults
     Hunt(hunt::Arguments),
-    /// Run a whole night: many runs and one verdict
+    /// Run a matrix of tests (a night): many runs and one verdict
     Matrix(matrix::Arguments),
     /// Compare runs, nights, targets or builds: verdicts, throughput and latency
     Compare(compare::Arguments),
@@ -101,7 +101,7 @@ enum Verb {
     Doctor(doctor::Arguments),
     /// Remove what killed runs left behind
     Clean(clean::Arguments),
-    /// Print a script with which a shell completes commands, options and names
+    /// Print a shell script that completes commands, options and names
     Completions(completions::Arguments),
     /// Print the manual, for `man`
     Man(man::Arguments),
@@ -120,17 +120,17 @@ enum Verb {
 pub(crate) fn main(arguments: Vec<OsString>) -> u8 {
     let arguments = program::set_line(arguments);
     let wants_json = has(arguments, "--json");
-    let done = std::panic::catch_unwind(|| carry_out(arguments));
+    let done = std::panic::catch_unwind(|| execute(arguments));
     let broke = |panic: Box<dyn Any + Send>| {
         let failure = Failure::of_panic(&*panic);
-        complain(&failure);
+        print_error(&failure);
         Err(failure)
     };
     let failure = match done.unwrap_or_else(broke) {
         Ok(code) => return code,
         Err(failure) => failure,
     };
-    // One object: what was printed before something went wrong stands.
+    // Only one object may be printed, and a result that was printed already stands.
     if wants_json && !PRINTED.load(Ordering::Relaxed) {
         print_json(&failure.json());
     }
@@ -167,7 +167,7 @@ fn color(words: &[OsString]) -> clap::ColorChoice {
 /// Parses a command line, with the defaults that the user has set.
 fn parse(words: &[OsString]) -> Result<Result<(Arguments, ArgMatches), clap::Error>, Failure> {
     let command = Arguments::command();
-    // What a command of ours starts does what that command says.
+    // A child process gets all its options from its parent.
     let is_internal = has(words, "--with-parent") || is_internal(words);
     let defaults = match is_internal || has(words, "--no-config") {
         true => Defaults::default(),
@@ -178,7 +178,7 @@ fn parse(words: &[OsString]) -> Result<Result<(Arguments, ArgMatches), clap::Err
     Ok(matches.and_then(|matches| Ok((Arguments::from_arg_matches(&matches)?, matches))))
 }
 
-/// The run that a command uses because none was named, if it is not simply `runs/latest`.
+/// The run that a command defaults to, if it is not simply `runs/latest`.
 fn run_meant(matches: &ArgMatches) -> Option<&Path> {
     let (_, its) = matches.subcommand()?;
     let defaults = its
@@ -188,10 +188,10 @@ fn run_meant(matches: &ArgMatches) -> Option<&Path> {
     paths.find(|path| path.is_absolute() && path.join("verdict.json").is_file())
 }
 
-/// Errors have been printed for people when this returns.
-fn carry_out(words: &[OsString]) -> Result<u8, Failure> {
+/// Runs the command, and prints its error if it fails.
+fn execute(words: &[OsString]) -> Result<u8, Failure> {
     terminal::paint(color(words));
-    let parsed = parse(words).inspect_err(complain)?;
+    let parsed = parse(words).inspect_err(print_error)?;
     let (arguments, matches) = match parsed {
         Ok(parsed) => parsed,
         Err(error) => {
@@ -204,7 +204,7 @@ fn carry_out(words: &[OsString]) -> Result<u8, Failure> {
             };
         }
     };
-    arguments.manners.adopt();
+    arguments.output.apply();
     if let Some(run) = run_meant(&matches) {
         say(&format!("the last run is {}", run.display()));
     }
@@ -235,7 +235,7 @@ fn carry_out(words: &[OsString]) -> Result<u8, Failure> {
         Verb::Helper(arguments) => target_helper::main(&arguments),
         Verb::JoinEtcd(rest) => target_helper::run("etcd", &rest),
     };
-    done.map(Verdict::exit_code).inspect_err(complain)
+    done.map(Verdict::exit_code).inspect_err(print_error)
 }
 
 /// Whether a result was printed.
@@ -251,12 +251,12 @@ fn print_json(result: &serde_json::Value) {
     print(&format!("{result}\n"));
 }
 
-/// Prints a result that has color. The words of others in it have to be [printable](partita_history::printable).
+/// Prints a result with color. Foreign text in it must be [printable](partita_history::printable).
 fn print_painted(text: &str) {
     write_out(&console::painted(text));
 }
 
-/// That the reader went away is not our failure.
+/// A closed pipe is not an error.
 fn write_out(text: &str) {
     PRINTED.store(true, Ordering::Relaxed);
     // Color is dropped on the way if it is not wanted.
@@ -272,7 +272,7 @@ fn say(text: &str) {
 }
 
 /// Prints an error. Further lines are often those of a log: indented, they don't pass for our own.
-fn complain(failure: &Failure) {
+fn print_error(failure: &Failure) {
     let message = console::plain(&failure.message()).replace('\n', "\n  ");
     let _ = writeln!(anstream::stderr().lock(), "{BAD}error:{BAD:#} {message}");
 }

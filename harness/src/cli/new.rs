@@ -1,4 +1,4 @@
-//! `partita new NAME`: a sample of a system of one's own. Its files are in `harness/templates/`.
+//! `partita new NAME`: creates a sample system to start from. Its files are in `harness/templates/`.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -9,7 +9,7 @@ use partita_checker::Verdict;
 
 use super::{Failure, print};
 use crate::failure::usage;
-use crate::plan;
+use crate::program;
 
 /// Arguments of `new`.
 #[derive(clap::Args)]
@@ -100,7 +100,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         "{} is a key-value server with a bug. This finds it:\n  {}\n\
          Then change the line below THE BUG as it says, and run it again. What comes next: docs/your-own-system.md\n",
         files[1].0.display(),
-        plan::command(&run),
+        program::command(&run),
     ));
     Ok(Verdict::Valid)
 }

@@ -12,7 +12,6 @@ use partita_reports::run::Summary;
 
 use super::{Failure, config_file, last_run, say, terminal};
 use crate::files;
-pub(super) use crate::plan::first_line;
 use crate::plan::{Options, Plan};
 use crate::run::context::RunContext;
 use crate::run::phases;

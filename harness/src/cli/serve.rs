@@ -35,7 +35,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         .worker_threads(2)
         .enable_all()
         .build()
-        .context("the server's threads can't be made")?;
+        .context("can't start the server's threads")?;
     runtime.block_on(async {
         let listener = tokio::net::TcpListener::bind(arguments.listen)
             .await
@@ -48,7 +48,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         print(&format!("http://{address}/\n"));
         tokio::select! {
             () = server::serve(listener, root) => {}
-            interrupted = tokio::signal::ctrl_c() => interrupted.context("signals can't be listened for")?,
+            interrupted = tokio::signal::ctrl_c() => interrupted.context("can't listen for signals")?,
         }
         Ok(Verdict::Valid)
     })

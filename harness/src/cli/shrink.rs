@@ -11,11 +11,12 @@ use partita_simulator::{Scenario, Violation};
 
 use super::simulate::smaller;
 use super::{Failure, print, print_json, say, units};
-use crate::check::input::Reading;
+use crate::check::input::InputOptions;
 use crate::console::json_result;
 use crate::failure::usage;
 use crate::files;
-use crate::plan::{Plan, quoted};
+use crate::plan::Plan;
+use crate::program::quoted;
 use crate::replay::Original;
 use crate::shrink::{Progress, Shrunk, Trials, history, shrink};
 use crate::simulate::{Simulation, scenario, silence_panics};
@@ -52,7 +53,7 @@ pub(super) struct Arguments {
     #[arg(long, default_value = "runs/shrinking")]
     runs_dir: PathBuf,
     #[command(flatten)]
-    reading: Reading,
+    input: InputOptions,
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]
     json: bool,
@@ -136,7 +137,7 @@ fn out(arguments: &Arguments, name: &str) -> PathBuf {
 }
 
 fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let input = arguments.reading.load(&arguments.what, say)?;
+    let input = arguments.input.load(&arguments.what, say)?;
     let (model, level) = (input.model, input.options.consistency);
     let analysis = partita_checker::check(&input.history, model, &input.options, &|| false)
         .with_context(|| format!("`{}`", arguments.what.display()))
@@ -159,7 +160,7 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
     if arguments.json {
         print_json(&json_of_history(counts, anomaly, &file));
     } else {
-        print(&told_of_history(counts, anomaly, &file, model, level));
+        print(&text_of_history(counts, anomaly, &file, model, level));
     }
     Ok(Verdict::Invalid)
 }
@@ -175,7 +176,7 @@ fn json_of_history((left, before): (usize, usize), anomaly: &Anomaly, file: &Pat
     json_result(Verdict::Invalid, members)
 }
 
-fn told_of_history(
+fn text_of_history(
     (left, before): (usize, usize),
     anomaly: &Anomaly,
     file: &Path,
@@ -215,12 +216,12 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
         is_interrupted: Box::new(|| false),
     };
     let json = arguments.json;
-    let tell = move |progress: Progress<'_>| {
+    let report = move |progress: Progress<'_>| {
         if !json {
             say(&progress.to_string());
         }
     };
-    let Some(shrunk) = shrink(&plan, &trials, &tell)? else {
+    let Some(shrunk) = shrink(&plan, &trials, &report)? else {
         return Err(usage!(
             "the failure was not reproduced in {} runs, so it can't be shrunk; try a larger --tries",
             trials.tries
@@ -232,12 +233,12 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
     if arguments.json {
         print_json(&shrunk.json(&plan, &file));
     } else {
-        print(&told(&shrunk, &plan, &file));
+        print(&text_of_run(&shrunk, &plan, &file));
     }
     Ok(Verdict::Invalid)
 }
 
-pub(super) fn told(shrunk: &Shrunk, before: &Plan, file: &Path) -> String {
+pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String {
     let faults: Vec<_> = shrunk
         .plan
         .faults
@@ -289,7 +290,7 @@ mod tests {
             runs: 10,
         };
         let file = Path::new("small plan.toml");
-        insta::assert_snapshot!("shrunk-text", told(&shrunk, &before, file));
+        insta::assert_snapshot!("shrunk-text", text_of_run(&shrunk, &before, file));
         let told = shrunk.json(&before, file);
         assert_documented("partita shrink --json of a run", &told);
         insta::assert_snapshot!("shrunk-json", pretty(&told));
@@ -339,7 +340,7 @@ mod tests {
         insta::assert_snapshot!("history-json", pretty(&told));
         insta::assert_snapshot!(
             "history-text",
-            told_of_history((1, 80), anomaly, file, model, Level::default())
+            text_of_history((1, 80), anomaly, file, model, Level::default())
         );
     }
 }

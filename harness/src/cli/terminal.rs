@@ -1,4 +1,4 @@
-//! What the user looks at: a terminal of some width, a file, a page of a CI system.
+//! The terminal: color, verbosity, width and wrapping; and the step summary of a CI job.
 
 use std::fs::OpenOptions;
 use std::io::{self, IsTerminal, Write};
@@ -11,7 +11,7 @@ use tracing_subscriber::filter::LevelFilter;
 
 use crate::console::STEP_SUMMARY;
 
-/// The width of the summary where nobody says otherwise, in columns.
+/// The default width of the summary, in columns.
 const WIDTH: usize = 100;
 /// Beyond this, lines are hard to read.
 const WIDTH_MAX: usize = 120;
@@ -36,12 +36,12 @@ pub(super) fn painted(verdict: Verdict) -> String {
 /// How much to print: below 0 results and errors only, above 0 details.
 static VERBOSITY: AtomicI8 = AtomicI8::new(0);
 
-/// Where the help of a command lists what all commands have.
+/// The heading of the options that all commands have.
 pub(super) const HEADING: &str = "Common options";
 
-/// How this process talks to its user.
+/// The options for color and verbosity.
 #[derive(clap::Args)]
-pub(super) struct Manners {
+pub(super) struct OutputOptions {
     /// When to use color; `auto`: on terminals
     #[arg(long, global = true, help_heading = HEADING, value_enum, value_name = "WHEN", default_value_t = clap::ColorChoice::Auto)]
     color: clap::ColorChoice,
@@ -53,8 +53,8 @@ pub(super) struct Manners {
     quiet: bool,
 }
 
-impl Manners {
-    pub(super) fn adopt(&self) {
+impl OutputOptions {
+    pub(super) fn apply(&self) {
         paint(self.color);
         let more = i8::try_from(self.verbose).unwrap_or(i8::MAX);
         VERBOSITY.store(if self.quiet { -1 } else { more }, Ordering::Relaxed);
@@ -99,8 +99,11 @@ fn columns() -> Option<usize> {
 
 /// How wide a text may be.
 pub(super) fn width() -> usize {
-    let told = || std::env::var("COLUMNS").ok()?.parse().ok();
-    columns().or_else(told).unwrap_or(WIDTH).min(WIDTH_MAX)
+    let from_environment = || std::env::var("COLUMNS").ok()?.parse().ok();
+    columns()
+        .or_else(from_environment)
+        .unwrap_or(WIDTH)
+        .min(WIDTH_MAX)
 }
 
 /// How wide a table may be; none in a pipe, where each entry has a line of its own, for `grep`.
@@ -139,12 +142,12 @@ fn length(text: &str) -> usize {
         .sum()
 }
 
-/// A text behind so many columns that hold something else, wrapped to the width, if there is one.
+/// Wraps a text that starts at column `margin` to the width, if there is one.
 pub(super) fn hanging(text: &str, margin: usize, width: Option<usize>) -> String {
     let Some(width) = width else {
         return text.to_owned();
     };
-    // Where next to nothing is left, lines may as well be too long.
+    // On a very narrow terminal, lines may overflow.
     let room = width.saturating_sub(margin).max(20);
     let mut out = String::new();
     let mut column = 0;

@@ -9,7 +9,7 @@ use partita_history::printable;
 use serde::Deserialize;
 
 use super::{Failure, print, units};
-use crate::check::input::Reading;
+use crate::check::input::InputOptions;
 
 /// Arguments of `verify`.
 #[derive(clap::Args)]
@@ -19,17 +19,17 @@ pub(super) struct Arguments {
     /// The linearization, as `partita check --witness` wrote it
     witness: PathBuf,
     #[command(flatten)]
-    reading: Reading,
+    input: InputOptions,
 }
 
-/// What `--witness` writes (docs/FORMATS.md), as far as it is of interest.
+/// The members needed from the file that `check --witness` writes.
 #[derive(Deserialize)]
 struct Witnesses {
     witnesses: Vec<Witness>,
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let input = arguments.reading.load(&arguments.history, super::say)?;
+    let input = arguments.input.load(&arguments.history, super::say)?;
     let name = arguments.witness.display();
     let text = std::fs::read_to_string(&arguments.witness)
         .with_context(|| format!("`{name}` can't be read"))

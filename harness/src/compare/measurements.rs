@@ -1,4 +1,4 @@
-//! The results of one side.
+//! Measures one side of a comparison: its verdicts, throughput, latency and availability.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -51,7 +51,7 @@ impl Side {
         self.found += u64::from(verdict == Verdict::Invalid);
     }
 
-    /// Adds a run that broke.
+    /// Adds a run that ended without a result.
     pub(crate) fn add_broken(&mut self) {
         self.judged(Verdict::HarnessFailure);
     }
@@ -64,9 +64,6 @@ impl Side {
     }
 
     /// Adds a run that has just ended. `key` is its seed.
-    ///
-    /// # Errors
-    /// When its history can't be read.
     pub(crate) fn add_run(&mut self, key: &str, outcome: &child::Outcome) -> anyhow::Result<()> {
         self.judged(outcome.verdict);
         // It may have broken before it had a history.
@@ -105,9 +102,6 @@ impl Side {
     }
 
     /// A recorded run, which gives a single pair: its seconds are not independent of each other.
-    ///
-    /// # Errors
-    /// When it can't be read.
     pub(crate) fn of_run(directory: &Path) -> anyhow::Result<Side> {
         let summary: Summary = files::read_json(&directory.join("verdict.json"))?;
         let mut side = Side::new(&directory.display().to_string());
@@ -117,16 +111,13 @@ impl Side {
     }
 
     /// A night, which gives a pair for every kind of cell, whatever its seeds.
-    ///
-    /// # Errors
-    /// When it can't be read.
     pub(crate) fn of_night(directory: &Path) -> anyhow::Result<Side> {
-        let place = NightDir::read(directory)?;
+        let dir = NightDir::read(directory)?;
         let mut side = Side::new(&directory.display().to_string());
-        for (_, done) in place.results().filter(|(cell, _)| cell.canary.is_none()) {
+        for (_, done) in dir.results().filter(|(cell, _)| cell.canary.is_none()) {
             side.judged(done.verdict);
         }
-        for (group, rates) in place.throughput(|cell| &cell.group) {
+        for (group, rates) in dir.throughput(|cell| &cell.group) {
             let mean = rates.iter().sum::<f64>() / rates.len() as f64;
             side.measured(THROUGHPUT, group, mean);
         }

@@ -1,4 +1,4 @@
-//! Confidence intervals for differences.
+//! Confidence intervals for the difference between two sides.
 
 use crate::statistics::wilson;
 
@@ -60,8 +60,8 @@ fn interval(values: &[f64]) -> Option<Interval> {
     })
 }
 
-/// By how much the chance of a hit is higher with `b` than with `a`, from and to, with 95 % confidence: Newcombe's
-/// interval from two of Wilson's (Statistics in Medicine 17, 1998, p. 873, method 10).
+/// The 95 % confidence interval for the probability of a hit with `b` minus that with `a`: Newcombe's interval from two
+/// of Wilson's (Statistics in Medicine 17, 1998, p. 873, method 10).
 pub(crate) fn difference(a: (u64, u64), b: (u64, u64)) -> Option<(f64, f64)> {
     if a.1 == 0 || b.1 == 0 {
         return None;

@@ -1,4 +1,4 @@
-//! The comparison of two sides.
+//! The comparison of two sides, as a table and as JSON.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,7 @@ use super::significance::{Change, Interval, change, difference};
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Line {
     pub(crate) what: String,
-    /// Of the first side, and of the other.
+    /// The values of the first side and of the other.
     pub(crate) a: String,
     pub(crate) b: String,
     /// How the other side differs from the first.
@@ -34,8 +34,8 @@ pub(crate) fn lines(a: &Side, b: &Side) -> Vec<Line> {
             count => format!("{:.1}", pairs.iter().map(side).sum::<f64>() / count as f64),
         };
         let (change, differs) = match (change(&pairs), pairs.as_slice()) {
-            (Some(Change::Ratio(it)), _) => said(it, 1.0, percent, pairs.len()),
-            (Some(Change::Difference(it)), _) => said(it, 0.0, points, pairs.len()),
+            (Some(Change::Ratio(it)), _) => describe(it, 1.0, percent, pairs.len()),
+            (Some(Change::Difference(it)), _) => describe(it, 0.0, points, pairs.len()),
             (None, &[(a, b)]) => (
                 format!("{} (a single pair gives no confidence interval)", single(a, b)),
                 false,
@@ -54,15 +54,15 @@ pub(crate) fn lines(a: &Side, b: &Side) -> Vec<Line> {
 }
 
 /// An interval in words, and whether it excludes `same`, the value without a difference.
-fn said(it: Interval, same: f64, told: fn(f64) -> String, pairs: usize) -> (String, bool) {
+fn describe(it: Interval, same: f64, format: fn(f64) -> String, pairs: usize) -> (String, bool) {
     let differs = it.low > same || it.high < same;
-    let said = if differs {
-        told(it.mean)
+    let change = if differs {
+        format(it.mean)
     } else {
         "no difference shown".to_owned()
     };
-    let interval = format!("95 %: {} to {}, {pairs} pairs", told(it.low), told(it.high));
-    (format!("{said} ({interval})"), differs)
+    let interval = format!("95 %: {} to {}, {pairs} pairs", format(it.low), format(it.high));
+    (format!("{change} ({interval})"), differs)
 }
 
 /// How one value differs from one other.
@@ -85,14 +85,14 @@ fn found(a: &Side, b: &Side) -> Line {
         None => ("too few runs to say more".to_owned(), false),
         Some((low, high)) => {
             let differs = low > 0.0 || high < 0.0;
-            let said = match differs {
+            let change = match differs {
                 true if low > 0.0 => "more often",
                 true => "less often",
                 false => "no difference shown",
             };
             let points = |part: f64| format!("{:+.0}", 100.0 * part);
             let interval = format!("95 %: {} to {} percentage points", points(low), points(high));
-            (format!("{said} ({interval})"), differs)
+            (format!("{change} ({interval})"), differs)
         }
     };
     let counts = |side: &Side| format!("{} of {}", side.found, side.trials);
@@ -218,14 +218,14 @@ mod tests {
     /// Otherwise a reader blames the wrong side.
     #[test]
     fn each_figure_stands_in_the_column_of_its_side() {
-        let told = text(&side("old", 0, &[400.0]), &side("new", 9, &[200.0]), "B");
-        let lines: Vec<Vec<&str>> = told
+        let output = text(&side("old", 0, &[400.0]), &side("new", 9, &[200.0]), "B");
+        let lines: Vec<Vec<&str>> = output
             .lines()
             .map(|line| line.split_whitespace().collect())
             .collect();
         assert_eq!(lines[..2], [["A", "=", "old"], ["B", "=", "new"]]);
         let at = |line: &str, word: &str| line.find(word).unwrap() + word.len();
-        let line = |begin: &str| told.lines().find(|line| line.starts_with(begin)).unwrap();
+        let line = |begin: &str| output.lines().find(|line| line.starts_with(begin)).unwrap();
         let head = line("     ");
         let rate = line("ok operations per second");
         assert_eq!(
@@ -242,8 +242,8 @@ mod tests {
     fn comparisons_for_programs() {
         let old = side("old", 0, &[400.0, 390.0, 410.0]);
         let new = side("new", 9, &[200.0, 196.0, 204.0]);
-        let told = json(&old, &[new, old.clone()]);
-        assert_documented("partita compare --json", &told);
-        insta::assert_snapshot!(pretty(&told));
+        let output = json(&old, &[new, old.clone()]);
+        assert_documented("partita compare --json", &output);
+        insta::assert_snapshot!(pretty(&output));
     }
 }

@@ -17,7 +17,7 @@ use super::corpus::Corpus;
 use crate::files;
 
 /// The file with the state of the hunt.
-pub(crate) const FILE: &str = "corpus.json";
+const FILE: &str = files::HUNT;
 
 /// A hunt in its directory.
 pub(crate) struct HuntDir {

@@ -30,7 +30,8 @@ use self::corpus::{Corpus, Schedule};
 use self::directory::HuntDir;
 pub(crate) use self::search_space::VARIED;
 use self::search_space::{SearchSpace, search_space};
-use crate::plan::{OnViolation, Options, Plan, command, node_names, words};
+use crate::plan::{OnViolation, Options, Plan, node_names, words};
+use crate::program::command;
 use crate::run::deployment;
 use crate::units::stamp;
 

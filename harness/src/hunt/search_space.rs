@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_generator::faults::FaultKind;
 use partita_nemesis::fault;
 
+use crate::names;
 use crate::plan::{Options, Plan, node_names};
-use crate::registry;
 use crate::run::deployment;
 
 /// Factors for the number of clients and for the rate. The default load finds the most bugs.
@@ -59,7 +59,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     if is_varied("snapshot_entries") && plan.target.is_ours() {
         snapshot_entries.push(Some(SNAPSHOT_ENTRIES));
     }
-    let others = registry::workloads().filter(|workload| is_varied("workload") && workload.remembers());
+    let others = names::workloads().filter(|workload| is_varied("workload") && workload.remembers());
     let others = others.filter(|workload| workload.name() != plan.workload.name());
     // Planning fails for a workload that does not fit the target or the options.
     let others = others.filter(|workload| {

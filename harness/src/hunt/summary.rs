@@ -8,7 +8,7 @@ use super::Hunt;
 use super::corpus::Corpus;
 use super::episodes::Finding;
 use super::reproduce::Reproduction;
-use crate::plan::command;
+use crate::program::command;
 use crate::units::counted;
 
 /// A hunt that is over.

@@ -18,9 +18,9 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::source::Source;
+use crate::names::unknown;
 use crate::night::cell::{Cell, Expected, Kind};
 use crate::plan::{Options, Plan};
-use crate::registry::unknown;
 
 /// A single run may miss a bug, because the effect of a fault depends on its timing.
 const RUNS: u64 = 4;
@@ -116,8 +116,8 @@ pub(super) fn of_file(
         return Err(source.error(span, "`draw` and `tries` must be at least 1"));
     }
     if !it.simulated && tries > RUNS_MAX {
-        let told = format!("`tries` in processes must be 1 to {RUNS_MAX}");
-        return Err(source.error(span, &told));
+        let message = format!("`tries` in processes must be 1 to {RUNS_MAX}");
+        return Err(source.error(span, &message));
     }
     // Each table has its own seed, so that they don't all draw the same defects.
     defects.shuffle(&mut random(seed, &format!("canaries {number}")));

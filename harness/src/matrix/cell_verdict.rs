@@ -4,7 +4,7 @@ use partita_checker::Verdict;
 use partita_protocols::Defect;
 
 use crate::calibrate::trial::is_expected_in_simulation;
-use crate::night::cell::{Attempt, Cell, Done, Expected};
+use crate::night::cell::{Attempt, Cell, CellResult, Expected};
 
 impl Expected {
     /// Is one of these findings an expected one?
@@ -24,12 +24,12 @@ impl Cell {
     ///
     /// The verdict of a cell is that of its worst attempt. A canary is valid if its bug was found; otherwise the harness is
     /// blind, which is a failure of the harness.
-    pub(crate) fn judge(&self, attempts: Vec<Attempt>, seconds: f64) -> Done {
+    pub(crate) fn judge(&self, attempts: Vec<Attempt>, seconds: f64) -> CellResult {
         let (verdict, reason) = match &self.canary {
             Some(expected) => expected.judge(&attempts),
             None => worst(&attempts),
         };
-        Done {
+        CellResult {
             name: self.name.clone(),
             verdict,
             reason,
@@ -54,7 +54,7 @@ impl Expected {
             );
         }
         let tries = attempts.len();
-        let told = match attempts.iter().find(|attempt| attempt.verdict != Verdict::Valid) {
+        let message = match attempts.iter().find(|attempt| attempt.verdict != Verdict::Valid) {
             Some(Attempt { verdict, reason, .. }) => {
                 format!("; one of {tries} tries ended differently ({verdict}: {reason})")
             }
@@ -63,7 +63,7 @@ impl Expected {
         let defect = &self.defect;
         (
             Verdict::HarnessFailure,
-            format!("the harness is blind: {defect} was not found{told}"),
+            format!("the harness is blind: {defect} was not found{message}"),
         )
     }
 }

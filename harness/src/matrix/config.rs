@@ -1,4 +1,4 @@
-//! The file that lists what a night runs.
+//! Parses the TOML file that lists what a night runs, and expands it into cells.
 //!
 //! ```toml
 //! time-budget = "60m"                  # start nothing new after that
@@ -32,9 +32,10 @@ use toml::Spanned;
 use super::canary::{self, Canaries};
 use super::source::{CheckSimulation, Source};
 use crate::files;
+use crate::names::{self, unknown};
 use crate::night::cell::{Cell, Kind};
 use crate::plan::{Options, Plan, missing_function};
-use crate::registry::{self, unknown};
+use crate::registry;
 use crate::units;
 
 /// More seeds per table are surely a mistake.
@@ -128,7 +129,7 @@ pub(crate) fn read(
     parse(path, &text, seed, shard, check_simulation)
 }
 
-/// The same of a text that was read from `path`.
+/// Like [`read`], for a text that was read from `path`.
 pub(crate) fn parse(
     path: &Path,
     text: &str,
@@ -262,8 +263,8 @@ fn of_runs(
     Ok(())
 }
 
-/// The first of so many seeds of a night. Nights with consecutive seeds, such as the build numbers of a CI system, share
-/// none. Seeds have at most 52 bits, so that every JSON reader keeps them exact.
+/// The first of a night's seeds. Nights with consecutive seeds, such as the build numbers of a CI system, share none.
+/// Seeds have at most 52 bits, so that every JSON reader keeps them exact.
 fn of_night(seed: u64, seeds: u64) -> u64 {
     seed.wrapping_mul(seeds) & ((1 << 52) - 1)
 }
@@ -277,13 +278,12 @@ fn workloads<'a>(
     let mut found = Vec::new();
     for name in asked {
         if name.get_ref() == "all" {
-            let fitting =
-                registry::workloads().filter(|workload| missing_function(*workload, target).is_none());
+            let fitting = names::workloads().filter(|workload| missing_function(*workload, target).is_none());
             found.extend(fitting.map(|workload| (workload.name(), name.span())));
-        } else if registry::workloads().any(|workload| workload.name() == name.get_ref()) {
+        } else if names::workloads().any(|workload| workload.name() == name.get_ref()) {
             found.push((name.get_ref().as_str(), name.span()));
         } else {
-            let names = registry::workloads().map(|workload| workload.name());
+            let names = names::workloads().map(|workload| workload.name());
             let names = names.chain(["all"]);
             return Err(source.error(name.span(), &unknown("workload", name.get_ref(), names)));
         }

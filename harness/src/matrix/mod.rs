@@ -49,7 +49,7 @@ pub(crate) struct NightOptions {
     jobs: Option<u16>,
 }
 
-/// Expands the matrix into the cells of a new night. `warn` is told of systems that are left out.
+/// Expands the matrix into the cells of a new night. `warn` gets a line for each system that is left out.
 pub(crate) fn plan(options: &NightOptions, check: CheckSimulation, warn: fn(&str)) -> anyhow::Result<Night> {
     let seed = options.seed;
     let path = options.file.as_deref().unwrap_or(Path::new("nightly.toml"));
@@ -90,10 +90,10 @@ fn leave_out_missing(cells: &mut Vec<Cell>, warn: fn(&str)) {
 
 /// Resumes an interrupted night, and removes the data of its runs that were killed.
 pub(crate) fn resume(night: &Path) -> anyhow::Result<NightDir> {
-    let place = NightDir::resume(night)?;
-    for run in directory::killed(&place.runs()) {
+    let dir = NightDir::resume(night)?;
+    for run in directory::killed(&dir.runs()) {
         // What can't be removed only takes room.
         let _ = directory::remove_data(&run);
     }
-    Ok(place)
+    Ok(dir)
 }

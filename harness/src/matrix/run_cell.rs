@@ -1,4 +1,4 @@
-//! Runs a cell.
+//! Runs one cell of a matrix, with its retries.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -7,8 +7,9 @@ use partita_checker::Verdict;
 use serde::Deserialize;
 
 use crate::child::{self};
-use crate::night::cell::{Attempt, Cell, Done, Kind};
-use crate::plan::{Options, command};
+use crate::night::cell::{Attempt, Cell, CellResult, Kind};
+use crate::plan::Options;
+use crate::program::command;
 use crate::run::directory;
 use crate::units;
 use crate::verdict::EndReason;
@@ -33,16 +34,16 @@ struct Violation {
 ///
 /// A failed cell is repeated `retries` times, to see how often it fails. `keep` is called with its result before each retry,
 /// and `before` is that result if the retry was interrupted. A canary is tried until it is caught.
-pub(crate) fn perform(
+pub(crate) fn run_cell(
     cell: &Cell,
     runs: &Path,
     retries: u32,
-    before: Option<Done>,
-    keep: &dyn Fn(Done),
-) -> Option<Done> {
+    before: Option<CellResult>,
+    keep: &dyn Fn(CellResult),
+) -> Option<CellResult> {
     let began = Instant::now();
     let (mut attempts, spent) = before.map_or((Vec::new(), 0.0), |it| (it.attempts, it.seconds));
-    let judge = |attempts: &[Attempt], unfinished: bool| Done {
+    let judge = |attempts: &[Attempt], unfinished: bool| CellResult {
         unfinished,
         ..cell.judge(attempts.to_vec(), spent + began.elapsed().as_secs_f64())
     };
@@ -117,7 +118,7 @@ fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Atte
     }
     // The nodes' data is large, and useful only to find an unknown bug.
     if cell.canary.is_some() || outcome.verdict == Verdict::NotExercised {
-        // What stays only takes room, and the verdict stands.
+        // Data that can't be removed does not change the verdict.
         let _ = directory::remove_data(&outcome.run_dir);
     }
     let name = outcome.run_dir.file_name();
@@ -141,8 +142,8 @@ fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Atte
 fn simulation(cell: &Cell, words: &[String]) -> anyhow::Result<Attempt> {
     let mut child = child::partita()?;
     child.args(words).args(["--json", "--quiet"]);
-    let patience = child::patience(Duration::from_millis(cell.load_ms));
-    let simulated: Simulated = child::json(child, patience)?;
+    let timeout = child::timeout(Duration::from_millis(cell.load_ms));
+    let simulated: Simulated = child::json(child, timeout)?;
     let mut findings: Vec<_> = simulated
         .violations
         .iter()
@@ -203,15 +204,15 @@ mod tests {
 
     #[test]
     fn a_failure_is_told_before_it_is_tried_again_and_outlives_a_retry_that_was_broken_off() {
-        let told = RefCell::new(Vec::new());
+        let message = RefCell::new(Vec::new());
         let tried = |before: Vec<Attempt>, results: Vec<Option<Verdict>>| {
-            told.borrow_mut().clear();
+            message.borrow_mut().clear();
             let (mut attempts, mut results) = (before, results.into_iter());
             let whole = try_again(
                 &mut attempts,
                 2,
                 || results.next().unwrap().map(|verdict| attempt(verdict, "")),
-                |so_far| told.borrow_mut().push(so_far.len()),
+                |so_far| message.borrow_mut().push(so_far.len()),
             );
             assert_eq!(results.next(), None, "all are asked for");
             let verdicts: Vec<_> = attempts.iter().map(|attempt| attempt.verdict).collect();
@@ -219,13 +220,13 @@ mod tests {
         };
         let (red, green) = (Verdict::Invalid, Verdict::Valid);
         assert_eq!(tried(vec![], vec![Some(green)]), (true, vec![green]));
-        assert!(told.borrow().is_empty());
+        assert!(message.borrow().is_empty());
         assert_eq!(tried(vec![], vec![None]), (false, vec![]));
         assert_eq!(tried(vec![], vec![Some(red), None]), (false, vec![red]));
-        assert_eq!(*told.borrow(), [1]);
+        assert_eq!(*message.borrow(), [1]);
         let all = vec![Some(red), Some(green), Some(green)];
         assert_eq!(tried(vec![], all), (true, vec![red, green, green]));
-        assert_eq!(*told.borrow(), [1, 2]);
+        assert_eq!(*message.borrow(), [1, 2]);
         let before = vec![attempt(red, "")];
         assert_eq!(
             tried(before, vec![Some(green), Some(green)]),

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Instant;
 
-use super::run_cell::perform;
-use crate::night::cell::{Done, Kind};
+use super::run_cell::run_cell;
+use crate::night::cell::{CellResult, Kind};
 use crate::night::store::NightDir;
 
 /// Cores that a cluster and its controller need, so that clusters don't disturb each other's timing.
@@ -17,44 +17,42 @@ pub(crate) fn jobs_by_default() -> usize {
     (cores / CORES_A_RUN).max(1)
 }
 
-/// Runs all remaining cells and stores their results; `tell` is called with each.
+/// Runs all remaining cells and stores their results; `finished` is called with each.
 ///
 /// A simulation uses every core, so nothing runs beside it.
 ///
 /// # Errors
 /// When the result of a cell can't be stored.
-pub(crate) fn work(place: &mut NightDir, tell: &dyn Fn(usize, &Done)) -> anyhow::Result<()> {
-    let deadline = place
-        .time_left()
-        .and_then(|left| Instant::now().checked_add(left));
-    let mut to_do: VecDeque<usize> = place.to_do().into();
+pub(crate) fn run_all(dir: &mut NightDir, finished: &dyn Fn(usize, &CellResult)) -> anyhow::Result<()> {
+    let deadline = dir.time_left().and_then(|left| Instant::now().checked_add(left));
+    let mut to_do: VecDeque<usize> = dir.to_do().into();
     while let Some(&first) = to_do.front() {
-        let kind = place.night.cells[first].kind;
+        let kind = dir.night.cells[first].kind;
         let alike = to_do
             .iter()
-            .take_while(|&&number| place.night.cells[number].kind == kind)
+            .take_while(|&&number| dir.night.cells[number].kind == kind)
             .count();
         let batch: VecDeque<usize> = to_do.drain(..alike).collect();
         let jobs = match kind {
-            Kind::Run => place.night.jobs,
+            Kind::Run => dir.night.jobs,
             Kind::Simulation => 1,
         };
-        side_by_side(place, batch, jobs, deadline, tell)?;
+        run_batch(dir, batch, jobs, deadline, finished)?;
     }
     Ok(())
 }
 
-fn side_by_side(
-    place: &mut NightDir,
+fn run_batch(
+    dir: &mut NightDir,
     batch: VecDeque<usize>,
     jobs: usize,
     deadline: Option<Instant>,
-    tell: &dyn Fn(usize, &Done),
+    finished: &dyn Fn(usize, &CellResult),
 ) -> anyhow::Result<()> {
     let queue = Mutex::new(batch);
-    let (runs, retries) = (place.runs(), place.night.retries);
-    let cells = place.night.cells.clone();
-    let before = place.done.clone();
+    let (runs, retries) = (dir.runs(), dir.night.retries);
+    let cells = dir.night.cells.clone();
+    let before = dir.done.clone();
     let (sender, results) = mpsc::channel();
     std::thread::scope(|scope| {
         for _ in 0..jobs.max(1) {
@@ -72,7 +70,7 @@ fn side_by_side(
                     // The receiver may have stopped.
                     let keep = |done| drop(sender.send((number, done)));
                     if let Some(done) =
-                        perform(&cells[number], runs, retries, before.get(&number).cloned(), &keep)
+                        run_cell(&cells[number], runs, retries, before.get(&number).cloned(), &keep)
                     {
                         keep(done);
                     }
@@ -82,9 +80,9 @@ fn side_by_side(
         drop(sender);
         for (number, done) in results {
             if !done.unfinished {
-                tell(number, &done);
+                finished(number, &done);
             }
-            place.keep(number, done)?;
+            dir.keep(number, done)?;
         }
         Ok(())
     })

@@ -1,4 +1,4 @@
-//! The file of a matrix, and where something is in it.
+//! The text of a matrix file, for errors with line numbers.
 
 use std::ops::Range;
 use std::path::Path;

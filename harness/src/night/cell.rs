@@ -48,7 +48,7 @@ pub(crate) struct Expected {
 
 /// The result of a cell.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Done {
+pub(crate) struct CellResult {
     /// The cell's name.
     pub(crate) name: String,
     /// The worst verdict of all attempts; for a canary, whether it was caught.
@@ -86,7 +86,7 @@ pub(crate) struct Attempt {
     pub(crate) seeds: u64,
 }
 
-impl Done {
+impl CellResult {
     /// The first of the attempts with the worst verdict.
     pub(crate) fn worst_attempt(&self) -> Option<&Attempt> {
         self.attempts.iter().rev().max_by_key(|attempt| attempt.verdict)

@@ -2,18 +2,18 @@
 
 use partita_checker::Verdict;
 
-use super::cell::{Attempt, Cell, Done};
+use super::cell::{Attempt, Cell, CellResult};
 use super::store::NightDir;
-use super::summary::Tally;
+use super::summary::NightSummary;
 use crate::html::Column::{Long, Name, Number, Short};
 use crate::html::{Html, cells, html, mark, table};
 
 /// `index.html`.
-pub(super) fn page(place: &NightDir, tally: &Tally) -> String {
-    let night = &place.night;
+pub(super) fn page(dir: &NightDir, summary: &NightSummary) -> String {
+    let night = &dir.night;
     let (mut failed, mut canaries, mut passed, mut left) = (vec![], vec![], vec![], vec![]);
     for (number, cell) in night.cells.iter().enumerate() {
-        let done = place.done.get(&number);
+        let done = dir.done.get(&number);
         match done {
             _ if cell.canary.is_some() => canaries.push(row(cell, done)),
             Some(it) if it.verdict == Verdict::Valid => passed.push(row(cell, done)),
@@ -43,8 +43,12 @@ pub(super) fn page(place: &NightDir, tally: &Tally) -> String {
         night.version
     );
     let parts = [
-        Some(html!("<h1>{}</h1>\n<p>{}\n", mark(tally.verdict), tally.reason)),
-        Some(html!("<p>{}.\n<p class=\"dim\">{}\n", tally.work(), about)),
+        Some(html!(
+            "<h1>{}</h1>\n<p>{}\n",
+            mark(summary.verdict),
+            summary.reason
+        )),
+        Some(html!("<p>{}.\n<p class=\"dim\">{}\n", summary.work(), about)),
         (!failed.is_empty()).then(|| section("Failed", failed)),
         Some(section(
             "Canaries: runs with a deliberate bug that must be found",
@@ -58,11 +62,11 @@ pub(super) fn page(place: &NightDir, tally: &Tally) -> String {
             )
         }),
     ];
-    let title = format!("{}, {}", tally.verdict, night.started);
+    let title = format!("{}, {}", summary.verdict, night.started);
     crate::html::page(&title, &parts.into_iter().flatten().collect())
 }
 
-fn row(cell: &Cell, done: Option<&Done>) -> [Html; 6] {
+fn row(cell: &Cell, done: Option<&CellResult>) -> [Html; 6] {
     let Some(done) = done else {
         return cells![cell.name, "not done", "", "", "", ""];
     };
@@ -94,13 +98,13 @@ fn row(cell: &Cell, done: Option<&Done>) -> [Html; 6] {
 mod tests {
     use super::*;
     use crate::html::STYLE;
-    use crate::night::summary::tests::place;
+    use crate::night::summary::tests::sample_night;
 
     #[test]
     fn a_night_as_a_page() {
         let home = tempfile::tempdir().unwrap();
-        let place = place(home.path());
-        let page = page(&place, &Tally::of(&place));
+        let dir = sample_night(home.path());
+        let page = page(&dir, &NightSummary::of(&dir));
         assert!(!page.contains("<b>") && !page.contains("<write>"), "{page}");
         assert!(page.contains("<a href=\"runs/a/report.html\">"), "{page}");
         insta::assert_snapshot!(page.replace(STYLE, ""));

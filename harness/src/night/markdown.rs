@@ -7,22 +7,22 @@ use partita_history::is_printable;
 use partita_reports::markup::{escape_markdown, fence};
 
 use super::store::NightDir;
-use super::summary::Tally;
+use super::summary::NightSummary;
 
 /// Failures listed one by one; a job's page holds at most 1 MiB.
 const FAILURES_MAX: usize = 50;
 
 /// The verdict, the work done, and each failure with the command that reproduces it.
-pub(crate) fn markdown(place: &NightDir, tally: &Tally) -> String {
-    let (night, verdict) = (&place.night, tally.verdict);
+pub(crate) fn markdown(dir: &NightDir, summary: &NightSummary) -> String {
+    let (night, verdict) = (&dir.night, summary.verdict);
     let sign = if verdict == Verdict::Valid { "✅" } else { "❌" };
-    let (reason, work) = (inline(&tally.reason), inline(&tally.work()));
+    let (reason, work) = (inline(&summary.reason), inline(&summary.work()));
     let mut out = format!(
         "## {sign} Partita: {verdict}\n\n{reason}\n\n{work}. Seed {}{}.\n",
         night.seed,
         night.part()
     );
-    let failed: Vec<_> = place
+    let failed: Vec<_> = dir
         .done
         .values()
         .filter(|it| it.verdict != Verdict::Valid)
@@ -41,7 +41,7 @@ pub(crate) fn markdown(place: &NightDir, tally: &Tally) -> String {
     out +=
         "\n<details><summary>All cells</summary>\n\n| cell | verdict | ok/s | seconds |\n|---|---|---|---|\n";
     for (number, cell) in night.cells.iter().enumerate() {
-        let result = place.done.get(&number).map_or("not done | - | -".into(), |done| {
+        let result = dir.done.get(&number).map_or("not done | - | -".into(), |done| {
             let rate = done.rate().unwrap_or("-".into());
             format!("{} | {rate} | {:.0}", done.verdict, done.seconds)
         });
@@ -64,13 +64,13 @@ fn code(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::night::summary::tests::place;
+    use crate::night::summary::tests::sample_night;
 
     #[test]
     fn a_night_in_markdown() {
         let home = tempfile::tempdir().unwrap();
-        let place = place(home.path());
-        insta::assert_snapshot!(markdown(&place, &Tally::of(&place)));
+        let dir = sample_night(home.path());
+        insta::assert_snapshot!(markdown(&dir, &NightSummary::of(&dir)));
     }
 
     #[test]

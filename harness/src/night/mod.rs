@@ -14,13 +14,13 @@ pub(crate) mod summary;
 
 use crate::files;
 use store::NightDir;
-use summary::Tally;
+use summary::NightSummary;
 
 /// Writes the reports of a finished night into its directory.
-pub(crate) fn write_reports(place: &NightDir, tally: &Tally) -> anyhow::Result<()> {
-    let write = |name, text: String| files::write(&place.directory, name, &text);
-    write("index.html", html::page(place, tally))?;
-    write("junit.xml", junit::junit(place, tally))?;
-    write("summary.md", markdown::markdown(place, tally))?;
-    write(store::RESULT, format!("{:#}", summary::json(place, tally)))
+pub(crate) fn write_reports(dir: &NightDir, summary: &NightSummary) -> anyhow::Result<()> {
+    let write = |name, text: String| files::write(&dir.directory, name, &text);
+    write("index.html", html::page(dir, summary))?;
+    write("junit.xml", junit::junit(dir, summary))?;
+    write("summary.md", markdown::markdown(dir, summary))?;
+    write(store::RESULT, format!("{:#}", summary::json(dir, summary)))
 }

@@ -18,7 +18,7 @@ use partita_checker::Verdict;
 use serde::{Deserialize, Serialize};
 
 use crate::files;
-use crate::night::cell::{Cell, Done};
+use crate::night::cell::{Cell, CellResult};
 
 /// The version of `night.json` and of the cells.
 pub(crate) const FORMAT: u32 = 1;
@@ -64,7 +64,7 @@ pub(crate) struct NightDir {
     pub(crate) directory: PathBuf,
     pub(crate) night: Night,
     /// The results of cells, by position.
-    pub(crate) done: BTreeMap<usize, Done>,
+    pub(crate) done: BTreeMap<usize, CellResult>,
     /// Locked while the night runs.
     _lock: Option<File>,
 }
@@ -114,7 +114,7 @@ impl NightDir {
         if file.try_lock().is_err() {
             bail!("the night in `{}` is still running", directory.display());
         }
-        let mut place = NightDir::read(directory)?;
+        let mut dir = NightDir::read(directory)?;
         // An old result would make the night look finished.
         match fs::remove_file(directory.join(RESULT)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -122,14 +122,11 @@ impl NightDir {
             }
             _ => {}
         }
-        place._lock = Some(file);
-        Ok(place)
+        dir._lock = Some(file);
+        Ok(dir)
     }
 
     /// Reads a night without resuming it.
-    ///
-    /// # Errors
-    /// When there is none, or it can't be read.
     pub(crate) fn read(directory: &Path) -> anyhow::Result<NightDir> {
         NightDir::read_with(directory, &|name| fs::read_to_string(directory.join(name)))
     }
@@ -156,7 +153,7 @@ impl NightDir {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 read => read.with_context(|| about(&name))?,
             };
-            let it: Done = serde_json::from_str(&text).with_context(|| about(&name))?;
+            let it: CellResult = serde_json::from_str(&text).with_context(|| about(&name))?;
             if it.name != cell.name {
                 bail!(
                     "{} belongs to `{}`, not to `{}`",
@@ -176,10 +173,7 @@ impl NightDir {
     }
 
     /// Stores the result of a cell.
-    ///
-    /// # Errors
-    /// When it can't be written.
-    pub(crate) fn keep(&mut self, number: usize, done: Done) -> anyhow::Result<()> {
+    pub(crate) fn keep(&mut self, number: usize, done: CellResult) -> anyhow::Result<()> {
         let text = serde_json::to_string_pretty(&done)?;
         files::write(&self.directory.join("cells"), &cell_file(number), &text)?;
         self.done.insert(number, done);
@@ -195,7 +189,7 @@ impl NightDir {
     }
 
     /// The cells that have a result, with it.
-    pub(crate) fn results(&self) -> impl Iterator<Item = (&Cell, &Done)> {
+    pub(crate) fn results(&self) -> impl Iterator<Item = (&Cell, &CellResult)> {
         self.done
             .iter()
             .map(|(&number, done)| (&self.night.cells[number], done))
@@ -257,29 +251,28 @@ pub(crate) mod tests {
         let home = tempfile::tempdir().unwrap();
         let directory = home.path().join("nights/one");
         let cells = vec![cell("a seed 1", None), cell("b seed 1", None)];
-        let mut place = NightDir::create(&directory, night(cells.clone())).unwrap();
-        place
-            .keep(1, cells[1].judge(vec![attempt(Verdict::Valid, "")], 20.0))
+        let mut dir = NightDir::create(&directory, night(cells.clone())).unwrap();
+        dir.keep(1, cells[1].judge(vec![attempt(Verdict::Valid, "")], 20.0))
             .unwrap();
         let error = NightDir::resume(&directory).err().unwrap().to_string();
         assert!(error.contains("is still running"), "{error}");
-        assert_eq!(place.to_do(), [0]);
-        let half = Done {
+        assert_eq!(dir.to_do(), [0]);
+        let half = CellResult {
             unfinished: true,
             ..cells[0].judge(vec![attempt(Verdict::Invalid, "stale read")], 0.0)
         };
-        place.keep(0, half).unwrap();
-        let done = place.done.clone();
-        drop(place);
+        dir.keep(0, half).unwrap();
+        let done = dir.done.clone();
+        drop(dir);
         fs::write(directory.join(RESULT), "{}").unwrap();
         // A partly written file is not a result.
         fs::write(directory.join("cells/.00000.json"), "{\"na").unwrap();
-        let place = NightDir::resume(&directory).unwrap();
-        assert_eq!((&place.night.cells, &place.done), (&cells, &done));
-        assert_eq!(place.to_do(), [0], "it is to be tried again");
-        assert_eq!(place.done[&0].verdict, Verdict::Invalid, "and has failed");
+        let dir = NightDir::resume(&directory).unwrap();
+        assert_eq!((&dir.night.cells, &dir.done), (&cells, &done));
+        assert_eq!(dir.to_do(), [0], "it is to be tried again");
+        assert_eq!(dir.done[&0].verdict, Verdict::Invalid, "and has failed");
         assert!(!directory.join(RESULT).exists(), "it is not over");
-        assert_eq!(place.time_left(), Some(Duration::from_secs(40)));
+        assert_eq!(dir.time_left(), Some(Duration::from_secs(40)));
         assert!(NightDir::create(&directory, night(cells)).is_err());
         assert!(NightDir::resume(home.path()).is_err());
     }

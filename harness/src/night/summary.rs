@@ -1,4 +1,4 @@
-//! The verdict of a night.
+//! Sums up the cells of a night into one verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::units;
 
 /// The result of a night.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct Tally {
+pub(crate) struct NightSummary {
     /// The worst verdict of all cells.
     pub(crate) verdict: Verdict,
     /// The reason for the verdict, in one sentence.
@@ -32,22 +32,22 @@ pub(crate) struct Tally {
     pub(crate) faults: BTreeMap<String, u64>,
 }
 
-impl Tally {
+impl NightSummary {
     /// The result of the finished cells.
     ///
     /// A night fails if a cell fails, if a canary was not caught, if nothing was done, or if there was no time for any cell
     /// of some group. Missing only some seeds of a group is fine: that is what a time budget is for.
-    pub(crate) fn of(place: &NightDir) -> Tally {
-        let cells = &place.night.cells;
+    pub(crate) fn of(dir: &NightDir) -> NightSummary {
+        let cells = &dir.night.cells;
         let is_canary = |number: &usize| cells[*number].canary.is_some();
-        let (canaries, done): (Vec<_>, Vec<_>) = place.done.iter().partition(|(number, _)| is_canary(number));
+        let (canaries, done): (Vec<_>, Vec<_>) = dir.done.iter().partition(|(number, _)| is_canary(number));
         let canaries_all = cells.iter().filter(|cell| cell.canary.is_some()).count();
         let caught = canaries
             .iter()
             .filter(|(_, it)| it.verdict == Verdict::Valid)
             .count();
         let groups: BTreeSet<_> = cells.iter().map(|cell| cell.group.as_str()).collect();
-        let met: BTreeSet<_> = place
+        let met: BTreeSet<_> = dir
             .done
             .keys()
             .map(|&number| cells[number].group.as_str())
@@ -83,8 +83,8 @@ impl Tally {
             );
         }
 
-        let left_out = cells.len() - place.done.len();
-        if left_out > 0 && place.night.time_budget_ms.is_none() {
+        let left_out = cells.len() - dir.done.len();
+        if left_out > 0 && dir.night.time_budget_ms.is_none() {
             worse(
                 Verdict::NotExercised,
                 format!("interrupted: {}", units::counted(left_out as u64, "cell")),
@@ -112,7 +112,7 @@ impl Tally {
                 done.len()
             )
         });
-        Tally {
+        NightSummary {
             verdict,
             reason,
             cells: all,
@@ -154,11 +154,11 @@ impl Tally {
 }
 
 /// The object that `--json` prints; also `result.json`.
-pub(crate) fn json(place: &NightDir, tally: &Tally) -> serde_json::Value {
-    let cells = place.night.cells.iter().enumerate();
+pub(crate) fn json(dir: &NightDir, summary: &NightSummary) -> serde_json::Value {
+    let cells = dir.night.cells.iter().enumerate();
     let cells: Vec<_> = cells
         .map(|(number, cell)| {
-            let done = place.done.get(&number);
+            let done = dir.done.get(&number);
             serde_json::json!({
                 "name": cell.name,
                 "group": cell.group,
@@ -171,14 +171,14 @@ pub(crate) fn json(place: &NightDir, tally: &Tally) -> serde_json::Value {
         })
         .collect();
     let members = serde_json::json!({
-        "reason": tally.reason,
-        "seed": place.night.seed,
-        "started": place.night.started,
-        "directory": place.directory.display().to_string(),
-        "tally": tally,
+        "reason": summary.reason,
+        "seed": dir.night.seed,
+        "started": dir.night.started,
+        "directory": dir.directory.display().to_string(),
+        "tally": summary,
         "cells": cells,
     });
-    json_result(tally.verdict, members)
+    json_result(summary.verdict, members)
 }
 
 #[cfg(test)]
@@ -188,14 +188,14 @@ pub(crate) mod tests {
     use crate::night::store::tests::night;
 
     /// A night with a canary and three cells: one passed, one (with `<b>` in its name) failed, and one did not start.
-    pub(crate) fn place(home: &std::path::Path) -> NightDir {
+    pub(crate) fn sample_night(home: &std::path::Path) -> NightDir {
         let cells = vec![
             cell("canary raft stale-reads", Some("stale-reads")),
             cell("raft register kill seed 7", None),
             cell("raft set <b>|all seed 7", None),
             cell("raft register kill seed 8", None),
         ];
-        let mut place = NightDir::create(&home.join("night"), night(cells.clone())).unwrap();
+        let mut dir = NightDir::create(&home.join("night"), night(cells.clone())).unwrap();
         let results = [
             vec![attempt(Verdict::Invalid, "stale read")],
             vec![attempt(Verdict::Valid, "")],
@@ -205,23 +205,26 @@ pub(crate) mod tests {
             ],
         ];
         for (number, attempts) in results.into_iter().enumerate() {
-            place.keep(number, cells[number].judge(attempts, 20.0)).unwrap();
+            dir.keep(number, cells[number].judge(attempts, 20.0)).unwrap();
         }
-        place
+        dir
     }
 
     #[test]
     fn a_night_is_as_good_as_its_worst_cell() {
         let home = tempfile::tempdir().unwrap();
-        let tally = Tally::of(&place(home.path()));
-        assert_eq!(tally.verdict, Verdict::Invalid);
+        let summary = NightSummary::of(&sample_night(home.path()));
+        assert_eq!(summary.verdict, Verdict::Invalid);
         assert_eq!(
-            tally.reason,
+            summary.reason,
             "raft set <b>|all seed 7: 1 of 2 attempts: because lost <write>"
         );
-        assert_eq!((tally.cells, tally.canaries, tally.left_out), (3, (1, 1), 1));
         assert_eq!(
-            tally.work(),
+            (summary.cells, summary.canaries, summary.left_out),
+            (3, (1, 1), 1)
+        );
+        assert_eq!(
+            summary.work(),
             "1 invalid, 1 valid, 1 of 1 canaries caught, 1 not done, 0 ok operations, 0 faults took effect"
         );
     }
@@ -229,34 +232,42 @@ pub(crate) mod tests {
     #[test]
     fn a_canary_that_passes_outranks_everything() {
         let home = tempfile::tempdir().unwrap();
-        let mut place = place(home.path());
-        let blind = place.night.cells[0].judge(vec![attempt(Verdict::Valid, "")], 1.0);
-        place.keep(0, blind).unwrap();
-        let tally = Tally::of(&place);
-        assert_eq!(tally.verdict, Verdict::HarnessFailure);
-        assert!(tally.reason.contains("the harness is blind"), "{}", tally.reason);
+        let mut dir = sample_night(home.path());
+        let blind = dir.night.cells[0].judge(vec![attempt(Verdict::Valid, "")], 1.0);
+        dir.keep(0, blind).unwrap();
+        let summary = NightSummary::of(&dir);
+        assert_eq!(summary.verdict, Verdict::HarnessFailure);
+        assert!(
+            summary.reason.contains("the harness is blind"),
+            "{}",
+            summary.reason
+        );
     }
 
     #[test]
     fn no_work_and_kinds_without_work_are_red() {
         let home = tempfile::tempdir().unwrap();
-        let mut place = place(home.path());
-        let passed = place.night.cells[2].judge(vec![attempt(Verdict::Valid, "")], 1.0);
-        place.keep(2, passed).unwrap();
-        assert_eq!(Tally::of(&place).verdict, Verdict::Valid, "seeds may be left out");
-        place.night.time_budget_ms = None;
-        let tally = Tally::of(&place);
-        assert_eq!(tally.verdict, Verdict::NotExercised);
-        assert_eq!(tally.reason, "interrupted: 1 cell");
-        place.night.time_budget_ms = Some(60_000);
-        place.done.remove(&2);
-        let tally = Tally::of(&place);
-        assert_eq!(tally.verdict, Verdict::NotExercised);
-        assert!(tally.reason.contains("1 kind of cells"), "{}", tally.reason);
-        place.done.retain(|number, _| *number == 0);
-        assert_eq!(Tally::of(&place).reason, "nothing was done");
-        place.night.cells.remove(0);
-        place.done.clear();
-        assert_eq!(Tally::of(&place).verdict, Verdict::NotExercised);
+        let mut dir = sample_night(home.path());
+        let passed = dir.night.cells[2].judge(vec![attempt(Verdict::Valid, "")], 1.0);
+        dir.keep(2, passed).unwrap();
+        assert_eq!(
+            NightSummary::of(&dir).verdict,
+            Verdict::Valid,
+            "seeds may be left out"
+        );
+        dir.night.time_budget_ms = None;
+        let summary = NightSummary::of(&dir);
+        assert_eq!(summary.verdict, Verdict::NotExercised);
+        assert_eq!(summary.reason, "interrupted: 1 cell");
+        dir.night.time_budget_ms = Some(60_000);
+        dir.done.remove(&2);
+        let summary = NightSummary::of(&dir);
+        assert_eq!(summary.verdict, Verdict::NotExercised);
+        assert!(summary.reason.contains("1 kind of cells"), "{}", summary.reason);
+        dir.done.retain(|number, _| *number == 0);
+        assert_eq!(NightSummary::of(&dir).reason, "nothing was done");
+        dir.night.cells.remove(0);
+        dir.done.clear();
+        assert_eq!(NightSummary::of(&dir).verdict, Verdict::NotExercised);
     }
 }

@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 use super::options::Line;
 use super::{Options, Plan};
-use crate::program;
+use crate::program::command;
 
 impl Plan {
     /// The command that repeats the run. `file` is the `plan.toml` that holds this plan.
@@ -87,21 +87,5 @@ fn spellings(value: Option<&Value>, file: &Path) -> Vec<Option<String>> {
             spellings.map(Some).into()
         }
         Some(other) => vec![Some(other.to_string())],
-    }
-}
-
-/// A command of ours, as a shell reads it.
-pub(crate) fn command(words: &[String]) -> String {
-    let words: Vec<_> = words.iter().map(|word| quoted(word)).collect();
-    format!("{} {}", quoted(program::name()), words.join(" "))
-}
-
-/// A word as a shell reads it.
-pub(crate) fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:=,@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
     }
 }

@@ -21,7 +21,8 @@ use serde::{Deserialize, Serialize};
 
 use super::target_defaults::{USUAL, concurrency, rate, time};
 use super::{Attached, NODES_MAX, Track, nemesis};
-use crate::registry;
+use crate::names;
+use crate::program::first_line;
 use crate::units;
 
 /// The version of `plan.toml`.
@@ -81,7 +82,7 @@ pub(crate) struct Options {
     pub(crate) key_skew: Option<f64>,
     /// For transactions: the isolation level that decides the verdict (see `partita list levels`) [default:
     /// strict-serializable]
-    #[arg(long, value_name = "LEVEL", value_parser = registry::level)]
+    #[arg(long, value_name = "LEVEL", value_parser = names::level)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) consistency: Option<Level>,
     /// Read consistency: linearizable, or local to the node asked
@@ -220,13 +221,6 @@ impl Options {
     pub(crate) fn time_limit(&self) -> Duration {
         Duration::from_millis(self.time_limit_ms)
     }
-}
-
-/// What is wrong with a command line, without the usage text.
-pub(crate) fn first_line(error: &clap::Error) -> String {
-    let text = error.to_string();
-    let line = text.lines().next().unwrap_or_default();
-    line.trim_start_matches("error: ").to_owned()
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

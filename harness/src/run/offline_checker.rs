@@ -15,8 +15,8 @@ use tokio::sync::oneshot;
 
 use super::context::RunContext;
 use super::timings::PhaseTimer;
+use crate::names;
 use crate::plan::Plan;
-use crate::registry;
 
 /// How long a violation may be explained: as much as a person waits for who knows the verdict. What is not found in this
 /// time is told in short; `partita check` takes as long as it needs.
@@ -142,7 +142,7 @@ fn read_history(path: &Path) -> anyhow::Result<History> {
 
 /// The model of the workload, and then its extra checks.
 pub(super) fn models(run: &RunContext<'_>) -> anyhow::Result<Vec<&'static Model>> {
-    let models: anyhow::Result<_> = registry::checks(run.workload).map(registry::model).collect();
+    let models: anyhow::Result<_> = names::checks(run.workload).map(names::model).collect();
     models.with_context(|| format!("the workload `{}`", run.workload.name()))
 }
 

@@ -1,4 +1,4 @@
-//! A directory as a tar file, written as it is read.
+//! Streams a directory as a tar file.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, Write};
@@ -6,12 +6,9 @@ use std::io::{self, ErrorKind, Read, Seek, Write};
 use rustix::fs::{SeekFrom, seek};
 use tar::{Builder, Header, HeaderMode};
 
-use super::safe_open::{Found, entries, open_in};
+use super::safe_open::{Entry, entries, open_in};
 
 /// Writes all files of a directory, which is called `name` in the archive.
-///
-/// # Errors
-/// When something can't be read or written.
 pub(super) fn write(directory: &File, name: &str, out: &mut impl Write) -> io::Result<()> {
     let mut archive = Builder::new(out);
     each_file(directory, name, &mut |name, file| add(file, name, &mut archive))?;
@@ -20,9 +17,6 @@ pub(super) fn write(directory: &File, name: &str, out: &mut impl Write) -> io::R
 }
 
 /// How many bytes of files the archive has.
-///
-/// # Errors
-/// When something can't be read.
 pub(super) fn size(directory: &File) -> io::Result<u64> {
     let mut bytes = 0;
     each_file(directory, "", &mut |_, file| {
@@ -50,8 +44,8 @@ fn each_file(
         match open_in(directory, &entry) {
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => return Err(error),
-            Ok(Found::Directory(directory)) => each_file(&directory, &name, visit)?,
-            Ok(Found::File(file)) => visit(&name, file)?,
+            Ok(Entry::Directory(directory)) => each_file(&directory, &name, visit)?,
+            Ok(Entry::File(file)) => visit(&name, file)?,
         }
     }
     Ok(())
@@ -63,7 +57,7 @@ fn add(mut file: File, name: &str, archive: &mut Builder<impl Write>) -> io::Res
     let hole = seek(&file, SeekFrom::Hole(0)).unwrap_or(size);
     file.rewind()?;
     if hole < size {
-        // Logs are made large before they are written: what is still empty takes no room in the archive either.
+        // Logs are preallocated. Their holes take no room in the archive either.
         archive.append_file(name, &mut file)?;
         let is_whole = file.metadata()?.len() >= size;
         return is_whole.then_some(()).ok_or(ErrorKind::UnexpectedEof.into());

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::archive;
-use super::runs::{Row, Runs};
+use super::runs::{RunIndex, RunRow};
 use super::safe_open::open_directory;
 use super::trend;
 use super::url::encode;
@@ -18,9 +18,9 @@ const PAGE: usize = 100;
 const SORTS: [&str; 5] = ["newest", "oldest", "verdict", "target", "throughput"];
 
 /// `/`.
-pub(super) fn page(runs: &Runs, form: &BTreeMap<String, String>) -> String {
+pub(super) fn page(runs: &RunIndex, form: &BTreeMap<String, String>) -> String {
     let all = runs.all();
-    let mut rows: Vec<&Row> = all.iter().filter(|row| is_wanted(row, form)).collect();
+    let mut rows: Vec<&RunRow> = all.iter().filter(|row| is_wanted(row, form)).collect();
     let sort = form.get("sort").map_or("newest", String::as_str);
     match sort {
         "oldest" => rows.reverse(),
@@ -65,7 +65,7 @@ pub(super) fn page(runs: &Runs, form: &BTreeMap<String, String>) -> String {
 }
 
 /// The values of a row that a filter can choose from.
-type Field = fn(&Row) -> Vec<String>;
+type Field = fn(&RunRow) -> Vec<String>;
 
 const FILTERS: [(&str, Field); 4] = [
     ("verdict", |row| {
@@ -76,7 +76,7 @@ const FILTERS: [(&str, Field); 4] = [
     ("defect", |row| vec![row.defect.clone().unwrap_or("none".into())]),
 ];
 
-fn is_wanted(row: &Row, form: &BTreeMap<String, String>) -> bool {
+fn is_wanted(row: &RunRow, form: &BTreeMap<String, String>) -> bool {
     let passes = |(name, field): &(&str, Field)| form.get(*name).is_none_or(|it| field(row).contains(it));
     let has_words = |words: &String| {
         let anomalies = row.anomalies().join(" ");
@@ -90,7 +90,7 @@ fn is_wanted(row: &Row, form: &BTreeMap<String, String>) -> bool {
     FILTERS.iter().all(passes) && form.get("q").is_none_or(has_words)
 }
 
-fn filters(rows: &[Row], form: &BTreeMap<String, String>, sort: &str) -> Html {
+fn filters(rows: &[RunRow], form: &BTreeMap<String, String>, sort: &str) -> Html {
     let value = |name: &str| form.get(name).map_or("", String::as_str);
     let option = |it: &str, chosen: &str| {
         let selected = if it == chosen { " selected" } else { "" };
@@ -114,7 +114,7 @@ fn filters(rows: &[Row], form: &BTreeMap<String, String>, sort: &str) -> Html {
     )
 }
 
-fn line(runs: &Runs, row: &Row) -> [Html; 9] {
+fn line(runs: &RunIndex, row: &RunRow) -> [Html; 9] {
     let faults = row.faults.iter().map(|(name, it)| format!("{} {name}", it.took));
     let size = open_directory(&runs.root, &row.path).and_then(|run| archive::size(&run).ok());
     let radio = |side| {
@@ -148,7 +148,7 @@ mod tests {
     use super::super::runs::tests::verdict;
     use super::*;
     use crate::html::STYLE;
-    use crate::night::summary::tests::place;
+    use crate::night::summary::tests::sample_night;
 
     #[test]
     fn an_index_of_runs_and_nights_as_a_page() {
@@ -173,8 +173,8 @@ mod tests {
             verdict("valid").to_string(),
         )
         .unwrap();
-        place(home.path());
-        let runs = Runs::new(File::open(home.path()).unwrap());
+        sample_night(home.path());
+        let runs = RunIndex::new(File::open(home.path()).unwrap());
         let form = BTreeMap::from([("sort".to_owned(), "oldest".to_owned())]);
         let page = page(&runs, &form).replace(STYLE, "");
         assert!(!page.contains("<1>") && !page.contains("<script>"), "{page}");

@@ -1,11 +1,11 @@
-//! Runs and nights in a browser. Only this machine can read them unless told otherwise.
+//! A web server for browsing runs and nights. By default only this machine can reach it.
 //!
-//! - [`server`]: connections, and which page a request is for. Read only: it answers GET and HEAD.
-//! - [`url`]: what a request asks for: decoded once, and never trusted.
-//! - [`safe_open`]: from there to files. **Nothing outside the directory that is served can be reached**: neither by `..`
-//!   nor by an absolute path, encoded or not, nor through a link.
-//! - [`runs`]: what there is, as rows. [`index`], [`trend`], [`side_by_side`]: the pages.
-//! - [`archive`]: a run as a tar file, while it is read.
+//! - [`server`]: connections and routing. It is read-only, and answers GET and HEAD.
+//! - [`url`]: decodes a request, exactly once.
+//! - [`safe_open`]: opens files. **Nothing outside the served directory can be reached**: neither by `..` nor by an
+//!   absolute path, encoded or not, nor through a link.
+//! - [`runs`]: finds runs and nights. [`index`], [`trend`], [`side_by_side`]: the pages.
+//! - [`archive`]: streams a run as a tar file.
 
 mod archive;
 mod index;

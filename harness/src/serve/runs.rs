@@ -1,4 +1,4 @@
-//! What there is to see, as rows.
+//! Finds the runs and nights below the served directory, and caches their verdicts.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -14,19 +14,19 @@ use serde::Deserialize;
 
 use super::safe_open::{entries, open_directory, open_file};
 use super::url::encode;
+use crate::files;
 use crate::html::{Html, html, mark};
-use crate::hunt;
 use crate::night::store;
 use crate::statistics;
 
-/// What of `verdict.json` is of interest here.
+/// The members needed from `verdict.json`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Row {
+pub(super) struct RunRow {
     /// Where it is, below the directory that is served.
     #[serde(skip)]
     pub(super) path: String,
-    /// Whether it came to a verdict.
+    /// Whether it has a verdict.
     #[serde(skip)]
     pub(super) judged: bool,
     pub(super) verdict: Verdict,
@@ -57,7 +57,7 @@ struct Anomaly {
     name: String,
 }
 
-impl Row {
+impl RunRow {
     /// The names of the anomalies, each once.
     pub(super) fn anomalies(&self) -> Vec<&str> {
         let anomalies = self.checks.iter().flat_map(|check| &check.anomalies);
@@ -88,23 +88,23 @@ impl Row {
 }
 
 /// All runs below a directory: those in it, and those of the nights and hunts in it.
-pub(super) struct Runs {
+pub(super) struct RunIndex {
     /// The directory, open.
     pub(super) root: File,
-    /// By the path of the run, as it was then.
-    read: Mutex<BTreeMap<String, (SystemTime, Row)>>,
+    /// The cache: by path, the time at which the verdict was modified, and its row.
+    read: Mutex<BTreeMap<String, (SystemTime, RunRow)>>,
 }
 
-impl Runs {
-    pub(super) fn new(root: File) -> Runs {
-        Runs {
+impl RunIndex {
+    pub(super) fn new(root: File) -> RunIndex {
+        RunIndex {
             root,
             read: Mutex::default(),
         }
     }
 
     /// Every run, the newest first.
-    pub(super) fn all(&self) -> Vec<Row> {
+    pub(super) fn all(&self) -> Vec<RunRow> {
         let mut rows = Vec::new();
         for name in directories(&self.root, "") {
             if is_run(&self.root, &name) {
@@ -136,7 +136,7 @@ impl Runs {
     }
 
     /// The median and the 99th percentile of a run's latency, in milliseconds, if it has a history.
-    pub(super) fn latency(&self, row: &Row) -> Option<(f64, f64)> {
+    pub(super) fn latency(&self, row: &RunRow) -> Option<(f64, f64)> {
         let open = |name: &str| open_file(&self.root, &format!("{}/{name}", row.path)).ok();
         let file = open("history.jsonl").or_else(|| open("history.jsonl.gz"))?;
         let options = format::Options {
@@ -148,12 +148,12 @@ impl Runs {
     }
 
     /// One run, by its path below the root.
-    pub(super) fn row(&self, path: String) -> Row {
-        let without_verdict = |reason| Row {
+    pub(super) fn row(&self, path: String) -> RunRow {
+        let without_verdict = |reason| RunRow {
             reason,
             started: started(path.rsplit('/').next().unwrap_or_default()).unwrap_or_default(),
             path: path.clone(),
-            ..Row::default()
+            ..RunRow::default()
         };
         let file = open_file(&self.root, &format!("{path}/verdict.json"));
         let Ok((modified, file)) = file.and_then(|file| Ok((file.metadata()?.modified()?, file))) else {
@@ -165,8 +165,8 @@ impl Runs {
         {
             return row.clone();
         }
-        let row = match serde_json::from_reader::<_, Row>(BufReader::new(file)) {
-            Ok(row) => Row {
+        let row = match serde_json::from_reader::<_, RunRow>(BufReader::new(file)) {
+            Ok(row) => RunRow {
                 path: path.clone(),
                 judged: true,
                 ..row
@@ -190,26 +190,26 @@ fn started(name: &str) -> Option<String> {
     ))
 }
 
-/// Is this path below the root the directory of a run? One of processes has a plan, a simulated one messages.
+/// Whether a path is a run directory. A real run has a plan, a simulated one has messages.
 pub(super) fn is_run(root: &File, path: &str) -> bool {
     has(root, path, "plan.toml") || has(root, path, "messages.json")
 }
 
-/// Is it that of a night?
+/// Whether a path is the directory of a night.
 pub(super) fn is_night(root: &File, path: &str) -> bool {
     has(root, path, store::FILE)
 }
 
-/// Is it that of a night or a hunt, which have their runs in `runs`?
+/// Whether a path is the directory of a night or a hunt, which keep their runs in `runs`.
 pub(super) fn has_runs(root: &File, path: &str) -> bool {
-    is_night(root, path) || has(root, path, hunt::directory::FILE)
+    is_night(root, path) || has(root, path, files::HUNT)
 }
 
 fn has(root: &File, path: &str, name: &str) -> bool {
     open_directory(root, path).is_some_and(|directory| open_file(&directory, name).is_ok())
 }
 
-/// The directories in a directory, links and names that are no text left out, in order.
+/// The sorted subdirectories of a directory, without links and names that are not UTF-8.
 fn directories(root: &File, path: &str) -> Vec<String> {
     let entries = open_directory(root, path).and_then(|directory| entries(&directory).ok());
     let directories = entries.into_iter().flatten().filter(|(_, kind)| kind.is_dir());
@@ -240,8 +240,8 @@ pub(super) mod tests {
     }
 
     /// Its row.
-    pub(in crate::serve) fn row(path: &str, verdict: &str) -> Row {
-        Row {
+    pub(in crate::serve) fn row(path: &str, verdict: &str) -> RunRow {
+        RunRow {
             path: path.into(),
             judged: true,
             ..serde_json::from_value(self::verdict(verdict)).unwrap()

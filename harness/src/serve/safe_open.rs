@@ -1,4 +1,4 @@
-//! From the path of a request to a file.
+//! Opens the file that a request names, without ever leaving the served directory.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -8,25 +8,25 @@ use std::path::{Component, Path};
 
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, openat, statat};
 
-/// What was found, open: so it stays what it was when it was looked at.
+/// An open directory or file. Holding it open keeps it from being swapped after the check.
 #[derive(Debug)]
-pub(super) enum Found {
+pub(super) enum Entry {
     Directory(File),
     File(File),
 }
 
-/// Opens what a decoded path, without its first slash, stands for below a directory. No part of it may be a link: not
-/// even one that leads back inside. Each part is opened from the one before, so nobody can put a link there in between.
+/// Opens a decoded path, without its first slash, below a directory. No component may be a link, not even one that
+/// leads back inside. Each component is opened relative to the one before, so a link can't be swapped in.
 ///
 /// # Errors
 /// When it is not there, leads elsewhere, or is neither a directory nor a file.
-pub(super) fn open_beneath(directory: &File, path: &str) -> io::Result<Found> {
+pub(super) fn open_beneath(directory: &File, path: &str) -> io::Result<Entry> {
     if path.contains(['\\', '\0']) {
         return Err(io::ErrorKind::InvalidInput.into());
     }
-    let mut found = Found::Directory(directory.try_clone()?);
+    let mut found = Entry::Directory(directory.try_clone()?);
     for part in Path::new(path).components() {
-        let (Component::Normal(name), Found::Directory(within)) = (part, found) else {
+        let (Component::Normal(name), Entry::Directory(within)) = (part, found) else {
             return Err(io::ErrorKind::InvalidInput.into());
         };
         found = open_in(&within, name)?;
@@ -34,19 +34,16 @@ pub(super) fn open_beneath(directory: &File, path: &str) -> io::Result<Found> {
     Ok(found)
 }
 
-/// Opens what has this name in a directory.
-///
-/// # Errors
-/// As [`open_beneath`].
-pub(super) fn open_in(directory: &File, name: &OsStr) -> io::Result<Found> {
+/// Opens an entry of a directory.
+pub(super) fn open_in(directory: &File, name: &OsStr) -> io::Result<Entry> {
     // A pipe would wait for a writer.
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let found = File::from(openat(directory, name, flags, Mode::empty())?);
     let kind = found.metadata()?.file_type();
     if kind.is_dir() {
-        Ok(Found::Directory(found))
+        Ok(Entry::Directory(found))
     } else if kind.is_file() {
-        Ok(Found::File(found))
+        Ok(Entry::File(found))
     } else {
         Err(io::ErrorKind::InvalidInput.into())
     }
@@ -55,16 +52,16 @@ pub(super) fn open_in(directory: &File, name: &OsStr) -> io::Result<Found> {
 /// [`open_beneath`], if the path leads to a directory.
 pub(super) fn open_directory(directory: &File, path: &str) -> Option<File> {
     match open_beneath(directory, path).ok()? {
-        Found::Directory(directory) => Some(directory),
-        Found::File(_) => None,
+        Entry::Directory(directory) => Some(directory),
+        Entry::File(_) => None,
     }
 }
 
 /// [`open_beneath`], if the path leads to a file.
 pub(super) fn open_file(directory: &File, path: &str) -> io::Result<File> {
     match open_beneath(directory, path)? {
-        Found::File(file) => Ok(file),
-        Found::Directory(_) => Err(io::ErrorKind::IsADirectory.into()),
+        Entry::File(file) => Ok(file),
+        Entry::Directory(_) => Err(io::ErrorKind::IsADirectory.into()),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Connections, and which page a request is for.
+//! The HTTP server: connections, routing and headers.
 
 use std::convert::Infallible;
 use std::ffi::OsString;
@@ -21,8 +21,8 @@ use rustix::fs::FileType;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 
-use super::runs::{Runs, has_runs, is_night, is_run};
-use super::safe_open::{Found, entries, open_beneath, open_directory};
+use super::runs::{RunIndex, has_runs, is_night, is_run};
+use super::safe_open::{Entry, entries, open_beneath, open_directory};
 use super::url::{decode, encode, form};
 use super::{archive, index, side_by_side};
 use crate::html::{Html, html};
@@ -33,7 +33,7 @@ const IDLE: Duration = Duration::from_secs(60);
 const CONNECTIONS: usize = 64;
 /// How much of a file is sent at a time, in bytes.
 const CHUNK: usize = 64 << 10;
-/// Reports have their style and script within them, and want nothing else from anywhere.
+/// Reports embed their style and script, and load nothing.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:; \
                       form-action 'self'; frame-ancestors 'none'; base-uri 'none'";
 
@@ -42,7 +42,7 @@ type Response = hyper::Response<Body>;
 
 /// Serves runs until it is ended from outside.
 pub(crate) async fn serve(listener: TcpListener, root: File) {
-    let runs = Arc::new(Runs::new(root));
+    let runs = Arc::new(RunIndex::new(root));
     let local = listener
         .local_addr()
         .is_ok_and(|address| address.ip().is_loopback());
@@ -58,7 +58,7 @@ pub(crate) async fn serve(listener: TcpListener, root: File) {
         let runs = Arc::clone(&runs);
         tokio::spawn(async move {
             let service = service_fn(|request| answer(Arc::clone(&runs), local, request));
-            // That a client went away is no concern of ours.
+            // A client that disconnects is not an error.
             let _ = http1::Builder::new()
                 .timer(TokioTimer::new())
                 .header_read_timeout(IDLE)
@@ -70,11 +70,11 @@ pub(crate) async fn serve(listener: TcpListener, root: File) {
 }
 
 async fn answer(
-    runs: Arc<Runs>,
+    runs: Arc<RunIndex>,
     local: bool,
     request: hyper::Request<Incoming>,
 ) -> Result<Response, Infallible> {
-    // A page of another site, whose name was made to lead here, gets nothing.
+    // Guards against DNS rebinding.
     let host = request
         .headers()
         .get(header::HOST)
@@ -105,7 +105,7 @@ async fn answer(
     Ok(response)
 }
 
-/// Is this a name of this machine for itself, with a port or without?
+/// Whether a Host header names the loopback interface, with or without a port.
 fn is_local(host: &str) -> bool {
     let name = match host.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default(),
@@ -117,7 +117,7 @@ fn is_local(host: &str) -> bool {
             .is_ok_and(|address| address.is_loopback())
 }
 
-fn find(runs: &Runs, path: &str, query: &str) -> Response {
+fn find(runs: &RunIndex, path: &str, query: &str) -> Response {
     let nothing = || refuse(StatusCode::NOT_FOUND, "there is no such page");
     let Some(path) = decode(path) else {
         return nothing();
@@ -152,15 +152,15 @@ fn find(runs: &Runs, path: &str, query: &str) -> Response {
         return nothing();
     };
     match open_beneath(&runs.root, path) {
-        Ok(Found::Directory(directory)) => listing(&directory, path).map_or_else(|_| nothing(), html),
-        Ok(Found::File(mut file)) => streamed(kind(&runs.root, path), move |out| {
+        Ok(Entry::Directory(directory)) => listing(&directory, path).map_or_else(|_| nothing(), html),
+        Ok(Entry::File(mut file)) => streamed(kind(&runs.root, path), move |out| {
             io::copy(&mut file, out).map(|_| ())
         }),
         Err(_) => nothing(),
     }
 }
 
-/// Only our own reports are pages; what a node wrote is text, whatever it looks like and is called.
+/// The content type. Only our own reports are HTML; a file that a node wrote is text, whatever its name.
 fn kind(root: &File, path: &str) -> &'static str {
     if is_page(root, path) {
         "text/html; charset=utf-8"
@@ -173,8 +173,8 @@ fn kind(root: &File, path: &str) -> &'static str {
     }
 }
 
-/// Is it the report of a run, or the page of a night, in the place where we put it? Nodes write below that only, where
-/// they may make whatever looks like a run.
+/// Whether a path is the report of a run or the page of a night, where Partita puts them. Nodes write only further
+/// down, where they could imitate a run.
 fn is_page(root: &File, path: &str) -> bool {
     let (home, name) = path.rsplit_once('/').unwrap_or(("", path));
     let parts: Vec<&str> = home.split('/').collect();
@@ -235,7 +235,8 @@ fn response(status: StatusCode, kind: &'static str, body: Body) -> Response {
     response
 }
 
-/// A body that is sent while it is made; if that breaks, so does the connection, and nobody takes half for all.
+/// A body that is sent while it is written. An error breaks the connection, so that a client can't mistake a part for
+/// the whole.
 fn streamed(
     kind: &'static str,
     make: impl FnOnce(&mut io::BufWriter<Chunks>) -> io::Result<()> + Send + 'static,
@@ -244,7 +245,7 @@ fn streamed(
     tokio::task::spawn_blocking(move || {
         let mut out = io::BufWriter::with_capacity(CHUNK, Chunks(sender.clone()));
         if let Err(error) = make(&mut out).and_then(|()| out.flush()) {
-            // Who waited may be gone.
+            // The client may be gone.
             let _ = sender.blocking_send(Err(error));
         }
     });

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::runs::Row;
+use super::runs::RunRow;
 use crate::html::{Html, html};
 
 /// `/compare?a=...&b=...`.
-pub(super) fn page(a: &Row, b: &Row, latency: impl Fn(&Row) -> Option<(f64, f64)>) -> String {
+pub(super) fn page(a: &RunRow, b: &RunRow, latency: impl Fn(&RunRow) -> Option<(f64, f64)>) -> String {
     let runs = [a, b];
     let mut lines = vec![
-        line("verdict", runs.map(Row::mark)),
+        line("verdict", runs.map(RunRow::mark)),
         text("why", runs.map(|run| &run.reason)),
         text("anomalies", runs.map(|run| run.anomalies().join(", "))),
         text("target", runs.map(|run| &run.target)),

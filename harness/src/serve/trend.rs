@@ -1,4 +1,4 @@
-//! Verdicts and throughput from night to night.
+//! The section of the index that shows verdicts and throughput from night to night.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use super::url::encode;
 use crate::html::Column::{Labeled, Long, Name, Short};
 use crate::html::{Html, cells, html, mark, table};
 use crate::night::store::NightDir;
-use crate::night::summary::Tally;
+use crate::night::summary::NightSummary;
 
 /// How many nights are shown: the last ones.
 const NIGHTS: usize = 30;
@@ -17,20 +17,20 @@ pub(super) fn section(nights: &[(String, NightDir)]) -> Html {
         return Html::default();
     }
     let shown = &nights[nights.len().saturating_sub(NIGHTS)..];
-    let rows = shown.iter().rev().map(|(name, place)| {
-        let tally = Tally::of(place);
+    let rows = shown.iter().rev().map(|(name, dir)| {
+        let summary = NightSummary::of(dir);
         let link = html!(
             r#"<a href="/files/{}/index.html">{}</a>"#,
             encode(name),
-            place.night.started
+            dir.night.started
         );
-        let canaries = format!("{} of {}", tally.canaries.0, tally.canaries.1);
+        let canaries = format!("{} of {}", summary.canaries.0, summary.canaries.1);
         cells![
             link,
-            mark(tally.verdict),
-            tally.counts().join(", "),
+            mark(summary.verdict),
+            summary.counts().join(", "),
             canaries,
-            tally.reason
+            summary.reason
         ]
     });
     let columns = [
@@ -65,8 +65,8 @@ pub(super) fn section(nights: &[(String, NightDir)]) -> Html {
 /// For each target, the nights by number, and the median of its runs in each.
 fn throughput(nights: &[(String, NightDir)]) -> BTreeMap<&str, Vec<(usize, f64)>> {
     let mut lines: BTreeMap<&str, Vec<(usize, f64)>> = BTreeMap::new();
-    for (number, (_, place)) in nights.iter().enumerate() {
-        for (target, mut rates) in place.throughput(|cell| &cell.target) {
+    for (number, (_, dir)) in nights.iter().enumerate() {
+        for (target, mut rates) in dir.throughput(|cell| &cell.target) {
             rates.sort_by(f64::total_cmp);
             lines
                 .entry(target)
@@ -87,10 +87,10 @@ fn sparkline(name: &str, points: &[(usize, f64)], nights: usize) -> Html {
         .iter()
         .map(|(night, rate)| format!("{:.1},{:.1}", *night as f64 * step, HEIGHT - HEIGHT * rate / most))
         .collect();
-    // A night alone makes no line.
+    // A single night has no line, so it needs a dot.
     let dots: Html = places
         .iter()
-        .filter_map(|place| place.split_once(','))
+        .filter_map(|dir| dir.split_once(','))
         .map(|(x, y)| html!(r#"<circle cx="{}" cy="{}" r="3" fill="currentColor"/>"#, x, y))
         .collect();
     let first = points.first().map_or(0.0, |(_, rate)| *rate);
@@ -109,14 +109,14 @@ fn sparkline(name: &str, points: &[(usize, f64)], nights: usize) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::night::summary::tests::place;
+    use crate::night::summary::tests::sample_night;
 
     #[test]
     fn nights_are_rows_and_targets_are_lines() {
         let homes = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let nights: Vec<_> = homes
             .iter()
-            .map(|home| ("night-<1>".to_owned(), place(home.path())))
+            .map(|home| ("night-<1>".to_owned(), sample_night(home.path())))
             .collect();
         let section = section(&nights).0;
         assert!(section.contains("/files/night-%3C1%3E/index.html"), "{section}");

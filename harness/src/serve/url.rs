@@ -1,4 +1,4 @@
-//! What a request asks for.
+//! Encodes and decodes the paths and queries of URLs.
 
 use std::collections::BTreeMap;
 

@@ -7,11 +7,11 @@ use partita_history::{Event, History, OpId};
 
 use super::subhistory::only;
 use super::transactions;
-use crate::check::interpret::Meaning;
+use crate::check::interpret::Interpretation;
 
 /// The smallest history found that still has a violation like this one, and its events.
 pub(crate) fn smaller(
-    input: &Meaning,
+    input: &Interpretation,
     anomaly: &Anomaly,
     has_transactions: bool,
 ) -> anyhow::Result<(History, Vec<Event>)> {

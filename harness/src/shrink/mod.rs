@@ -22,7 +22,8 @@ use partita_checker::Verdict;
 
 use crate::child::{self, Outcome};
 use crate::console::json_result;
-use crate::plan::{OnViolation, Options, Plan, command};
+use crate::plan::{OnViolation, Options, Plan};
+use crate::program::command;
 use crate::statistics::wilson;
 use crate::verdict::EndReason;
 
@@ -47,7 +48,7 @@ pub(crate) struct Shrunk {
     pub(crate) plan: Plan,
     /// How often it failed the same way.
     pub(crate) hits: u64,
-    /// Out of so many runs, which were not part of the search.
+    /// The number of runs of the final plan, which were not part of the search.
     pub(crate) runs: u64,
 }
 
@@ -120,13 +121,13 @@ impl Trials {
 
 struct Search<'a> {
     trials: &'a Trials,
-    tell: &'a dyn Fn(Progress<'_>),
+    report: &'a dyn Fn(Progress<'_>),
     deadline: Option<Instant>,
     best: Plan,
     /// When the violation of the best plan was detected, in milliseconds.
     violated_ms: u64,
-    /// Whether it was told that there is no more time.
-    told_late: bool,
+    /// Whether [`Progress::OutOfTime`] was reported.
+    reported_late: bool,
 }
 
 /// Searches for a smaller plan that fails the same way; none if the plan itself does not fail again. A run that breaks
@@ -137,15 +138,15 @@ struct Search<'a> {
 pub(crate) fn shrink(
     plan: &Plan,
     trials: &Trials,
-    tell: &dyn Fn(Progress<'_>),
+    report: &dyn Fn(Progress<'_>),
 ) -> anyhow::Result<Option<Shrunk>> {
     let mut search = Search {
         trials,
-        tell,
+        report,
         deadline: Instant::now().checked_add(trials.time_budget),
         best: plan.clone(),
         violated_ms: plan.time_limit_ms,
-        told_late: false,
+        reported_late: false,
     };
     let first = Options {
         on_violation: OnViolation::Stop,
@@ -155,9 +156,9 @@ pub(crate) fn shrink(
         return Ok(None);
     }
     if let Err(error) = search.search() {
-        tell(Progress::Broke(&error));
+        report(Progress::Broke(&error));
     }
-    let (hits, runs) = repeat(&search.best, "final plan", trials.final_runs, trials, tell);
+    let (hits, runs) = repeat(&search.best, "final plan", trials.final_runs, trials, report);
     Ok(Some(Shrunk {
         plan: search.best,
         hits,
@@ -171,7 +172,7 @@ pub(crate) fn repeat(
     what: &str,
     times: u64,
     trials: &Trials,
-    tell: &dyn Fn(Progress<'_>),
+    report: &dyn Fn(Progress<'_>),
 ) -> (u64, u64) {
     let (mut hits, mut runs) = (0, 0);
     for number in 1..=times {
@@ -182,10 +183,10 @@ pub(crate) fn repeat(
             Ok(violated) => {
                 runs += 1;
                 hits += u64::from(violated.is_some());
-                tell(Progress::Again(what, number, times, violated.is_some()));
+                report(Progress::Again(what, number, times, violated.is_some()));
             }
             Err(error) => {
-                tell(Progress::Broke(&error));
+                report(Progress::Broke(&error));
                 break;
             }
         }
@@ -256,8 +257,8 @@ impl Search<'_> {
             return Ok(false);
         };
         if self.is_out_of_time() {
-            if !std::mem::replace(&mut self.told_late, true) {
-                (self.tell)(Progress::OutOfTime);
+            if !std::mem::replace(&mut self.reported_late, true) {
+                (self.report)(Progress::OutOfTime);
             }
             return Ok(false);
         }
@@ -288,13 +289,13 @@ impl Search<'_> {
     fn improves(&mut self, what: &str, candidate: Plan) -> anyhow::Result<bool> {
         for number in 1..=self.trials.tries {
             if let Some(violated_ms) = self.trials.fails(&candidate)? {
-                (self.tell)(Progress::Tried(what, Some(number)));
+                (self.report)(Progress::Tried(what, Some(number)));
                 self.best = candidate;
                 self.violated_ms = violated_ms;
                 return Ok(true);
             }
         }
-        (self.tell)(Progress::Tried(what, None));
+        (self.report)(Progress::Tried(what, None));
         Ok(false)
     }
 }

@@ -1,4 +1,4 @@
-//! How a plan is made smaller.
+//! Changes that make a plan smaller.
 
 use crate::plan::Options;
 

@@ -1,18 +1,18 @@
-//! A history reduced to some of its operations.
+//! Builds a history from some operations of another.
 
 use partita_history::{Event, EventType, History, OpEvent, OpId, Operation, Outcome, PairingError, Value};
 
 /// A history of these operations only, with their original order and times.
 ///
 /// # Errors
-/// Never for operations of a history: in a part of it, too, each process does one thing at a time.
+/// Never for operations of a history: each process still does one thing at a time.
 pub(crate) fn only(history: &History, operations: &[OpId]) -> Result<(History, Vec<Event>), PairingError> {
     only_parts(history, operations, |operation| {
         (operation.input.clone(), operation.output.clone())
     })
 }
 
-/// The same, with other values in the place of what each was invoked with and what it completed with.
+/// Like [`only`], but replaces the input and output of each operation.
 ///
 /// # Errors
 /// As [`only`].

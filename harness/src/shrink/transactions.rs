@@ -1,7 +1,7 @@
-//! The few transactions that show an anomaly.
+//! Shrinks a history of transactions to the few that show an anomaly.
 //!
-//! A transaction does not stand for itself: what it read was written by others, and those read something, too. So
-//! transactions are left out together with what they wrote, wherever that was read.
+//! What a transaction read was written by others, which read something too. So when a transaction is removed, its
+//! writes are removed from all reads.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use partita_history::{Event, History, OpId, Operation, Outcome, PairingError, Va
 
 use super::subhistory::only_parts;
 
-/// So many smaller histories are tried at most.
+/// At most this many smaller histories are tried.
 const TRIES_MAX: usize = 500;
 
 /// A history of a few transactions, reduced to the keys that matter, that is still `alike`: shows the same anomaly. The
@@ -97,9 +97,9 @@ fn reduced(
     }
     only_parts(history, kept, |operation| {
         let is_ok = operation.outcome == Outcome::Ok;
-        let told = if is_ok { operation.output } else { operation.input };
+        let transaction = if is_ok { operation.output } else { operation.input };
         let (mut input, mut output) = (Vec::new(), Vec::new());
-        for (f, key, value) in parts(told) {
+        for (f, key, value) in parts(transaction) {
             // Nobody can have read the value of a register that nobody wrote.
             let is_lost = is_read(f) && gone.contains(&(key, value));
             if is_lost || !keys.is_empty() && !keys.contains(key) {

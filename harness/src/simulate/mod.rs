@@ -15,13 +15,12 @@ mod store;
 pub(crate) mod sweep;
 mod workload;
 
+use crate::names;
 use anyhow::{Context, bail};
 use partita_history::OpEvent;
 use partita_protocols::ProtocolKind;
 use partita_simulator::{FaultRecord, Options, Overrides, Recorded, Scenario, Violation, simulate_kind};
 use partita_workloads::Workload;
-
-use crate::registry;
 
 /// The budget of runs for minimizing a scenario.
 const MINIMIZING_RUNS: u64 = 12_000;
@@ -54,11 +53,11 @@ impl Simulation {
     /// # Errors
     /// When there is no such protocol, or no such workload for it.
     pub(crate) fn new(protocol: &str, workload: Option<&str>) -> anyhow::Result<Simulation> {
-        let kind = registry::protocol(protocol)?;
+        let kind = names::protocol(protocol)?;
         let find = |name| {
             workload::all(kind).find(|it| it.name() == name).with_context(|| {
                 let what = format!("workload for a simulation of {protocol}");
-                registry::unknown(&what, name, workload::all(kind).map(Workload::name))
+                names::unknown(&what, name, workload::all(kind).map(Workload::name))
             })
         };
         Ok(Simulation {
@@ -77,7 +76,7 @@ impl Simulation {
     /// # Errors
     /// When the protocol has no such defect.
     pub(crate) fn options(&self, defect: Option<&str>) -> anyhow::Result<Options> {
-        let (defect, protocol) = (defect.map(registry::defect).transpose()?, self.protocol.name());
+        let (defect, protocol) = (defect.map(names::defect).transpose()?, self.protocol.name());
         if let Some(defect) = defect.filter(|defect| !defect.fits(protocol)) {
             bail!("the defect `{defect}` is not one of {protocol}");
         }

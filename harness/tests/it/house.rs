@@ -247,10 +247,12 @@ const FLOORS: &[(&str, &[&str])] = &[
     (
         "harness",
         &[
-            "console formats units html names program failure statistics",
+            "console formats units files html names program failure statistics",
+            "verdict",
             "check night",
             "serve",
             "simulate",
+            "registry",
             "plan",
             "child",
             "run progress",
@@ -260,7 +262,6 @@ const FLOORS: &[(&str, &[&str])] = &[
             "calibrate",
             "matrix",
             "compare",
-            "serve",
             "cli",
             "testing",
         ],
@@ -310,7 +311,7 @@ const CYCLES: &[(&str, &str, &str)] = &[];
 #[test]
 fn modules_do_not_use_each_other() {
     let mut wrong = Vec::new();
-    for folder in ["checker"] {
+    for folder in ["checker", "reports"] {
         let imports = imports_of(folder);
         let allowed = CYCLES.iter().filter(|(of, ..)| *of == folder);
         let allowed: BTreeSet<String> = allowed.map(|(_, modules, _)| (*modules).to_owned()).collect();

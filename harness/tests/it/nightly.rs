@@ -131,6 +131,9 @@ fn a_night_that_was_killed_is_taken_up_and_its_run_ends_with_it() {
     }
     let kept = std::fs::read_dir(night.join("cells")).unwrap().count();
     assert!(kept >= 1, "the canary was done before");
+    let listed = partita(&["matrix", "--dry-run", "--resume"]).arg(&night).output();
+    let listed = told(&listed.unwrap());
+    assert!(listed.contains("min of load"), "{listed}");
 
     let output = partita(&["matrix", "--json", "--resume"])
         .arg(&night)

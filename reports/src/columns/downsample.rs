@@ -1,10 +1,10 @@
-//! What is left out where not all fits: first the finest digits, then the ends of long values, and operations last.
+//! What is dropped if a history is too large: first precision, then the ends of long values, and last operations.
 
 use partita_history::{History, OpId};
 
 use super::Window;
 
-/// How exact things are kept.
+/// A level of precision.
 pub(super) struct Level {
     /// Times are multiples of this.
     pub(super) tick_ns: u64,
@@ -29,9 +29,9 @@ const fn level(tick_ns: u64, value_chars: usize) -> Level {
 /// Which operations are kept.
 pub(super) enum Keep<'a> {
     All,
-    /// So many from the beginning.
+    /// The first this many.
     First(usize),
-    /// One in so many, and always those of which this holds.
+    /// One in `one_in`, and all that are marked in `always`.
     OneIn {
         one_in: usize,
         always: &'a [bool],
@@ -69,7 +69,7 @@ pub(super) fn inside(history: &History, windows: &[Window]) -> Vec<bool> {
         .collect()
 }
 
-/// The same without overlaps, in order.
+/// Merges overlapping windows, and sorts them.
 fn merged(windows: &[Window]) -> Vec<Window> {
     let mut windows = windows.to_vec();
     windows.sort_by_key(|window| window.from);

@@ -1,4 +1,4 @@
-//! The columns, before they are compressed.
+//! Encodes operations as columns of varints, before compression.
 
 use partita_history::{History, Operation, Outcome, Value};
 use rustc_hash::FxHashMap;
@@ -10,9 +10,9 @@ use super::values::{self, Texts, number, zigzag};
 use crate::display;
 use crate::events;
 
-/// Functions, nodes and errors are cut beyond this, in characters.
+/// Functions, nodes and errors are clipped to this many characters.
 const NAME_CHARS_MAX: usize = 120;
-/// How many different errors are kept apart.
+/// How many distinct errors are kept.
 const ERRORS_MAX: usize = 2_000;
 
 /// Columns of numbers.
@@ -23,7 +23,7 @@ pub(super) struct Rows {
     pub(super) columns: Vec<(&'static str, Vec<u8>)>,
 }
 
-/// Names by their places.
+/// Interns names: each gets an index.
 struct Names<K> {
     places: FxHashMap<K, u64>,
     list: Vec<String>,
@@ -56,7 +56,7 @@ struct Lists<'a> {
     value: &'a [String],
 }
 
-/// Where the writer of columns stands.
+/// The state of the encoder.
 struct Writer<'a> {
     timed: bool,
     tick_ns: u64,
@@ -68,23 +68,13 @@ struct Writer<'a> {
     /// The last integer on each key; operations without a key share the first place.
     last: Vec<i64>,
     begun: i64,
-    out: Columns,
+    out: [Vec<u8>; COLUMNS.len()],
 }
 
-#[derive(Default)]
-struct Columns {
-    id: Vec<u8>,
-    process: Vec<u8>,
-    f: Vec<u8>,
-    key: Vec<u8>,
-    node: Vec<u8>,
-    outcome: Vec<u8>,
-    begin: Vec<u8>,
-    took: Vec<u8>,
-    input: Vec<u8>,
-    output: Vec<u8>,
-    error: Vec<u8>,
-}
+/// The columns of numbers, in the order in which the page reads them.
+const COLUMNS: [&str; 11] = [
+    "id", "process", "f", "key", "node", "outcome", "begin", "took", "input", "output", "error",
+];
 
 /// Writes the operations that are kept.
 pub(super) fn rows(history: &History, keep: &Keep<'_>, level: &Level) -> Rows {
@@ -99,7 +89,7 @@ pub(super) fn rows(history: &History, keep: &Keep<'_>, level: &Level) -> Rows {
         texts: Texts::new(level.value_chars),
         last: vec![0],
         begun: 0,
-        out: Columns::default(),
+        out: Default::default(),
     };
     let (mut kept, mut next) = (0, 0);
     for (id, operation) in history.operations().enumerate() {
@@ -107,7 +97,7 @@ pub(super) fn rows(history: &History, keep: &Keep<'_>, level: &Level) -> Rows {
             continue;
         }
         if keep.is_partial() {
-            number(&mut writer.out.id, (id - next) as u64);
+            number(&mut writer.out[0], (id - next) as u64);
         }
         next = id + 1;
         kept += 1;
@@ -118,42 +108,48 @@ pub(super) fn rows(history: &History, keep: &Keep<'_>, level: &Level) -> Rows {
 
 impl<'a> Writer<'a> {
     fn write(&mut self, operation: &Operation<'a>) {
-        let out = &mut self.out;
-        number(&mut out.process, operation.process);
-        number(&mut out.f, self.f.place(operation.f, || clip(operation.f)));
+        let [
+            _,
+            process,
+            f,
+            keys,
+            nodes,
+            outcomes,
+            begins,
+            times,
+            input,
+            output,
+            errors,
+        ] = &mut self.out;
+        number(process, operation.process);
+        number(f, self.f.place(operation.f, || clip(operation.f)));
         let key = operation
             .key
             .map_or(0, |key| self.key.place(key, || display::key(key)) + 1);
-        number(&mut out.key, key);
+        number(keys, key);
         if key as usize >= self.last.len() {
             self.last.push(0);
         }
         let node = operation
             .node
             .map_or(0, |node| self.node.place(node, || clip(node)) + 1);
-        number(&mut out.node, node);
-        number(&mut out.outcome, outcome(operation));
+        number(nodes, node);
+        number(outcomes, outcome(operation));
         let tick = |moment: partita_history::Moment| match self.timed {
             true => (moment.time / self.tick_ns) as i64,
             false => i64::from(moment.position),
         };
         let begin = tick(operation.invoked);
-        number(&mut out.begin, zigzag(begin - self.begun));
+        number(begins, zigzag(begin - self.begun));
         self.begun = begin;
         let took = operation
             .completed
             .map_or(0, |completed| (tick(completed) - begin).max(0));
-        number(&mut out.took, took as u64);
+        number(times, took as u64);
         let last = &mut self.last[key as usize];
-        values::value(&mut out.input, operation.input, None, last, &mut self.texts);
+        values::value(input, operation.input, None, last, &mut self.texts);
         let result = operation.observed.unwrap_or(operation.output);
-        values::value(
-            &mut out.output,
-            result,
-            Some(operation.input),
-            last,
-            &mut self.texts,
-        );
+        values::value(output, result, Some(operation.input), last, &mut self.texts);
         let error = match operation.error {
             None => 0,
             Some(error) if self.error.list.len() < ERRORS_MAX || self.error.places.contains_key(error) => {
@@ -161,7 +157,7 @@ impl<'a> Writer<'a> {
             }
             Some(_) => self.error.place("", || "another error".to_owned()) + 1,
         };
-        number(&mut out.error, error);
+        number(errors, error);
     }
 
     fn into_rows(self, kept: usize) -> Rows {
@@ -174,25 +170,15 @@ impl<'a> Writer<'a> {
         };
         // Lists of strings always have a JSON form.
         let texts = serde_json::to_vec(&lists).unwrap_or_default();
-        let out = self.out;
         Rows {
             kept,
             clipped: self.texts.clipped,
             timed: self.timed,
-            columns: vec![
-                ("id", out.id),
-                ("process", out.process),
-                ("f", out.f),
-                ("key", out.key),
-                ("node", out.node),
-                ("outcome", out.outcome),
-                ("begin", out.begin),
-                ("took", out.took),
-                ("input", out.input),
-                ("output", out.output),
-                ("error", out.error),
-                (TEXTS, texts),
-            ],
+            columns: COLUMNS
+                .into_iter()
+                .zip(self.out)
+                .chain([(TEXTS, texts)])
+                .collect(),
         }
     }
 }

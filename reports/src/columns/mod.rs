@@ -1,8 +1,7 @@
-//! Every operation of a history, small enough to be carried in a page.
+//! Encodes all operations of a history in compressed columns, small enough to embed in the report.
 //!
-//! Operations are kept in columns; each column is a string of variable-length numbers, mostly differences to what
-//! came before, and is compressed by itself, the first bytes of numbers apart from their other bytes. The page's `columns.js` is the other half: it must read what is written
-//! here, number by number.
+//! Each column is a string of varints, mostly deltas, and is compressed separately. `assets/columns.js` is the decoder,
+//! and must read exactly what is written here.
 //!
 //! ```text
 //! id        difference to the operation before, less one; only where operations were left out
@@ -19,7 +18,7 @@
 //! texts     functions, keys, nodes, errors and other values, as JSON
 //! ```
 //!
-//! - `rows`: the columns. `values`: values as numbers. `thin`: what to leave out where not all fits.
+//! - `encode`: the columns. `values`: values as numbers. `downsample`: what to drop if the history is too large.
 
 mod downsample;
 mod encode;
@@ -40,46 +39,46 @@ use encode::{Rows, rows};
 const EFFORT: i32 = 6;
 /// The column that holds no numbers.
 const TEXTS: &str = "texts";
-/// Histories of more operations are tried on a part first.
+/// For longer histories, the size is first estimated from a sample.
 const SAMPLED_FROM: usize = 200_000;
-/// The part: one operation of so many.
+/// The sample is this fraction of the history.
 const SAMPLE_PART: usize = 16;
-/// How much of the room a guess may fill.
+/// How much of the size limit an estimate may fill.
 const MARGIN: f64 = 0.93;
 
-/// Where operations must all be kept: positions of the history.
+/// A range of history positions in which no operation may be dropped.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Window {
     pub(crate) from: u32,
     pub(crate) to: u32,
 }
 
-/// What the page has to know before it reads the columns.
+/// What the page needs to decode the columns.
 #[derive(Debug, Serialize)]
 pub(crate) struct Meta {
     /// How many operations the history has, and how many are here.
     operations: usize,
     kept: usize,
-    /// Of the operations outside of the anomalies' windows, one in so many was kept.
+    /// Outside the windows around anomalies, one in this many operations was kept.
     one_in: usize,
     /// How long a tick is, in seconds; in a history without times a tick is an event.
     tick: f64,
     timed: bool,
-    /// Longer values were cut to so many characters, and whether any was.
+    /// The length to which values were clipped, and whether any was.
     value_chars: usize,
     clipped: bool,
     /// The columns, in their order.
     columns: Vec<&'static str>,
 }
 
-/// Operations as a text for a page.
+/// Encoded operations, for the page.
 pub(crate) struct Columns {
     pub(crate) meta: Meta,
-    /// Two chunks of base64 for each column, with a point between, and blanks between columns.
+    /// Two chunks of base64 per column, separated by a dot. Columns are separated by spaces.
     pub(crate) text: String,
 }
 
-/// The operations of a history in at most about `bytes_max` bytes of text, or as few of them as fit.
+/// Encodes a history in about `bytes_max` bytes at most, dropping precision and then operations as needed.
 pub(crate) fn columns(history: &History, windows: &[Window], bytes_max: usize) -> Columns {
     let packed_max = bytes_max / 4 * 3;
     let mut level = first_level(history, packed_max);
@@ -95,7 +94,7 @@ pub(crate) fn columns(history: &History, windows: &[Window], bytes_max: usize) -
     }
 }
 
-/// The finest level at which a part of the history says that all of it fits.
+/// The finest level at which the history fits, estimated from a sample.
 fn first_level(history: &History, packed_max: usize) -> usize {
     if history.len() < SAMPLED_FROM {
         return 0;
@@ -108,7 +107,7 @@ fn first_level(history: &History, packed_max: usize) -> usize {
     LEVELS.iter().position(fits).unwrap_or(LEVELS.len() - 1)
 }
 
-/// Keeps the windows whole, and of the rest as many as there is room for.
+/// Keeps all operations in the windows, and as many others as fit.
 fn thinned(history: &History, windows: &[Window], packed_max: usize, all_bytes: usize) -> Columns {
     let level = &LEVELS[LEVELS.len() - 1];
     let always = downsample::inside(history, windows);
@@ -139,12 +138,12 @@ struct Packed {
     kept: usize,
     clipped: bool,
     timed: bool,
-    columns: Vec<Pressed>,
+    columns: Vec<Compressed>,
 }
 
-/// A column, compressed: the first byte of every number, and apart from them the others. Together they would spoil
-/// each other's statistics.
-struct Pressed {
+/// A compressed column. The first bytes of the numbers have other statistics than the rest, so they compress better
+/// apart.
+struct Compressed {
     name: &'static str,
     first: Vec<u8>,
     rest: Vec<u8>,
@@ -156,7 +155,7 @@ fn pack(rows: Rows) -> Packed {
             TEXTS => (bytes, Vec::new()),
             _ => split(&bytes),
         };
-        Pressed {
+        Compressed {
             name,
             first: deflated(&first),
             rest: deflated(&rest),
@@ -185,7 +184,7 @@ fn split(bytes: &[u8]) -> (Vec<u8>, Vec<u8>) {
     (first, rest)
 }
 
-/// Compressed, without a header. Short repetitions are chance, and not worth telling.
+/// Raw deflate. Short matches are chance, so they are not encoded.
 fn deflated(bytes: &[u8]) -> Vec<u8> {
     let flags = create_comp_flags_from_zip_params(EFFORT, 0, CompressionStrategy::Filtered.into());
     let mut out = Vec::with_capacity(bytes.len() / 2);
@@ -207,17 +206,12 @@ impl Packed {
     }
 
     fn into_columns(self, history: &History, level: &Level, one_in: usize) -> Columns {
-        let chunks: Vec<String> = self
-            .columns
-            .iter()
-            .map(|column| {
-                format!(
-                    "{}.{}",
-                    STANDARD.encode(&column.first),
-                    STANDARD.encode(&column.rest)
-                )
-            })
-            .collect();
+        let chunk = |it: &Compressed| {
+            [&it.first, &it.rest]
+                .map(|bytes| STANDARD.encode(bytes))
+                .join(".")
+        };
+        let chunks: Vec<String> = self.columns.iter().map(chunk).collect();
         Columns {
             meta: Meta {
                 operations: history.len(),
@@ -238,13 +232,12 @@ impl Packed {
     }
 }
 
-/// A text, compressed as the columns are.
-pub(crate) fn press(text: &str) -> String {
+/// Compresses a text in the same way as the columns.
+pub(crate) fn compress(text: &str) -> String {
     STANDARD.encode(deflated(text.as_bytes()))
 }
 
-/// Windows around the begin and the end of an operation: what happened shortly before and after either. What lies
-/// between may be most of the run.
+/// Windows around the invocation and the completion of an operation. The time between them may be most of the run.
 pub(crate) fn around(history: &History, id: OpId, events: u32) -> Vec<Window> {
     let Some(operation) = history.get(id) else {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! Values as numbers.
+//! Encodes the values of operations as numbers.
 //!
 //! ```text
 //! 0        null
@@ -13,10 +13,10 @@ use rustc_hash::FxHashMap;
 
 use crate::display;
 
-/// Larger integers are texts: differences of differences of them would be no exact numbers to a browser.
+/// Larger integers are encoded as text: JavaScript could not hold their deltas exactly.
 const INT_MAX: i64 = 1 << 50;
 
-/// In a byte of a number: more follow.
+/// The continuation bit of a varint.
 pub(super) const MORE: u8 = 0x80;
 
 const NULL: u64 = 0;
@@ -34,12 +34,12 @@ pub(super) fn number(out: &mut Vec<u8>, mut number: u64) {
     out.push(number as u8);
 }
 
-/// Small numbers of either sign as small numbers.
+/// Maps signed numbers of small magnitude to small unsigned ones.
 pub(super) fn zigzag(number: i64) -> u64 {
     ((number << 1) ^ (number >> 63)) as u64
 }
 
-/// Values that are not told as numbers, each once.
+/// The values that are encoded as text, each once.
 pub(super) struct Texts {
     chars_max: usize,
     places: FxHashMap<Value, u64>,
@@ -58,7 +58,7 @@ impl Texts {
         }
     }
 
-    /// How far before the end the value's place is; 0 if it was just added there.
+    /// The distance of the value's index from the end of the list; 0 if it was just added.
     fn distance(&mut self, value: &Value) -> u64 {
         let end = self.list.len() as u64;
         if let Some(place) = self.places.get(value) {

@@ -1,4 +1,4 @@
-//! Data that was there, and was gone after a fault.
+//! Detects data that clients read before a fault, and never after it.
 
 use partita_checker::Anomaly;
 use partita_history::{FaultEvent, Operation, Outcome, Value};
@@ -6,28 +6,23 @@ use partita_history::{FaultEvent, Operation, Outcome, Value};
 use super::{Evidence, changes_clocks, ended, injected, moment, were};
 use crate::display;
 use crate::load::Run;
-use crate::op_labels::Findings;
+use crate::op_labels::OpLabels;
 
-/// So many reads have to agree on either side of the fault. One alone may just have been stale.
+/// This many reads must agree on each side of the fault. A single one may just have been stale.
 const AGREE_MIN: usize = 2;
-/// More nodes than these are counted instead of named.
+/// More nodes than this are counted instead of named.
 const NAMED_MAX: usize = 2;
 
-/// That the value which clients read last before a fault was never read again, although they went on reading the key.
-/// None unless all of them agree: then it was not one node that was behind, but the data that was lost.
-pub(super) fn lost(
-    run: &Run,
-    findings: &Findings,
-    anomaly: &Anomaly,
-    culprit: &Operation,
-) -> Option<Evidence> {
+/// Evidence that the value last read before a fault was never read again. All later reads must agree: otherwise one
+/// node may just have been behind.
+pub(super) fn lost(run: &Run, labels: &OpLabels, anomaly: &Anomaly, culprit: &Operation) -> Option<Evidence> {
     let reads = || {
         let of_key = run
             .history
             .operations()
             .filter(|operation| operation.key == culprit.key);
         let ok = of_key.filter(|operation| operation.outcome == Outcome::Ok);
-        ok.filter(|operation| !findings.is_write(operation))
+        ok.filter(|operation| !labels.is_write(operation))
     };
     let last = reads()
         .filter(|read| ended(read) < culprit.invoked.time && read.output != culprit.output)

@@ -1,7 +1,7 @@
-//! What the nodes were at the time of an anomaly, in sentences: from faults, metrics and logs.
+//! Explains an anomaly by the state of the nodes at the time, from faults, metrics and logs.
 //!
-//! A checker sees only what clients were told. Why a node told them so is seen from the outside: who it thought was
-//! the leader, from whom it was cut off, and what was done to it.
+//! A checker sees only the responses that clients got. The cause shows elsewhere: in which node a node believed to be
+//! the leader, which nodes it was cut off from, and which faults hit it.
 
 mod data_loss;
 mod partitions;
@@ -14,28 +14,28 @@ use partita_history::{ClockChange, FaultEvent, FaultPhase, Operation, clock};
 
 use crate::events::{ended, injected, phase_of};
 use crate::load::Run;
-use crate::op_labels::Findings;
+use crate::op_labels::OpLabels;
 use crate::{display, roles};
 use partitions::CutOff;
 use role_history::Roles;
 
-pub(crate) use partitions::{Alone, without_majority};
+pub(crate) use partitions::{NoMajority, without_majority};
 
-/// A sighting up to so long after the fact still says something of it: nodes are only asked now and then.
+/// Nodes are only polled now and then, so a status this long after an event still counts.
 const SEEN_WITHIN_NS: u64 = 500_000_000;
-/// How many sentences are told of faults on nodes that took part.
+/// How many sentences describe faults on the nodes involved.
 const FAULTS_MAX: usize = 4;
 
-/// What is known of the nodes that took part in an anomaly.
+/// What is known about the nodes involved in an anomaly.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Evidence {
     /// Why it happened, in a few words: `n5 was cut off and still answered as leader`. None if that is not known.
     pub(crate) gist: Option<String>,
-    /// All of it; none where nothing is known.
+    /// The details; empty if nothing is known.
     pub(crate) sentences: Vec<String>,
 }
 
-/// What is known of the nodes that took part.
+/// Collects the evidence for an anomaly.
 pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
     let Some(culprit) = run.history.get(anomaly.culprit) else {
         return Evidence::default();
@@ -44,10 +44,10 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
         return damaged(run, &culprit);
     }
     let said = roles::roles(run);
-    let scene = Scene {
+    let context = Context {
         run,
         roles: Roles::of(&said),
-        findings: Findings::of(run, anomaly),
+        labels: OpLabels::of(run, anomaly),
     };
     let others: Vec<Operation> = anomaly
         .operations
@@ -55,12 +55,12 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
         .filter(|&&id| id != anomaly.culprit)
         .filter_map(|&id| run.history.get(id))
         .collect();
-    // What contradicts the answer was said by another node, if by any.
+    // The contradicting operation matters only if another node served it.
     let other = others.last().filter(|other| other.node != culprit.node);
-    let answered = scene.answered(&culprit);
-    let other_answered = other.and_then(|other| scene.other_answered(other));
-    let (hit, hits) = scene.hits(&culprit, &others);
-    let lost = data_loss::lost(run, &scene.findings, anomaly, &culprit);
+    let answered = context.answered(&culprit);
+    let other_answered = other.and_then(|other| context.other_answered(other));
+    let (hit, hits) = context.hits(&culprit, &others);
+    let lost = data_loss::lost(run, &context.labels, anomaly, &culprit);
     let gists = [
         lost.as_ref().and_then(|it| it.gist.clone()),
         answered.as_ref().and_then(|it| it.gist.clone()),
@@ -73,14 +73,14 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
         .flat_map(|it| it.sentences)
         .collect();
     sentences.extend(hits);
-    sentences.extend(planted(run));
+    sentences.extend(defect_note(run));
     Evidence {
         gist: gists.into_iter().flatten().next(),
         sentences,
     }
 }
 
-/// Roles and partitions explain no damaged bytes. What was last done to the node that gave them may, however long ago.
+/// Roles and partitions can't explain corrupted bytes. The last fault on the node that returned them may, however old.
 fn damaged(run: &Run, culprit: &Operation) -> Evidence {
     let last = culprit.node.and_then(|node| {
         let fault = run.history.faults.iter().rfind(|fault| {
@@ -91,29 +91,29 @@ fn damaged(run: &Run, culprit: &Operation) -> Evidence {
     });
     Evidence {
         gist: None,
-        sentences: last.into_iter().flatten().chain(planted(run)).collect(),
+        sentences: last.into_iter().flatten().chain(defect_note(run)).collect(),
     }
 }
 
-/// That the nodes were not to be trusted, in a sentence.
-pub(crate) fn planted(run: &Run) -> Option<String> {
+/// A sentence that names the deliberate bug, if there was one.
+pub(crate) fn defect_note(run: &Run) -> Option<String> {
     let defect = run.summary.defect.as_ref()?;
     Some(format!("The nodes ran with the deliberate bug {defect}."))
 }
 
-/// What an anomaly is seen in.
-struct Scene<'a> {
+/// The context of an anomaly.
+struct Context<'a> {
     run: &'a Run,
     roles: Roles<'a>,
-    findings: Findings,
+    labels: OpLabels,
 }
 
-impl Scene<'_> {
+impl Context<'_> {
     fn cut_off(&self, node: &str, now: u64) -> Option<CutOff> {
         partitions::cut_off(&self.run.history.faults, &self.run.summary.nodes, node, now)
     }
 
-    /// The role of the node that gave the wrong answer, as it saw itself, and from whom it was cut off.
+    /// The reported role of the node that gave the wrong answer, and which nodes it was cut off from.
     fn answered(&self, culprit: &Operation) -> Option<Evidence> {
         let (node, now) = (culprit.node?, ended(culprit));
         let cut = self.cut_off(node, now);
@@ -125,7 +125,7 @@ impl Scene<'_> {
         let led = known
             .as_ref()
             .is_some_and(|known| known.sure && known.said.leads());
-        // When a leader is cut off, all others are cut off from it. That says nothing of them.
+        // When a leader is isolated, every other node is cut off from it, which says nothing about them.
         let alone = cut.as_ref().filter(|cut| cut.from_majority);
         let gist = match (alone, led, &newer) {
             (Some(cut), true, _) => Some(format!("{node} {} and still answered as leader", cut.short)),
@@ -163,7 +163,7 @@ impl Scene<'_> {
         })
     }
 
-    /// That the node led that had told the other side of the contradiction, or was cut off; of others it says nothing.
+    /// Whether the node that served the contradicting operation was the leader, or cut off. None otherwise.
     fn other_answered(&self, other: &Operation) -> Option<Evidence> {
         let (node, now) = (other.node?, other.completed?.time);
         let known = self.roles.at(node, now).filter(|known| known.said.leads());
@@ -188,15 +188,15 @@ impl Scene<'_> {
     }
 
     fn accepted(&self, operation: &Operation) -> &'static str {
-        if self.findings.is_write(operation) {
+        if self.labels.is_write(operation) {
             "accepted"
         } else {
             "answered"
         }
     }
 
-    /// What was done to the nodes that took part, from the first of their operations to the contradiction; and if one had
-    /// answered before, that in a few words.
+    /// The faults on the nodes involved, from their first operation to the contradiction, and a gist if one is to
+    /// blame.
     fn hits(&self, culprit: &Operation, others: &[Operation]) -> (Option<String>, Vec<String>) {
         let operations = || others.iter().chain([culprit]);
         let first = operations().map(|operation| operation.invoked.time).min();
@@ -251,7 +251,7 @@ impl Scene<'_> {
     }
 }
 
-/// Whether a fault was injected in this stretch. A clock that was changed before is wrong until it is healed.
+/// Whether a fault was injected in this interval. A clock that was changed earlier stays wrong until it is healed.
 fn acted(faults: &[FaultEvent], fault: &FaultEvent, stretch: &RangeInclusive<u64>) -> bool {
     if !injected(fault) || fault.time > *stretch.end() {
         return false;

@@ -1,4 +1,4 @@
-//! From whom a node was cut off.
+//! Works out which nodes a node was cut off from, and when it had no majority.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::events::{began, phase_of};
 /// Links that a fault cut, and for how long. All times are in nanoseconds.
 struct Cut<'a> {
     links: &'a [DirectedLink],
-    /// Whether they were opened and cut again all the time.
+    /// Whether the links were flapping.
     intermittent: bool,
     /// When it began, and when it was certainly complete.
     from: (u64, u64),
@@ -28,7 +28,7 @@ impl Cut<'_> {
     }
 }
 
-/// All cuts that were seen to be in force, in the order in which they began.
+/// All confirmed cuts, in the order in which they began.
 fn cuts(faults: &[FaultEvent]) -> Vec<Cut<'_>> {
     let when = |fault: &FaultEvent| (began(fault), fault.time);
     let took = faults
@@ -48,17 +48,17 @@ fn cuts(faults: &[FaultEvent]) -> Vec<Cut<'_>> {
     cuts
 }
 
-/// That partitions cut a node off.
+/// A description of how partitions cut a node off.
 pub(super) struct CutOff {
     /// `was cut off`, `could not hear n1`.
     pub(super) short: String,
     /// `had been cut off from the majority since 12.000 s`.
     pub(super) long: String,
-    /// Whether no majority was left to it.
+    /// Whether it could not reach a majority.
     pub(super) from_majority: bool,
 }
 
-/// From whom partitions in force at `now` cut the node off.
+/// Which nodes the partitions in force at `now` cut this node off from.
 pub(super) fn cut_off(faults: &[FaultEvent], nodes: &[String], node: &str, now: u64) -> Option<CutOff> {
     let mut cuts = cuts(faults);
     cuts.retain(|cut| cut.in_force(now));
@@ -68,31 +68,32 @@ pub(super) fn cut_off(faults: &[FaultEvent], nodes: &[String], node: &str, now: 
     let lost = |reach: &Reach<'_>| reach.mute && reach.deaf;
     let mute = |reach: &Reach<'_>| reach.mute && !reach.deaf;
     let deaf = |reach: &Reach<'_>| reach.deaf && !reach.mute;
-    let told = [
-        gone(nodes, &steady, now, lost).map(|gone| gone.told("was cut off from", "had been cut off from")),
-        gone(nodes, &steady, now, mute).map(|gone| gone.told("could not send to", "could not send to")),
-        gone(nodes, &steady, now, deaf).map(|gone| gone.told("could not hear", "could not hear")),
+    let text = [
+        gone(nodes, &steady, now, lost)
+            .map(|gone| gone.describe("was cut off from", "had been cut off from")),
+        gone(nodes, &steady, now, mute).map(|gone| gone.describe("could not send to", "could not send to")),
+        gone(nodes, &steady, now, deaf).map(|gone| gone.describe("could not hear", "could not hear")),
         gone(nodes, &intermittent, now, lost)
-            .map(|gone| gone.told("was repeatedly cut off from", "was repeatedly cut off from")),
+            .map(|gone| gone.describe("was repeatedly cut off from", "was repeatedly cut off from")),
     ];
     let both = |first: CutOff, second: CutOff| CutOff {
         long: format!("{}, {}", first.long, second.long),
         from_majority: first.from_majority || second.from_majority,
         ..first
     };
-    told.into_iter().flatten().reduce(both)
+    text.into_iter().flatten().reduce(both)
 }
 
-/// Who was out of reach, and since when.
-struct Gone {
+/// The unreachable peers, and since when.
+struct Unreachable {
     peers: String,
     since: String,
     is_majority: bool,
 }
 
-impl Gone {
-    fn told(self, was: &str, had_been: &str) -> CutOff {
-        let Gone {
+impl Unreachable {
+    fn describe(self, was: &str, had_been: &str) -> CutOff {
+        let Unreachable {
             peers,
             since,
             is_majority,
@@ -106,7 +107,7 @@ impl Gone {
     }
 }
 
-/// How a node stood to one of the others after a fault had begun.
+/// The links between a node and one peer.
 #[derive(Clone, Copy)]
 struct Reach<'a> {
     peer: &'a str,
@@ -116,13 +117,13 @@ struct Reach<'a> {
     deaf: bool,
 }
 
-/// How the node stood to all others once a cut had begun beside those before it.
+/// The links to all peers after a cut was added to the earlier ones.
 struct Stage<'a> {
     from: (u64, u64),
     reach: Vec<Reach<'a>>,
 }
 
-/// After each of the cuts.
+/// The node's links after each of the cuts.
 fn reached<'a>(cuts: &[Cut<'a>], nodes: &'a [String], node: &str) -> Vec<Stage<'a>> {
     let mut links: BTreeSet<(&str, &str)> = BTreeSet::new();
     let stage = |cut: &Cut<'a>| {
@@ -145,17 +146,17 @@ fn reached<'a>(cuts: &[Cut<'a>], nodes: &'a [String], node: &str) -> Vec<Stage<'
     cuts.iter().map(stage).collect()
 }
 
-/// Who was out of reach at last, and since when as far as is known at `now`: since the majority was, or all of them.
+/// The peers that were unreachable in the end, and since when a majority, or else all of them, had been.
 fn gone(
     nodes: &[String],
     stages: &[Stage<'_>],
     now: u64,
     is_gone: impl Fn(&Reach<'_>) -> bool,
-) -> Option<Gone> {
+) -> Option<Unreachable> {
     let at_last: Vec<&str> = gone_in(stages.last()?, &is_gone);
     let is_majority = |gone: usize| nodes.len() - gone <= nodes.len() / 2;
     stages.iter().find_map(|stage| {
-        // Who could not be sent to, and then could not be heard either, counts with the lost alone.
+        // A peer that was first cut one way and then both ways counts only as cut both ways.
         let gone = gone_in(stage, &is_gone);
         let count = gone.iter().filter(|peer| at_last.contains(peer)).count();
         let is_majority = is_majority(count);
@@ -167,7 +168,7 @@ fn gone(
             (_, complete) if complete <= now => moment(complete),
             (began, _) => format!("about {}", moment(began)),
         };
-        Some(Gone {
+        Some(Unreachable {
             peers: if is_majority {
                 "the majority".to_owned()
             } else {
@@ -186,20 +187,20 @@ fn gone_in<'a>(stage: &Stage<'a>, gone: impl Fn(&Reach<'_>) -> bool) -> Vec<&'a 
 
 /// A time in which a node had no majority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Alone {
+pub(crate) struct NoMajority {
     pub(crate) from: u64,
-    /// When it was so at the latest: cuts take a moment to be made.
+    /// When it was confirmed: cutting links takes a moment.
     pub(crate) sure: u64,
     pub(crate) to: u64,
 }
 
-/// The times until `until` in which steady partitions left no majority to a node, in order: it could lead nobody.
+/// The intervals before `until` in which steady partitions kept a node from a majority, so that it could not lead.
 pub(crate) fn without_majority(
     faults: &[FaultEvent],
     nodes: &[String],
     node: &str,
     until: u64,
-) -> Vec<Alone> {
+) -> Vec<NoMajority> {
     let mut cuts = cuts(faults);
     cuts.retain(|cut| !cut.intermittent && cut.touches(node));
     let changes = cuts.iter().flat_map(|cut| [Some(cut.from), cut.to]);
@@ -220,7 +221,7 @@ pub(crate) fn without_majority(
             .collect();
         nodes.len() - gone.len() <= nodes.len() / 2
     };
-    let mut alone: Vec<Alone> = Vec::new();
+    let mut alone: Vec<NoMajority> = Vec::new();
     let ends = changes.iter().skip(1).map(|change| change.0).chain([u64::MAX]);
     for (&(from, sure), to) in changes.iter().zip(ends) {
         if from >= until || !is_alone(from) {
@@ -229,7 +230,7 @@ pub(crate) fn without_majority(
         let to = to.min(until);
         match alone.last_mut() {
             Some(before) if before.to == from => before.to = to,
-            _ => alone.push(Alone { from, sure, to }),
+            _ => alone.push(NoMajority { from, sure, to }),
         }
     }
     alone

@@ -1,31 +1,30 @@
-//! The role of each node over time, as it saw itself.
+//! Looks up the role that a node reported at a given time.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::roles::{self, RoleSamples};
 
-/// What a node said that it is.
+/// The role and term that a node reported.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Said {
+pub(super) struct Role {
     pub(super) role: String,
     pub(super) term: Option<u64>,
 }
 
-/// What a node was heard to say, or that it did not answer.
-struct Heard {
+/// One sample: what a node reported, or none if it did not answer.
+struct Sample {
     /// Nanoseconds since the start of the run.
     time: u64,
-    said: Option<Said>,
+    said: Option<Role>,
 }
 
-/// What is known of a node at a moment.
+/// The last report of a node before some moment.
 pub(super) struct Known<'a> {
-    pub(super) said: &'a Said,
-    /// When it last said so, until the moment.
+    pub(super) said: &'a Role,
+    /// When it was reported.
     pub(super) last: u64,
-    /// Whether it was so at the moment: nodes that log every change would have told of another, and of others the
-    /// next answer says the same.
+    /// Whether it still held at that moment: the node logs every change, or its next report is the same.
     pub(super) sure: bool,
 }
 
@@ -33,7 +32,7 @@ pub(super) struct Known<'a> {
 pub(super) struct Newer<'a> {
     pub(super) node: &'a str,
     pub(super) term: Option<u64>,
-    /// When it was first seen to.
+    /// When it was first seen as the leader.
     pub(super) since: u64,
 }
 
@@ -54,7 +53,7 @@ impl Known<'_> {
     }
 }
 
-impl Said {
+impl Role {
     /// `the leader of term 3`, `a follower in term 3`.
     pub(super) fn words(&self) -> String {
         let (article, of) = if self.leads() { ("the", "of") } else { ("a", "in") };
@@ -70,38 +69,38 @@ impl Said {
     }
 }
 
-/// Of all nodes, each in order of time.
+/// The samples of all nodes, each in order of time.
 pub(super) struct Roles<'a> {
-    nodes: BTreeMap<&'a str, Vec<Heard>>,
-    /// Nodes whose logs tell of every change.
+    nodes: BTreeMap<&'a str, Vec<Sample>>,
+    /// Nodes that log every change of role.
     logged: &'a BTreeSet<&'a str>,
 }
 
 impl<'a> Roles<'a> {
-    pub(super) fn of(told: &'a RoleSamples<'_>) -> Self {
-        let mut nodes: BTreeMap<&str, Vec<Heard>> = BTreeMap::new();
-        for metric in &told.metrics {
+    pub(super) fn of(samples: &'a RoleSamples<'_>) -> Self {
+        let mut nodes: BTreeMap<&str, Vec<Sample>> = BTreeMap::new();
+        for metric in &samples.metrics {
             // Where nodes have no roles, each is recorded as a `node`.
             let said = metric
                 .role
                 .as_ref()
                 .filter(|role| metric.up && *role != "node")
-                .map(|role| Said {
+                .map(|role| Role {
                     role: role.clone(),
                     term: metric.term,
                 });
             if said.is_some() || !metric.up {
                 let time = metric.time;
-                nodes.entry(&metric.node).or_default().push(Heard { time, said });
+                nodes.entry(&metric.node).or_default().push(Sample { time, said });
             }
         }
         Roles {
             nodes,
-            logged: &told.logged,
+            logged: &samples.logged,
         }
     }
 
-    /// What the node last said before a moment; nothing if it has not answered since.
+    /// What the node last reported before `now`; none if it has been down since.
     pub(super) fn at(&self, node: &str, now: u64) -> Option<Known<'_>> {
         let heard = self.nodes.get(node)?;
         let after = heard.partition_point(|heard| heard.time <= now);
@@ -117,8 +116,8 @@ impl<'a> Roles<'a> {
         })
     }
 
-    /// Who led a later term than the node said to be in, by `seen_by`: the first to lead the latest term.
-    pub(super) fn newer_leader(&self, node: &str, than: &Said, seen_by: u64) -> Option<Newer<'a>> {
+    /// The first leader of the latest term up to `seen_by`, if that term is later than the one this node led.
+    pub(super) fn newer_leader(&self, node: &str, than: &Role, seen_by: u64) -> Option<Newer<'a>> {
         if !than.leads() {
             return None;
         }

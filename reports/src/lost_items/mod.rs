@@ -1,8 +1,8 @@
-//! Of sets, bags and queues: what became of each item that something was wrong with. What was lost, duplicated or never
-//! put in, who put it in, who should have seen it, and who saw it last; from the history alone.
+//! For sets, bags and queues: the items that were lost, duplicated or never added. For each it shows who added it, who
+//! should have seen it, and who saw it last, from the history alone.
 //!
-//! Only what is certain is told. An operation of unknown outcome may have happened at any later time: what it may have
-//! done excuses what was seen.
+//! Only what is certain is reported. An operation of unknown outcome may take effect at any later time, and so may
+//! explain what was seen.
 
 mod queue;
 mod set;
@@ -21,11 +21,11 @@ use crate::load::Run;
 /// What became of an item, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fate {
-    /// It was there, and then it was not, and nobody can have removed it.
+    /// It disappeared, and no operation can have removed it.
     Lost,
     /// It was there once and seen twice.
     Duplicated,
-    /// It was seen, and nobody can have put it in.
+    /// It was seen, and no operation can have added it.
     Unexpected,
     /// It was seen after it was removed.
     Returned,
@@ -56,26 +56,26 @@ impl Fate {
 struct Row<'a> {
     fate: Fate,
     item: &'a Value,
-    /// What put it in, or seems to have.
+    /// The operation that added it, or seems to have.
     added: Option<Operation<'a>>,
-    /// What came of it that should not have: the first, and how many there were.
+    /// The first operation that contradicts that, and how many do.
     missed: Option<Operation<'a>>,
     missed_count: usize,
     /// Who saw it last.
     seen: Option<Operation<'a>>,
-    /// What else is to be said.
+    /// A further remark.
     note: Option<String>,
 }
 
-/// A ledger in words.
+/// The problematic items of one key, as text.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Ledger {
+pub(crate) struct ItemTable {
     pub(crate) rows: Vec<Line>,
     /// What is left out of the rows, counted: `3 more lost, 1 more duplicated`.
     pub(crate) more: String,
 }
 
-/// An item in words.
+/// One item, as text.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Line {
     pub(crate) fate: &'static str,
@@ -86,7 +86,7 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// All of it on a line.
+    /// The whole row as one sentence.
     pub(crate) fn sentence(&self) -> String {
         format!(
             "{} {}: added: {}; against that: {}; last seen: {}.",
@@ -95,9 +95,14 @@ impl Line {
     }
 }
 
-/// The ledger of an anomaly's key, with so many rows at most; none if its model is of another kind, or nothing can be
-/// told item by item.
-pub(crate) fn ledger(run: &Run, check: &Analysis, anomaly: &Anomaly, rows_max: usize) -> Option<Ledger> {
+/// The problematic items of an anomaly's key, at most `rows_max`; none if there are none, or the model is no
+/// collection.
+pub(crate) fn item_table(
+    run: &Run,
+    check: &Analysis,
+    anomaly: &Anomaly,
+    rows_max: usize,
+) -> Option<ItemTable> {
     let of_key = || {
         let operations = run.history.operations();
         let operations = operations.filter(|operation| operation.key == anomaly.key.as_ref());
@@ -127,8 +132,12 @@ pub(crate) fn ledger(run: &Run, check: &Analysis, anomaly: &Anomaly, rows_max: u
     let more = more
         .into_iter()
         .map(|(fate, count)| format!("{count} more {}", fate.name()));
-    Some(Ledger {
-        rows: rows.iter().take(rows_max).map(|row| row.told(timed)).collect(),
+    Some(ItemTable {
+        rows: rows
+            .iter()
+            .take(rows_max)
+            .map(|row| row.describe(timed))
+            .collect(),
         more: more.collect::<Vec<_>>().join(", "),
     })
 }
@@ -137,7 +146,7 @@ pub(crate) fn ledger(run: &Run, check: &Analysis, anomaly: &Anomaly, rows_max: u
 fn starts_empty(check: &Analysis, anomaly: &Anomaly) -> bool {
     match &anomaly.initial {
         Value::List(items) => items.is_empty(),
-        // Stored before the state was recorded: only a sentence tells.
+        // Older runs did not record the initial state, only this assumption.
         _ => !check
             .assumptions
             .iter()
@@ -146,7 +155,7 @@ fn starts_empty(check: &Analysis, anomaly: &Anomaly) -> bool {
 }
 
 impl Row<'_> {
-    fn told(&self, timed: bool) -> Line {
+    fn describe(&self, timed: bool) -> Line {
         let added = self
             .added
             .map_or_else(|| "never".to_owned(), |added| whole(&added, timed));
@@ -213,7 +222,7 @@ fn may_come_between(it: &Operation<'_>, from: &Operation<'_>, to: &Operation<'_>
     !precedes(it, from) && !precedes(to, it)
 }
 
-/// When it ended, for an order of what was seen.
+/// The position of its completion, for sorting observations.
 fn end(operation: &Operation<'_>) -> u32 {
     operation.deadline().unwrap_or(u32::MAX)
 }

@@ -1,4 +1,4 @@
-//! Queues, bags, stacks and priority queues: items go in, and each comes out once.
+//! Finds lost and duplicated items of queues, bags, stacks and priority queues, where each item is removed once.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use partita_history::{Operation, Outcome, Value};
 use super::{Fate, Row, end, precedes};
 use crate::display;
 
-/// All that has to do with one item.
+/// The operations on one item.
 #[derive(Default)]
 struct Item<'a> {
-    /// Those that may have happened.
+    /// Insertions that may have happened.
     puts: Vec<Operation<'a>>,
     /// One that was reported as failed.
     failed: Option<Operation<'a>>,
@@ -18,16 +18,16 @@ struct Item<'a> {
     peeks: Vec<Operation<'a>>,
 }
 
-/// All that has to do with one queue.
+/// The operations on one queue.
 #[derive(Default)]
 struct Queue<'a> {
     items: BTreeMap<&'a Value, Item<'a>>,
-    /// Those that found nothing, in their order.
+    /// Removals and peeks that found nothing, in order.
     empty: Vec<Operation<'a>>,
     /// Removals of unknown outcome.
     unknown: Vec<Operation<'a>>,
-    /// Of items that went in once and came out once: what came out, by when its put began, from the last on, with the
-    /// earliest to come out of all so far. Only where the first in is to be the first out.
+    /// For FIFO queues only. One entry per item that was inserted once and removed once, latest insertion first: when
+    /// the insertion began, and the earliest removal among the entries so far.
     out: Vec<(u32, Operation<'a>)>,
 }
 
@@ -45,35 +45,21 @@ pub(super) fn rows<'a>(operations: &[Operation<'a>], starts_empty: bool, in_orde
 }
 
 impl<'a> Queue<'a> {
+    fn item(&mut self, value: &'a Value) -> &mut Item<'a> {
+        self.items.entry(value).or_default()
+    }
+
     fn take_in(&mut self, operation: &Operation<'a>) {
+        let (input, output) = (operation.input, operation.output);
         match (operation.f, operation.outcome) {
-            ("enqueue" | "push" | "insert", Outcome::Fail) => {
-                self.items.entry(operation.input).or_default().failed = Some(*operation);
-            }
-            ("enqueue" | "push" | "insert", _) => {
-                self.items
-                    .entry(operation.input)
-                    .or_default()
-                    .puts
-                    .push(*operation);
-            }
+            ("enqueue" | "push" | "insert", Outcome::Fail) => self.item(input).failed = Some(*operation),
+            ("enqueue" | "push" | "insert", _) => self.item(input).puts.push(*operation),
             ("dequeue" | "pop" | "poll", Outcome::Info) => self.unknown.push(*operation),
-            ("dequeue" | "pop" | "poll" | "peek", Outcome::Ok) if operation.output.is_null() => {
-                self.empty.push(*operation);
+            ("dequeue" | "pop" | "poll" | "peek", Outcome::Ok) if output.is_null() => {
+                self.empty.push(*operation)
             }
-            ("dequeue" | "pop" | "poll", Outcome::Ok) => {
-                self.items
-                    .entry(operation.output)
-                    .or_default()
-                    .takes
-                    .push(*operation);
-            }
-            ("peek", Outcome::Ok) => self
-                .items
-                .entry(operation.output)
-                .or_default()
-                .peeks
-                .push(*operation),
+            ("dequeue" | "pop" | "poll", Outcome::Ok) => self.item(output).takes.push(*operation),
+            ("peek", Outcome::Ok) => self.item(output).peeks.push(*operation),
             _ => {}
         }
     }
@@ -97,7 +83,7 @@ impl<'a> Queue<'a> {
         self.out = out;
     }
 
-    /// What came out first of all that went in after this put had ended, if it did so before `until`.
+    /// The earliest removal, before `until`, of an item that was inserted after this one.
     fn overtaker(&self, put: &Operation<'a>, until: u32) -> Option<Operation<'a>> {
         let ended = put.deadline()?;
         let later = self.out.partition_point(|(begun, _)| *begun > ended);
@@ -105,7 +91,7 @@ impl<'a> Queue<'a> {
         (end(first) < until).then_some(*first)
     }
 
-    /// Those that found nothing, of all that began after this put had ended, and ended before `until`.
+    /// The operations that found nothing, began after this insertion, and ended before `until`.
     fn found_nothing(&self, put: &Operation<'a>, until: u32) -> impl Iterator<Item = Operation<'a>> {
         let after = self.empty.iter().filter(move |empty| precedes(put, empty));
         after.filter(move |empty| end(empty) < until).copied()
@@ -113,12 +99,9 @@ impl<'a> Queue<'a> {
 
     fn row(&self, item: &'a Value, of: &Item<'a>, starts_empty: bool) -> Option<Row<'a>> {
         let acknowledged = of.puts.iter().find(|put| put.outcome == Outcome::Ok);
-        let seen = of
-            .takes
-            .iter()
-            .chain(&of.peeks)
-            .max_by_key(|out| end(out))
-            .copied();
+        let mut out: Vec<_> = of.takes.iter().chain(&of.peeks).copied().collect();
+        out.sort_by_key(end);
+        let seen = out.last().copied();
         let row = |fate, added: Option<&Operation<'a>>, missed, missed_count, note| {
             Some(Row {
                 fate,
@@ -130,8 +113,6 @@ impl<'a> Queue<'a> {
                 note,
             })
         };
-        let mut out: Vec<_> = of.takes.iter().chain(&of.peeks).copied().collect();
-        out.sort_by_key(end);
         let put_in_by = |out: &Operation<'a>| of.puts.iter().any(|put| put.invoked.position < end(out));
         if let Some(first) = out.first().filter(|first| !put_in_by(first)) {
             let added = of.failed.as_ref().or(of.puts.first());
@@ -168,18 +149,14 @@ impl<'a> Queue<'a> {
                 display::value(it.output)
             )
         };
-        if taken.is_some() {
-            return match (nothing.next(), overtaker) {
-                (Some(empty), _) => row(Fate::Late, Some(put), Some(empty), 1 + nothing.count(), None),
-                (None, Some(it)) => row(Fate::PassedOver, Some(put), Some(it), 1, Some(beside(it))),
-                (None, None) => None,
-            };
-        }
-        let (missed, count, note) = match (nothing.next(), overtaker) {
-            (Some(empty), _) => (empty, 1 + nothing.count(), None),
-            (None, Some(it)) => (it, 1, Some(beside(it))),
+        let (fate, missed, count, note) = match (nothing.next(), overtaker) {
+            (Some(empty), _) => (Fate::Late, empty, 1 + nothing.count(), None),
+            (None, Some(it)) => (Fate::PassedOver, it, 1, Some(beside(it))),
             (None, None) => return None,
         };
+        if taken.is_some() {
+            return row(fate, Some(put), Some(missed), count, note);
+        }
         let excuses = self
             .unknown
             .iter()

@@ -1,4 +1,4 @@
-//! Sets: each element is an object by itself (docs/algorithms.md, Switches).
+//! Finds lost and unexpected elements of sets. Each element is judged separately.
 
 use std::collections::BTreeMap;
 
@@ -6,18 +6,18 @@ use partita_history::{Operation, Outcome, Value};
 
 use super::{Fate, Row, end, may_come_between, precedes};
 
-/// How often one looks for an element in a read, at most: of more, the last reads are looked at.
+/// The limit on lookups of an element in a read. Beyond it, only the last reads are examined.
 const LOOKS_MAX: usize = 20_000_000;
 
-/// All that has to do with one element.
+/// The operations on one element.
 #[derive(Default)]
 struct Element<'a> {
-    /// Those that may have happened.
+    /// Additions that may have happened.
     adds: Vec<Operation<'a>>,
     removes: Vec<Operation<'a>>,
     /// An addition that was reported as failed.
     failed: Option<Operation<'a>>,
-    /// What said whether it was there.
+    /// Operations that observed it, and whether they found it.
     looks: Vec<(Operation<'a>, bool)>,
     /// A read that has it twice.
     twice: Option<Operation<'a>>,
@@ -52,7 +52,7 @@ pub(super) fn rows<'a>(operations: &[Operation<'a>], starts_empty: bool) -> Vec<
             }
             _ => {}
         }
-        if let Some(there) = told(operation) {
+        if let Some(there) = was_present(operation) {
             let element = elements.entry(operation.input).or_default();
             element.looks.push((*operation, there));
         }
@@ -78,14 +78,14 @@ pub(super) fn rows<'a>(operations: &[Operation<'a>], starts_empty: bool) -> Vec<
     rows.collect()
 }
 
-/// Whether an operation on one element says that it was there, just before it happened.
-fn told(operation: &Operation<'_>) -> Option<bool> {
+/// Whether an operation on one element found it present; none if its result does not say.
+fn was_present(operation: &Operation<'_>) -> Option<bool> {
     if operation.outcome != Outcome::Ok {
         return None;
     }
     let answer = match operation.output.as_pair() {
         Some((of, answer)) if of == operation.input => answer,
-        // The element repeated says nothing, but of `contains` one knows that it answered.
+        // An echo of the element says nothing, except for `contains`, which always answers.
         _ if operation.f != "contains" && operation.output == operation.input => return None,
         _ => operation.output,
     };
@@ -143,7 +143,7 @@ impl<'a> Element<'a> {
         })
     }
 
-    /// What said that it was there (or not), though that certainly was not so.
+    /// The observations that found it present (or absent, by `said`) when it certainly was not.
     fn against(&self, said: bool, starts_empty: bool) -> impl Iterator<Item = (Operation<'a>, Because<'a>)> {
         let looks = self.looks.iter().filter(move |(_, there)| *there == said);
         looks.filter_map(move |(look, _)| Some((*look, self.certain(look, !said, starts_empty)?)))
@@ -156,7 +156,7 @@ impl<'a> Element<'a> {
         } else {
             (&self.removes, &self.adds)
         };
-        // What it did itself comes after what it saw.
+        // An operation's own change comes after what it observed.
         let other = |it: &&Operation<'a>| it.invoked != look.invoked;
         let made = makes.iter().filter(other).filter(|it| precedes(it, look));
         let made = made.max_by_key(|it| it.invoked.position);

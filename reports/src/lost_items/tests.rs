@@ -36,13 +36,13 @@ impl Script {
     }
 
     /// What the ledger says, an item a line.
-    fn told(self, model: &str, rows_max: usize) -> Option<(String, String)> {
+    fn describe(self, model: &str, rows_max: usize) -> Option<(String, String)> {
         let run = Run {
             history: jsonl::read(self.text.as_bytes(), false).unwrap(),
             ..Run::default()
         };
         let (check, anomaly) = found(model, Value::Null);
-        let ledger = ledger(&run, &check, &anomaly, rows_max)?;
+        let ledger = item_table(&run, &check, &anomaly, rows_max)?;
         let lines: Vec<String> = ledger.rows.iter().map(Line::sentence).collect();
         Some((lines.join("\n"), ledger.more))
     }
@@ -105,7 +105,7 @@ fn elements_are_lost_late_doubled_or_come_from_nowhere() {
         .op(2, "add", "6", "ok", "6")
         .op(2, "read", "null", "ok", "[1,4,5,5]")
         .op(2, "read", "null", "ok", "[1,6]");
-    let (lines, more) = script.told("grow-only-set", 10).unwrap();
+    let (lines, more) = script.describe("grow-only-set", 10).unwrap();
     assert_eq!(
         lines,
         "2 lost: added: by client 0 on n1 at 3.000 s, acknowledged at 4.000 s; against that: read by client 2 on n1 at \
@@ -126,12 +126,12 @@ fn what_may_have_been_removed_is_not_lost() {
     let excused = begun()
         .op(1, "remove", "1", "info", "1")
         .op(2, "contains", "1", "ok", "0");
-    assert_eq!(excused.told("set", 10), None);
+    assert_eq!(excused.describe("set", 10), None);
     let back = begun()
         .op(1, "remove", "1", "ok", "[1,1]")
         .op(2, "contains", "1", "ok", "[1,1]")
         .op(2, "read", "null", "ok", "[1]");
-    let (lines, _) = back.told("set", 10).unwrap();
+    let (lines, _) = back.describe("set", 10).unwrap();
     assert!(
         lines.starts_with("1 back after its removal: added: by client 0 on n1 at 1.000 s")
             && lines.contains("client 1"),
@@ -139,7 +139,7 @@ fn what_may_have_been_removed_is_not_lost() {
     );
     // An addition that says that it changed the set, which had the element.
     let twice = begun().op(1, "add", "1", "ok", "[1,1]");
-    let (lines, _) = twice.told("set", 10).unwrap();
+    let (lines, _) = twice.describe("set", 10).unwrap();
     assert!(
         lines.contains("against that: add by client 1 on n1 at 4.000 s"),
         "{lines}"
@@ -160,7 +160,7 @@ fn items_are_lost_doubled_passed_over_or_come_from_nowhere() {
         .op(3, "dequeue", "null", "ok", "null")
         .op(3, "dequeue", "null", "ok", "4")
         .op(3, "dequeue", "null", "ok", "null");
-    let (lines, more) = script.told("fifo-queue", 3).unwrap();
+    let (lines, more) = script.describe("fifo-queue", 3).unwrap();
     assert_eq!(
         lines,
         "3 lost: added: by client 0 on n1 at 5.000 s, acknowledged at 6.000 s; against that: dequeue by client 3 on n1 at \
@@ -182,13 +182,13 @@ fn the_first_in_is_to_be_the_first_out_of_a_queue_only() {
             .op(1, "dequeue", "null", "ok", "2")
             .op(1, "dequeue", "null", "ok", "1")
     };
-    let (lines, _) = script().told("fifo-queue", 10).unwrap();
+    let (lines, _) = script().describe("fifo-queue", 10).unwrap();
     assert!(
         lines.starts_with("1 passed over: ") && lines.contains("2, which went in after it, was before it"),
         "{lines}"
     );
-    assert_eq!(script().told("bag", 10), None);
-    assert_eq!(script().told("register", 10), None);
+    assert_eq!(script().describe("bag", 10), None);
+    assert_eq!(script().describe("register", 10), None);
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn a_removal_of_unknown_outcome_excuses_one_that_never_came_out() {
         .op(0, "enqueue", "1", "ok", "1")
         .op(1, "dequeue", "null", "info", "null")
         .op(2, "dequeue", "null", "ok", "null");
-    let (lines, _) = script.told("bag", 10).unwrap();
+    let (lines, _) = script.describe("bag", 10).unwrap();
     assert!(
         lines.starts_with("1 not accounted for: ")
             && lines.contains("1 removal of unknown outcome may have taken it"),

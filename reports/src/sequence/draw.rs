@@ -1,4 +1,4 @@
-//! The SVG.
+//! Writes a sequence diagram as SVG.
 
 use std::fmt::Write as _;
 
@@ -9,15 +9,15 @@ use crate::markup::escape_line;
 /// The height of a line of the legend, and how many characters it has at most.
 const LINE: f64 = 15.0;
 const LINE_MAX: usize = 190;
-/// As wide as such a line at least.
+/// Wide enough for the longest line of the legend.
 const WIDTH_MIN: f64 = 1_300.0;
 /// The least distance between two times in the margin.
 const TIMES_APART: f64 = 24.0;
 
-/// How it looks; the page has the same rules in its own style.
+/// The style sheet, which the report has too.
 const STYLE: &str = include_str!("../../assets/sequence.css");
 
-/// The picture; without its style it is for a page that has the rules.
+/// The SVG, with or without its style sheet.
 pub(super) fn svg(diagram: &Diagram, styled: bool) -> String {
     let layout = Layout::of(diagram);
     let bottom = layout.places.values().next_back().copied().unwrap_or(TOP) + 60.0;
@@ -132,7 +132,7 @@ fn arrows(diagram: &Diagram, layout: &Layout, out: &mut String) {
     }
 }
 
-/// What each message says in full.
+/// The legend: the full text of each message.
 fn write_legend(diagram: &Diagram, layout: &Layout, bottom: f64, out: &mut String) {
     let name = |lane: usize| diagram.lanes.get(lane).map_or("", String::as_str);
     for (number, line) in (0..).zip(&layout.legend) {

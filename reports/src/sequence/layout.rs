@@ -1,9 +1,8 @@
-//! Where everything goes.
+//! Computes the coordinates of a sequence diagram.
 //!
-//! Labels stand beside the lane at which they begin: those of messages to the right, and of what happened at the node,
-//! right of it; those of messages to the left, left of it. Each has its half of the space between two lanes, and where
-//! several begin at one moment in one half, they stand below each other, and the moment is as high as they need. So no
-//! label lies on another.
+//! A label is beside the lane where its arrow starts, on the side to which the arrow points. Labels of a node's events
+//! are on the right. Each side has half of the space between two lanes. Labels of the same time and side are stacked,
+//! and that time gets as much height as they need, so labels never overlap.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +18,7 @@ const ROW: f64 = 11.0;
 /// The longest label at a lane, and in the margin, in characters.
 const LABEL_MAX: usize = 20;
 const MARGIN_MAX: usize = 44;
-/// The least and the most that lies between two moments that need no more.
+/// The least and the greatest distance between two times, unless labels need more.
 const STEP_MIN: f64 = 12.0;
 const STEP_MAX: f64 = 36.0;
 /// How many microseconds are drawn as one pixel, between these two.
@@ -30,27 +29,10 @@ const US_PER_PIXEL: f64 = 60.0;
 pub(super) struct Label {
     pub(super) x: f64,
     pub(super) y: f64,
-    /// Does it end there, or begin?
+    /// Whether the text ends at `x`, or begins there.
     pub(super) ends: bool,
     pub(super) class: &'static str,
     pub(super) text: String,
-}
-
-#[cfg(test)]
-impl Label {
-    fn width(&self) -> f64 {
-        /// What a character is wide, about.
-        const CHARACTER: f64 = 5.5;
-        self.text.chars().count() as f64 * CHARACTER
-    }
-
-    pub(super) fn left(&self) -> f64 {
-        if self.ends { self.x - self.width() } else { self.x }
-    }
-
-    pub(super) fn right(&self) -> f64 {
-        self.left() + self.width()
-    }
 }
 
 /// A line of the legend: messages that say the same, sent together.
@@ -64,7 +46,7 @@ pub(super) struct Line {
     pub(super) label: String,
 }
 
-/// Where everything goes.
+/// The coordinates of everything in a diagram.
 #[derive(Debug, Default)]
 pub(super) struct Layout {
     /// How far down each moment is drawn.
@@ -76,7 +58,7 @@ pub(super) struct Layout {
 /// Beside which lane, and on which side.
 type Side = (Option<usize>, bool);
 
-/// A label whose moment has no place yet.
+/// A label whose time has no coordinate yet.
 struct Pending {
     time_us: u64,
     side: Side,
@@ -181,7 +163,7 @@ fn places(diagram: &Diagram, heights: &BTreeMap<u64, usize>) -> BTreeMap<u64, f6
     places
 }
 
-/// The labels of arrows: those that say the same word in one direction, sent together, have one.
+/// The labels of arrows. Equal messages that are sent together in one direction share one.
 fn grouped(diagram: &Diagram) -> Vec<(Side, (usize, usize), u64, &str)> {
     let mut groups: Vec<(Side, (usize, usize), u64, &str)> = Vec::new();
     for (number, arrow) in (1..).zip(&diagram.arrows) {

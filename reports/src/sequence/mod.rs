@@ -1,36 +1,35 @@
 //! Message sequence diagrams, as SVG.
 //!
-//! Time runs downwards, but not evenly: what happens within a few microseconds is drawn apart, a moment at which
-//! much happens is as high as its labels need, and a silence of seconds is short. Each lane is a node, drawn by what
-//! the node is; each arrow a message, ending in a cross if it was lost. At the arrow stand its number and a word; what
-//! the message says in full stands by that number in the legend below.
+//! Time runs downwards, but not to scale: close events are spread apart, and long silences are shortened. Each lane is
+//! a node, styled by its role. Each arrow is a message, and ends in a cross if it was lost. An arrow has a number and
+//! one word; the legend below has the full message.
 //!
-//! - `layout`: where everything goes, so that no label lies on another. `draw`: the SVG.
+//! - `layout`: the coordinates. `draw`: the SVG.
 
 mod draw;
 mod layout;
 
 use serde::{Deserialize, Serialize};
 
-/// What is to be drawn.
+/// A message sequence diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Diagram {
     /// The version of its JSON form ([`crate::run::FORMAT`]).
     pub format: u32,
-    /// What it shows.
+    /// Its title.
     pub title: String,
     /// The nodes, from left to right.
     pub lanes: Vec<String>,
     /// Messages.
     pub arrows: Vec<Arrow>,
-    /// What happened at one moment.
+    /// Events other than messages.
     pub marks: Vec<Mark>,
-    /// What each node was, from when on: in order of time, also from before the window.
+    /// The changes of each node's role, in order of time, including those before the window.
     pub states: Vec<State>,
-    /// The window's begin.
+    /// The start of the time window, in microseconds.
     pub from_us: u64,
-    /// The window's end.
+    /// The end of the time window, in microseconds.
     pub to_us: u64,
 }
 
@@ -39,74 +38,74 @@ pub struct Diagram {
 pub struct Arrow {
     /// The sender's lane.
     pub from: usize,
-    /// The receiver's.
+    /// The receiver's lane.
     pub to: usize,
     /// When it was sent.
     pub sent_us: u64,
-    /// When it came, if it did.
+    /// When it arrived; none if it was lost.
     pub arrived_us: Option<u64>,
-    /// What it says, in a word.
+    /// Its kind, in one word.
     pub word: String,
-    /// What it says.
+    /// Its full text.
     pub label: String,
 }
 
-/// Something that happened at one moment.
+/// An event other than a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
-    /// At which node, if at one.
+    /// The lane of its node, if it has one.
     pub lane: Option<usize>,
-    /// When.
+    /// When it happened, in microseconds.
     pub time_us: u64,
-    /// Of what kind.
+    /// Its kind.
     pub kind: MarkKind,
-    /// In words, few enough to stand at the lane.
+    /// A short label.
     pub text: String,
 }
 
-/// What kind of thing happened.
+/// The kind of a [`Mark`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MarkKind {
-    /// A node became something else.
+    /// A node changed its role.
     State,
-    /// Something on its disk.
+    /// A disk operation.
     Disk,
-    /// It applied an entry.
+    /// A node applied an entry.
     Applied,
-    /// Something went wrong, or was over.
+    /// A fault began or ended.
     Fault,
     /// A property was violated.
     Violation,
 }
 
-/// What a node was, from a moment on.
+/// The role of a node from some time on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
-    /// Which lane.
+    /// The node's lane.
     pub lane: usize,
-    /// From when on.
+    /// When it took that role, in microseconds.
     pub from_us: u64,
-    /// What it was.
+    /// The role.
     pub kind: StateKind,
 }
 
-/// What a node can be.
+/// The role of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StateKind {
-    /// It follows.
+    /// Follower.
     Follows,
-    /// It stands for election.
+    /// Candidate.
     Stands,
-    /// It leads.
+    /// Leader.
     Leads,
-    /// It does not run.
+    /// Not running.
     Down,
 }
 
 impl Diagram {
-    /// The picture, complete in itself.
+    /// The diagram as a standalone SVG.
     pub fn svg(&self) -> String {
         draw::svg(self, true)
     }

@@ -2,6 +2,22 @@ use super::layout::Layout;
 use super::*;
 use crate::load::Run;
 
+impl layout::Label {
+    fn width(&self) -> f64 {
+        /// The approximate width of a character.
+        const CHARACTER: f64 = 5.5;
+        self.text.chars().count() as f64 * CHARACTER
+    }
+
+    fn left(&self) -> f64 {
+        if self.ends { self.x - self.width() } else { self.x }
+    }
+
+    fn right(&self) -> f64 {
+        self.left() + self.width()
+    }
+}
+
 fn diagram() -> Diagram {
     let arrow = |from, to, sent_us, arrived_us, label: &str| Arrow {
         from,

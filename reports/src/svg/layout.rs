@@ -1,4 +1,4 @@
-//! Where moments go: in their order, never closer than labels need.
+//! Places the operations of an SVG on the time axis: in order, and far enough apart for their labels.
 
 use partita_history::{OpId, Operation, Outcome};
 
@@ -11,7 +11,7 @@ const GAP: f64 = 26.0;
 const BAR_MIN: f64 = 64.0;
 const LABEL_CHARS_MAX: usize = 34;
 
-/// The places of all moments.
+/// The coordinates of all events.
 pub(super) struct Layout {
     /// The processes, from top to bottom.
     pub(super) lanes: Vec<u64>,
@@ -20,14 +20,10 @@ pub(super) struct Layout {
     places: Vec<(u32, f64)>,
 }
 
-/// What stands above a bar. Stories call transactions by their numbers.
+/// The label above a bar. Explanations refer to transactions by number.
 pub(super) fn label(id: OpId, operation: &Operation) -> String {
-    let told = display::operation(operation);
-    let told = match transactions::is_one(operation) {
-        true => format!("T{id}: {told}"),
-        false => told,
-    };
-    display::clip(&told, LABEL_CHARS_MAX)
+    let text = transactions::numbered(id, operation, display::operation(operation));
+    display::clip(&text, LABEL_CHARS_MAX)
 }
 
 /// How wide a label is, with the node's name and a margin.
@@ -39,6 +35,11 @@ fn label_width(id: OpId, operation: &Operation) -> f64 {
 fn end(operation: &Operation) -> Option<u32> {
     let ended = operation.completed.filter(|_| operation.outcome != Outcome::Info);
     ended.map(|moment| moment.position)
+}
+
+fn lane_of(lanes: &[u64], operation: &Operation) -> usize {
+    let lane = lanes.iter().position(|lane| *lane == operation.process);
+    lane.unwrap_or(0)
 }
 
 impl Layout {
@@ -72,10 +73,7 @@ impl Layout {
                 .iter()
                 .find(|(_, operation)| operation.invoked.position == moment);
             if let Some((id, operation)) = begins {
-                let lane = lanes
-                    .iter()
-                    .position(|lane| *lane == operation.process)
-                    .unwrap_or(0);
+                let lane = lane_of(&lanes, operation);
                 x = x.max(free[lane]);
                 free[lane] = x + label_width(*id, operation);
             }
@@ -104,11 +102,7 @@ impl Layout {
             let found = self.places.binary_search_by_key(&position, |&(moment, _)| moment);
             found.map_or(0.0, |place| self.places[place].1)
         };
-        let lane = self
-            .lanes
-            .iter()
-            .position(|lane| *lane == operation.process)
-            .unwrap_or(0);
+        let lane = lane_of(&self.lanes, operation);
         let begin = x(operation.invoked.position);
         let y = TOP + LANE * lane as f64 + LANE - 8.0 - BAR - 6.0;
         (begin, end(operation).map_or(begin + 26.0, x), y)

@@ -1,5 +1,5 @@
-//! The anomaly alone, as an SVG for a bug report: a lane for each client, a bar for each operation of the
-//! counterexample, arrows for what contradicts, and beneath, the story in words.
+//! Draws an anomaly as a standalone SVG: a lane per client, a bar per operation of the counterexample, arrows for the
+//! contradiction, and the explanation below.
 //!
 //! - `layout`: where moments go, so that no label lies on another.
 //! - `order`: a valid history, with the order that explains it.
@@ -15,7 +15,7 @@ use partita_history::{OpId, Operation, Outcome};
 use crate::evidence;
 use crate::load::Run;
 use crate::markup::escape_line;
-use crate::op_labels::{self, Findings};
+use crate::op_labels::{self, OpLabels};
 use crate::{display, headline, view};
 use layout::Layout;
 pub use order::order;
@@ -23,7 +23,7 @@ pub use order::order;
 const LANE: f64 = 46.0;
 const BAR: f64 = 15.0;
 const TOP: f64 = 54.0;
-/// The width of a character, and of one in small print, in pixels: no font is at hand to be measured.
+/// The estimated width of a normal and of a small character, in pixels: there is no font to measure.
 const CHAR: f64 = 6.9;
 const SMALL_CHAR: f64 = 6.2;
 /// The least width, so that sentences need not be broken too often.
@@ -38,15 +38,15 @@ text{font:12px system-ui,sans-serif;fill:var(--ink)}.title{font-size:16px;font-w
 .tail{stroke:var(--info);stroke-width:3;stroke-dasharray:5 4}.letter{fill:var(--paper);font-weight:700;font-size:10.5px;\
 text-anchor:middle}";
 
-/// The clearest anomaly of the run, drawn; none if there is none, or its operations are not in the history.
+/// Draws the first anomaly of the run; none if there is none, or its operations are not in the history.
 pub fn svg(run: &Run) -> Option<String> {
     let (_, anomaly) = run.anomalies().next()?;
     let ids = view::core(&run.history, anomaly);
     if ids.is_empty() {
         return None;
     }
-    let findings = Findings::of(run, anomaly);
-    let found = |&id: &OpId| findings.meant(&run.history.operation(id));
+    let labels = OpLabels::of(run, anomaly);
+    let found = |&id: &OpId| labels.meant(&run.history.operation(id));
     let found: Vec<_> = ids.iter().map(found).collect();
     let meant = |(&id, found): (&OpId, _)| (id, op_labels::with(&run.history.operation(id), found));
     let operations: Vec<(OpId, Operation)> = ids
@@ -73,12 +73,15 @@ pub fn svg(run: &Run) -> Option<String> {
     let story = [vec![display::story(&anomaly.story)], evidence.sentences]
         .concat()
         .join(" ");
-    for line in wrap(&story, room) {
-        text(&mut body, "", 14.0, bottom, &line);
-        bottom += 17.0;
-    }
+    let mut print = |class: &str, lines: Vec<String>| {
+        for line in lines {
+            text(&mut body, class, 14.0, bottom, &line);
+            bottom += 17.0;
+        }
+    };
+    print("", wrap(&story, room));
     for (index, edge) in edges.iter().enumerate() {
-        let named = |id| findings.numbered(id, &run.history.operation(id));
+        let named = |id| labels.numbered(id, &run.history.operation(id));
         let why = format!(
             "{}: {} came before {}: {}",
             letter(index),
@@ -86,14 +89,10 @@ pub fn svg(run: &Run) -> Option<String> {
             named(edge.after),
             display::clip(&edge.why, display::WHY_CHARS_MAX)
         );
-        for line in wrap(&why, room) {
-            text(&mut body, "soft", 14.0, bottom, &line);
-            bottom += 17.0;
-        }
+        print("soft", wrap(&why, room));
     }
     if !run.summary.command.is_empty() {
-        text(&mut body, "soft", 14.0, bottom, &run.summary.command);
-        bottom += 17.0;
+        print("soft", vec![run.summary.command.clone()]);
     }
     Some(sheet(&title, "", &body, width, bottom))
 }
@@ -164,7 +163,7 @@ fn arrow(out: &mut String, edge: &Edge, index: usize, operations: &[(OpId, Opera
         return;
     };
     let (y1, y2) = (y1 + BAR / 2.0, y2 + BAR / 2.0);
-    // Within a lane a bow beneath the bars, so that it is seen.
+    // Within one lane the arrow curves below the bars, so that it is visible.
     let dip = if (y1 - y2).abs() < 1.0 { 26.0 } else { 0.0 };
     let bend = ((x2 - x1).abs() / 2.0).clamp(16.0, 60.0);
     let (mx, my) = ((x1 + x2) / 2.0, (y1 + y2) / 2.0 + dip * 0.75);

@@ -1,5 +1,4 @@
-//! A valid history, and an order that explains it: in the bar of each operation stands its number, at a moment at which it
-//! can have taken effect.
+//! Draws a linearization of a valid history: each operation has its number at a point where it can have taken effect.
 
 use std::fmt::Write as _;
 
@@ -9,9 +8,9 @@ use super::layout::Layout;
 use super::{BAR, LANE, TOP, WIDTH_MIN, bars, sheet, text};
 use crate::display;
 
-/// The most operations that are drawn: more are no picture.
+/// More operations than this can't be read in a drawing.
 const DRAWN_MAX: usize = 60;
-/// The radius of a number's disc, and how far it is from the beginning of its bar: less than two moments are apart.
+/// The radius of a number's disc, and its distance from the start of its bar, which is less than that of two events.
 const RADIUS: f64 = 8.0;
 const INSET: f64 = 10.0;
 
@@ -33,7 +32,7 @@ pub fn order(history: &History, key: Option<&Value>, order: &[OpId]) -> Option<S
         by_time.sort_by_key(|(_, operation)| operation.invoked.position);
         Layout::of(&by_time)
     };
-    // Each takes effect as early as it can: when it has begun, and all before it have taken theirs.
+    // Each takes effect as early as it can: after its invocation, and after the operations before it.
     let mut at = 0.0_f64;
     for (_, operation) in &operations {
         let (begin, _, top) = layout.place(operation);

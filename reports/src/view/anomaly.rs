@@ -1,9 +1,9 @@
-//! An anomaly, ready to be drawn: lanes, bars, arrows, attempts.
+//! The data for drawing an anomaly: lanes, bars, arrows and partial linearizations.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use partita_checker::{Analysis, Anomaly, Edge, Partial, Step, Stuck};
-use partita_history::{History, OpId, Operation};
+use partita_history::{History, Moment, OpId, Operation};
 use serde::Serialize;
 
 use super::faults::Band;
@@ -12,9 +12,9 @@ use crate::display;
 use crate::events;
 use crate::evidence;
 use crate::load::Run;
-use crate::lost_items::{self, Ledger};
-use crate::op_labels::Findings;
-use crate::transactions::Sight;
+use crate::lost_items::{self, ItemTable};
+use crate::op_labels::OpLabels;
+use crate::transactions::KeyFilter;
 
 /// How many anomalies are drawn. The rest is counted.
 pub(super) const ANOMALIES_MAX: usize = 20;
@@ -27,7 +27,7 @@ const PARTIALS_MAX: usize = 12;
 const STEPS_MAX: usize = 100;
 /// The longest state or reason that is shown, in characters.
 const STATE_CHARS_MAX: usize = 300;
-/// How many items of a set or queue are told of.
+/// How many items of a set or queue are listed.
 const ITEMS_MAX: usize = 50;
 /// How many lanes are drawn, unless the counterexample itself needs more.
 const LANES_MAX: usize = 9;
@@ -57,16 +57,16 @@ pub(super) struct Drawing {
     lanes: Vec<u64>,
     operations: Vec<Bar>,
     edges: Vec<Edge>,
-    /// Operations each of which had to come before the next one, round in a circle.
+    /// A cycle of operations, each of which had to precede the next.
     cycle: Vec<Edge>,
-    /// How wrong the key is, if that was measured.
-    severity: Option<severity::HowWrong>,
-    /// Of transactions: what each saw of the keys concerned.
+    /// The severity of the violation, if it was measured.
+    severity: Option<severity::SeverityView>,
+    /// For transactions: what each saw of the keys involved.
     #[serde(skip_serializing_if = "Option::is_none")]
     seen: Option<isolation::Seen>,
-    /// What became of items, of a set or queue.
+    /// For sets and queues: the problematic items.
     #[serde(skip_serializing_if = "Option::is_none")]
-    ledger: Option<Ledger>,
+    ledger: Option<ItemTable>,
     partials: Vec<Attempt>,
     /// How many operations of the counterexample are not drawn.
     core_left_out: usize,
@@ -94,7 +94,7 @@ struct Bar {
     time: (f64, Option<f64>),
 }
 
-/// What an operation has to do with the anomaly.
+/// The role of an operation in the anomaly.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 enum Part {
@@ -102,11 +102,11 @@ enum Part {
     Culprit,
     /// Belongs to the counterexample.
     Core,
-    /// Happened at the same time on the same key.
+    /// LeaderEvent at the same time on the same key.
     Context,
 }
 
-/// How far an order could be found.
+/// A partial linearization, and why it can't be extended.
 #[derive(Serialize)]
 struct Attempt {
     /// Steps before those shown.
@@ -122,7 +122,7 @@ struct InForce {
     to: f64,
 }
 
-/// The anomalies of all checks; and then, what the isolation level allows.
+/// The violations of all checks, followed by the anomalies that the isolation level allows.
 pub(super) fn drawings(run: &Run, bands: &[Band]) -> Vec<Drawing> {
     let violations = run.anomalies().map(|(check, it)| (check, it, None));
     let allowed = run.summary.checks.iter().flat_map(|check| {
@@ -143,18 +143,18 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
     let history = &run.history;
     let named = named(history, anomaly);
     let core = core(history, anomaly);
-    let window = window(history, &core);
-    let sight = Sight::of(anomaly);
-    let (context, left_out) = context(history, anomaly, &core, &named, &sight, window);
+    let (from, to) = window(history, &core);
+    let window = (from.position, to.position);
+    let filter = KeyFilter::of(anomaly);
+    let (context, left_out) = context(history, anomaly, &core, &named, &filter, window);
     let mut drawn: Vec<(OpId, Part)> = core.iter().map(|&id| (id, part(anomaly, id))).collect();
     drawn.extend(context.iter().map(|&id| (id, Part::Context)));
     drawn.sort_by_key(|&(id, _)| id);
     let drawn_ids: BTreeSet<OpId> = drawn.iter().map(|&(id, _)| id).collect();
-    let findings = Findings::of(run, anomaly);
+    let labels = OpLabels::of(run, anomaly);
     let is_of_transactions = check.isolation.is_some();
     let in_table = drawn.iter().map(|&(id, part)| (id, part != Part::Context));
-    let time_of = |position| time_at(history, &core, position);
-    let (from, to) = (time_of(window.0), time_of(window.1));
+    let (from, to) = (seconds(from.time), seconds(to.time));
     Drawing {
         checker: check.checker.clone(),
         name: display::capitalized(&anomaly.name),
@@ -169,7 +169,7 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
         lanes: lanes(history, &core, &context),
         operations: drawn
             .iter()
-            .map(|&(id, part)| bar(id, history.operation(id), part, &findings))
+            .map(|&(id, part)| bar(id, history.operation(id), part, &labels))
             .collect(),
         edges: anomaly
             .edges
@@ -177,17 +177,17 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
             .filter(|edge| drawn_ids.contains(&edge.before) && drawn_ids.contains(&edge.after))
             .map(severity::clipped)
             .collect(),
-        // Where all of it is drawn as arrows, once is enough.
+        // Omitted if the arrows already show the whole cycle.
         cycle: match anomaly.cycle == anomaly.edges {
             true => Vec::new(),
             false => severity::cycle(anomaly),
         },
         seen: match is_of_transactions {
-            true => isolation::seen(history, &sight, &in_table.collect::<Vec<_>>()),
+            true => isolation::seen(history, &filter, &in_table.collect::<Vec<_>>()),
             false => None,
         },
-        severity: severity::how_wrong(anomaly),
-        ledger: lost_items::ledger(run, check, anomaly, ITEMS_MAX),
+        severity: severity::severity(anomaly),
+        ledger: lost_items::item_table(run, check, anomaly, ITEMS_MAX),
         partials: anomaly.partials.iter().take(PARTIALS_MAX).map(attempt).collect(),
         core_left_out: named.len() - core.len(),
         left_out,
@@ -229,7 +229,7 @@ fn part(anomaly: &Anomaly, id: OpId) -> Part {
     }
 }
 
-/// The operations that the anomaly speaks of.
+/// The operations that the anomaly refers to.
 fn named(history: &History, anomaly: &Anomaly) -> BTreeSet<OpId> {
     let named = anomaly.operations.iter().copied().chain(essential(anomaly));
     named.filter(|&id| id < history.len()).collect()
@@ -241,8 +241,8 @@ fn essential(anomaly: &Anomaly) -> impl Iterator<Item = OpId> {
     [anomaly.culprit].into_iter().chain(in_edges)
 }
 
-/// The operations that the anomaly speaks of, in order. Where they are too many, those that contradict one another
-/// are among them, and then those nearest to the culprit.
+/// The operations of the counterexample, in order. If there are too many, it keeps those that contradict each other,
+/// and then those nearest to the culprit.
 pub(crate) fn core(history: &History, anomaly: &Anomaly) -> Vec<OpId> {
     let essential: BTreeSet<OpId> = essential(anomaly).collect();
     let mut core: Vec<OpId> = named(history, anomaly).into_iter().collect();
@@ -255,29 +255,18 @@ pub(crate) fn core(history: &History, anomaly: &Anomaly) -> Vec<OpId> {
     core
 }
 
-/// The stretch of the history that the counterexample covers, in positions.
-fn window(history: &History, core: &[OpId]) -> (u32, u32) {
-    let from = core
-        .iter()
-        .map(|&id| history.operation(id).invoked.position)
-        .min();
-    let to = core.iter().map(|&id| {
-        let operation = history.operation(id);
-        operation.deadline().unwrap_or(operation.invoked.position)
-    });
-    (from.unwrap_or(0), to.max().unwrap_or(0))
-}
-
-/// The time at a position at which an operation of the counterexample begins or ends, in seconds.
-fn time_at(history: &History, core: &[OpId], position: u32) -> f64 {
-    let moments = core.iter().flat_map(|&id| {
-        [
-            Some(history.operation(id).invoked),
-            history.operation(id).completed,
-        ]
-    });
-    let found = moments.flatten().find(|moment| moment.position == position);
-    found.map_or(0.0, |moment| seconds(moment.time))
+/// The stretch of the history that the counterexample covers.
+fn window(history: &History, core: &[OpId]) -> (Moment, Moment) {
+    let operations = || core.iter().map(|&id| history.operation(id));
+    let end = |it: Operation<'_>| {
+        it.completed
+            .filter(|_| it.deadline().is_some())
+            .unwrap_or(it.invoked)
+    };
+    let from = operations().map(|it| it.invoked).min_by_key(|it| it.position);
+    let to = operations().map(end).max_by_key(|it| it.position);
+    let none = Moment { position: 0, time: 0 };
+    (from.unwrap_or(none), to.unwrap_or(none))
 }
 
 /// Operations on the same key that overlap the window, those nearest to the culprit; and how many more there
@@ -287,7 +276,7 @@ fn context(
     anomaly: &Anomaly,
     core: &[OpId],
     named: &BTreeSet<OpId>,
-    sight: &Sight,
+    filter: &KeyFilter,
     (from, to): (u32, u32),
 ) -> (Vec<OpId>, usize) {
     let Some(culprit) = history.get(anomaly.culprit) else {
@@ -302,7 +291,7 @@ fn context(
                 && operation.invoked.position < to
                 && operation.deadline().is_none_or(|deadline| deadline > from)
                 && !named.contains(id)
-                && sight.touches(operation)
+                && filter.touches(operation)
         })
         .map(|(id, _)| id)
         .collect();
@@ -322,24 +311,22 @@ fn context(
 
 /// Processes of the counterexample in the order in which they enter it, then the others.
 fn lanes(history: &History, core: &[OpId], context: &[OpId]) -> Vec<u64> {
-    let mut place: BTreeMap<u64, (bool, OpId)> = BTreeMap::new();
-    for (others, ids) in [(false, core), (true, context)] {
-        for &id in ids {
-            let seat = place.entry(history.operation(id).process).or_insert((others, id));
-            *seat = (*seat).min((others, id));
-        }
-    }
-    let mut lanes: Vec<u64> = place.keys().copied().collect();
-    lanes.sort_by_key(|process| place[process]);
-    lanes
+    let mut context = context.to_vec();
+    context.sort_unstable();
+    let mut seen = BTreeSet::new();
+    let processes = core
+        .iter()
+        .chain(&context)
+        .map(|&id| history.operation(id).process);
+    processes.filter(|&process| seen.insert(process)).collect()
 }
 
-fn bar(id: OpId, operation: Operation<'_>, part: Part, findings: &Findings) -> Bar {
+fn bar(id: OpId, operation: Operation<'_>, part: Part, labels: &OpLabels) -> Bar {
     Bar {
         id,
         process: operation.process,
-        label: findings.numbered(id, &operation),
-        short: findings.operation_briefly(&operation),
+        label: labels.numbered(id, &operation),
+        short: labels.operation_briefly(&operation),
         node: operation.node.map(|node| display::clip(node, 60)),
         error: operation.error.map(|error| display::clip(error, 200)),
         outcome: display::outcome_id(operation.outcome),
@@ -406,7 +393,14 @@ mod tests {
         let expected: Vec<OpId> = [3].into_iter().chain(150 - (CORE_MAX - 1)..150).collect();
         assert_eq!(core(&history, &anomaly), expected);
         let named = named(&history, &anomaly);
-        let (context, _) = context(&history, &anomaly, &expected, &named, &Sight::default(), (0, 200));
+        let (context, _) = context(
+            &history,
+            &anomaly,
+            &expected,
+            &named,
+            &KeyFilter::default(),
+            (0, 200),
+        );
         assert!(context.iter().all(|id| !named.contains(id)), "{context:?}");
     }
 }

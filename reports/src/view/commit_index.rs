@@ -1,4 +1,4 @@
-//! How far each node's log was committed and applied over time.
+//! The data for the commit index and the applied index of each node over time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,16 +10,15 @@ use crate::run::Metric;
 /// How many points a node has at most; of each stretch of time the last.
 const POINTS_MAX: u64 = 250;
 
-/// One node's.
+/// The indexes of one node.
 #[derive(Debug, PartialEq, Serialize)]
 pub(super) struct Progress {
     node: String,
-    /// Seconds, the highest committed position, the highest applied one, in turn; -1 where it did not tell, which
-    /// breaks the line.
+    /// Triples of seconds, commit index and applied index. -1 stands for unknown, and breaks the line.
     points: Vec<f64>,
 }
 
-/// Of every node that told, in the order of the run's nodes. None if nobody knows of any position: then there is no log.
+/// The indexes of every node that reported any, in the order of the nodes. Empty if the system has no log.
 pub(super) fn progress(metrics: &[Metric], nodes: &[String], end_ns: u64) -> Vec<Progress> {
     let knows = |metric: &Metric| {
         metric
@@ -31,7 +30,7 @@ pub(super) fn progress(metrics: &[Metric], nodes: &[String], end_ns: u64) -> Vec
         return Vec::new();
     }
     let cell_ns = (end_ns / POINTS_MAX).max(1);
-    // Of each node and cell of time: the last positions, and whether the node was silent since those before.
+    // For each node and cell of time: the last sample, and whether the node was down since the one before.
     let mut by_node: BTreeMap<&str, BTreeMap<u64, (&Metric, bool)>> = BTreeMap::new();
     let mut silent: BTreeSet<&str> = BTreeSet::new();
     for metric in metrics {
@@ -55,11 +54,11 @@ pub(super) fn progress(metrics: &[Metric], nodes: &[String], end_ns: u64) -> Vec
     all
 }
 
-/// No line crosses a time in which the node was silent, or leads down: it was restarted, and knows less than before.
-fn points<'a>(told: impl Iterator<Item = (&'a Metric, bool)>) -> Vec<f64> {
+/// The line breaks where the node was down, and where an index falls: it restarted, and knows less than before.
+fn points<'a>(samples: impl Iterator<Item = (&'a Metric, bool)>) -> Vec<f64> {
     let mut points = Vec::new();
     let mut before: Option<&Metric> = None;
-    for (metric, was_silent) in told {
+    for (metric, was_silent) in samples {
         let time = (seconds(metric.time) * 1e3).round() / 1e3;
         let breaks =
             |before: &Metric| was_silent || metric.commit < before.commit || metric.applied < before.applied;

@@ -1,4 +1,4 @@
-//! How hard the run looked.
+//! The data for the section on coverage: the operations, faults and checks of the run.
 
 use partita_checker::{Analysis, Verdict};
 use serde::Serialize;
@@ -10,9 +10,9 @@ use crate::run::FaultCount;
 /// How many keys are named.
 const KEYS_MAX: usize = 40;
 
-/// What was done, and what was not.
+/// What was tested, and what was not.
 #[derive(Serialize)]
-pub(super) struct Work<'a> {
+pub(super) struct TestCoverage<'a> {
     /// Function; ok, failed, unknown.
     operations: Vec<(&'a str, [u64; 3])>,
     rate: String,
@@ -51,8 +51,8 @@ struct Check<'a> {
     open_keys_left_out: usize,
 }
 
-/// What was done, and what was not.
-pub(super) fn work(run: &Run) -> Work<'_> {
+/// What was tested, and what was not.
+pub(super) fn coverage(run: &Run) -> TestCoverage<'_> {
     let summary = &run.summary;
     let asked = summary.rate.asked;
     let count = |name, count| FaultRow {
@@ -60,7 +60,7 @@ pub(super) fn work(run: &Run) -> Work<'_> {
         count,
         hit: display::roles(count),
     };
-    Work {
+    TestCoverage {
         operations: summary
             .operations
             .iter()

@@ -1,4 +1,4 @@
-//! Faults: as bands on the time axis, and as a table of their phases.
+//! The data for the faults: bands on the timeline, and a table of their phases.
 
 use std::collections::BTreeMap;
 
@@ -39,21 +39,18 @@ pub(super) struct Band {
 impl Band {
     /// `partition: isolate the leader (n2)`.
     pub(super) fn label(&self) -> String {
-        let nodes = if self.nodes.is_empty() {
-            String::new()
-        } else {
-            format!(" ({})", self.nodes.join(", "))
-        };
-        let what = if self.what.is_empty() {
-            String::new()
-        } else {
-            format!(": {}", self.what)
-        };
-        display::clip(&format!("{}{what}{nodes}", self.name), 160)
+        let mut label = self.name.clone();
+        if !self.what.is_empty() {
+            label += &format!(": {}", self.what);
+        }
+        if !self.nodes.is_empty() {
+            label += &format!(" ({})", self.nodes.join(", "));
+        }
+        display::clip(&label, 160)
     }
 }
 
-/// Every injected fault, with the time in which it was in force: to the end of the run, if nobody healed it.
+/// Every injected fault with its interval, which lasts to the end of the run if it was never healed.
 pub(super) fn bands(history: &History, end_ns: u64) -> Vec<Band> {
     let end = seconds(end_ns);
     let mut bands: Vec<Band> = Vec::new();
@@ -120,7 +117,7 @@ struct Row {
     time: f64,
     id: u64,
     name: String,
-    phase: &'static str,
+    phase: FaultPhase,
     outcome: &'static str,
     what: String,
     /// Each hit node, with its role where that is known.
@@ -144,13 +141,7 @@ fn row(fault: &FaultEvent) -> Row {
         Some(role) => format!("{node} ({role})"),
         None => node.clone(),
     };
-    let mut links = value
-        .links
-        .iter()
-        .take(LINKS_MAX)
-        .cloned()
-        .collect::<Vec<_>>()
-        .join(" ");
+    let mut links = value.links[..value.links.len().min(LINKS_MAX)].join(" ");
     if value.links.len() > LINKS_MAX {
         links.push_str(&format!(" and {} more", value.links.len() - LINKS_MAX));
     }
@@ -158,11 +149,7 @@ fn row(fault: &FaultEvent) -> Row {
         time: seconds(fault.time),
         id: value.id,
         name: fault.f.clone(),
-        phase: match value.phase {
-            FaultPhase::Planned => "planned",
-            FaultPhase::Injected => "injected",
-            FaultPhase::Healed => "healed",
-        },
+        phase: value.phase,
         outcome: outcome(fault),
         what: value.what.clone(),
         nodes: value.nodes.iter().map(node).collect(),

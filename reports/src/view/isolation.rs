@@ -1,12 +1,12 @@
-//! Isolation levels and what broke them, and what transactions saw, ready to be shown.
+//! The data for the isolation levels: which hold, which anomaly violated each, and what transactions saw.
 
-use partita_checker::{Analysis, Anomaly, Isolation, Verdict};
+use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::{History, OpId, Value};
 use serde::Serialize;
 
 use super::seconds;
 use crate::display;
-use crate::transactions::Sight;
+use crate::transactions::KeyFilter;
 
 /// How many keys and transactions are in the table of what was seen.
 const KEYS_MAX: usize = 4;
@@ -32,10 +32,9 @@ struct Rung {
 
 /// The levels of the check that has any.
 pub(super) fn ladder(checks: &[Analysis]) -> Option<Ladder> {
-    let found = |check: &'_ Analysis| Some((check.isolation.clone()?, check.anomalies.clone()));
-    let (isolation, anomalies) = checks.iter().find_map(found)?;
+    let (check, isolation) = checks.iter().find_map(|it| Some((it, it.isolation.as_ref()?)))?;
     let gloss = |name: &String| {
-        let mut all = anomalies.iter().chain(&isolation.allowed);
+        let mut all = check.anomalies.iter().chain(&isolation.allowed);
         let gloss = all.find(|anomaly| anomaly.name == *name);
         (name.clone(), gloss.map_or(String::new(), |it| it.gloss.clone()))
     };
@@ -55,10 +54,9 @@ pub(super) fn ladder(checks: &[Analysis]) -> Option<Ladder> {
     })
 }
 
-/// What happened that the level allows, with the check that found it.
+/// The anomalies that the requested level allows.
 pub(super) fn allowed(check: &Analysis) -> impl Iterator<Item = &Anomaly> {
-    let isolation: Option<&Isolation> = check.isolation.as_ref();
-    isolation.into_iter().flat_map(|isolation| &isolation.allowed)
+    check.isolation.iter().flat_map(|isolation| &isolation.allowed)
 }
 
 /// What clients saw of the keys that an anomaly is about, and did with them.
@@ -76,18 +74,18 @@ struct Row {
     /// When it began and ended, in seconds.
     time: (f64, Option<f64>),
     outcome: &'static str,
-    /// Does the anomaly speak of it?
+    /// Whether it is part of the counterexample.
     is_core: bool,
     /// What it did with each of the keys.
     cells: Vec<String>,
 }
 
 /// The table of these transactions; none if the anomaly is not about transactions.
-pub(super) fn seen(history: &History, sight: &Sight, operations: &[(OpId, bool)]) -> Option<Seen> {
-    let keys: Vec<&Value> = sight.keys.iter().take(KEYS_MAX).collect();
+pub(super) fn seen(history: &History, filter: &KeyFilter, operations: &[(OpId, bool)]) -> Option<Seen> {
+    let keys: Vec<&Value> = filter.keys.iter().take(KEYS_MAX).collect();
     let row = |&(id, is_core): &(OpId, bool)| {
         let operation = history.get(id)?;
-        let cell = |key: &&Value| display::clip(&sight.told_of(&operation, key), 200);
+        let cell = |key: &&Value| display::clip(&filter.describe_key(&operation, key), 200);
         let cells: Vec<String> = keys.iter().map(cell).collect();
         cells.iter().any(|cell| !cell.is_empty()).then(|| Row {
             id,

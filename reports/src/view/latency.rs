@@ -1,4 +1,4 @@
-//! Latencies, thinned: operations that fall on the same spot of the picture are one point.
+//! The data for the latency plot. Operations that fall on the same grid point are drawn once.
 
 use partita_history::{History, Outcome};
 use serde::Serialize;
@@ -24,7 +24,7 @@ pub(super) struct Latency {
     high: i32,
     /// Columns and rows in turn, by outcome.
     points: Points,
-    /// Of the operations that ended ok in each bucket, in milliseconds; null where there was none.
+    /// Percentiles of the ok operations of each bucket, in milliseconds; null if there were none.
     p50: Vec<Option<f64>>,
     p99: Vec<Option<f64>>,
 }
@@ -36,7 +36,7 @@ struct Points {
     info: Vec<u32>,
 }
 
-/// One operation's: when it ended and how long it took, in nanoseconds.
+/// One operation: when it ended and how long it took, in nanoseconds.
 struct Sample {
     lane: usize,
     time: u64,

@@ -1,4 +1,4 @@
-//! Who led, and when nobody did, in words.
+//! The data for the section on leaders: elections, and times without a leader.
 
 use std::collections::BTreeMap;
 
@@ -13,43 +13,43 @@ use crate::run::Metric;
 /// How many stretches and changes are listed.
 const LISTED_MAX: usize = 200;
 
-/// How the cluster was led. All times are in seconds.
+/// The leadership of the cluster. All times are in seconds.
 #[derive(Debug, PartialEq, Serialize)]
 pub(super) struct Leaders {
     /// The share of the time in which there was a leader.
     led: f64,
-    /// When there was none.
+    /// The intervals without a leader.
     without: Vec<(f64, f64)>,
-    /// How often that was, and for how long in all, and at the longest.
+    /// Their number, total length and greatest length.
     times: usize,
     total: f64,
     longest: f64,
     /// How often another leader was elected.
     changes: usize,
     /// Every time without a leader, and every change, in order.
-    events: Vec<Happened>,
+    events: Vec<LeaderEvent>,
     left_out: usize,
-    /// How often each node was asked.
+    /// The interval at which nodes were polled.
     resolution: f64,
-    /// Whether the logs of all nodes tell of every change.
+    /// Whether all nodes log every change of role.
     exact: bool,
 }
 
-/// What became of the leader.
+/// A change or loss of the leader.
 #[derive(Debug, PartialEq, Serialize)]
-struct Happened {
+struct LeaderEvent {
     at: f64,
     /// For how long there was none; 0 where one followed the other at once.
     without: f64,
     text: String,
 }
 
-/// Of a run whose nodes tell who leads; none of others.
-pub(super) fn leaders(run: &Run, told: &RoleSamples<'_>, end_ns: u64) -> Option<Leaders> {
-    let led = leadership(run, told, end_ns)?;
+/// None if the nodes do not report their roles.
+pub(super) fn leaders(run: &Run, samples: &RoleSamples<'_>, end_ns: u64) -> Option<Leaders> {
+    let led = leadership(run, samples, end_ns)?;
     let without = led.gaps.iter().take(LISTED_MAX);
     let at_once = led.changes.iter().filter(|change| change.without_ns == 0);
-    let mut events: Vec<Happened> = led.gaps.iter().map(gap).chain(at_once.map(change)).collect();
+    let mut events: Vec<LeaderEvent> = led.gaps.iter().map(gap).chain(at_once.map(change)).collect();
     events.sort_by(|a, b| a.at.total_cmp(&b.at));
     let left_out = events.len().saturating_sub(LISTED_MAX);
     events.truncate(LISTED_MAX);
@@ -67,11 +67,11 @@ pub(super) fn leaders(run: &Run, told: &RoleSamples<'_>, end_ns: u64) -> Option<
             .summary
             .nodes
             .iter()
-            .all(|node| told.logged.contains(node.as_str())),
+            .all(|node| samples.logged.contains(node.as_str())),
     })
 }
 
-fn gap(gap: &Gap) -> Happened {
+fn gap(gap: &Gap) -> LeaderEvent {
     let last = &gap.last;
     let why = match &gap.why {
         End::SteppedDown => format!("{last} stepped down"),
@@ -86,15 +86,15 @@ fn gap(gap: &Gap) -> Happened {
         Some((node, term)) => format!("{node} became leader{}", in_term(*term)),
         None => "there was no leader until the end".to_owned(),
     };
-    Happened {
+    LeaderEvent {
         at: seconds(gap.from),
         without: seconds(gap.to - gap.from),
         text: format!("{why}, {next}"),
     }
 }
 
-fn change(change: &Change) -> Happened {
-    Happened {
+fn change(change: &Change) -> LeaderEvent {
+    LeaderEvent {
         at: seconds(change.at),
         without: 0.0,
         text: format!("{} became leader at once{}", change.node, in_term(change.term)),

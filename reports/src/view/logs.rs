@@ -1,4 +1,4 @@
-//! The logs of all nodes as one, on the run's clock.
+//! Merges the logs of all nodes, on the run's clock.
 
 use partita_history::FaultPhase;
 use serde::Serialize;
@@ -20,11 +20,11 @@ const BYTES_MAX: usize = 300_000;
 /// How much of a node's share goes to the lines around the first anomaly, where not all are shown.
 const AROUND_PARTS: (usize, usize) = (1, 2);
 
-/// What the page has to know before it reads the lines.
+/// What the page needs to decode the lines.
 #[derive(Serialize)]
 pub(super) struct Logs {
     nodes: Vec<NodeLines>,
-    /// Whether the lines stand on the run's clock.
+    /// Whether the lines have times on the run's clock.
     aligned: bool,
 }
 
@@ -39,7 +39,7 @@ struct NodeLines {
     cut: bool,
 }
 
-/// A line as the page reads it: seconds, the place of its node, what it says.
+/// A line for the page: its time in seconds, the index of its node, and its text.
 #[derive(Serialize)]
 struct Line(Option<f64>, usize, String);
 
@@ -51,7 +51,7 @@ pub(super) fn logs(run: &Run, moment_ns: Option<u64>) -> (Logs, String) {
     loop {
         let (nodes, lines) = merged(run, zero_us, moment, share);
         // Numbers and strings always have a JSON form.
-        let text = columns::press(&serde_json::to_string(&lines).unwrap_or_default());
+        let text = columns::compress(&serde_json::to_string(&lines).unwrap_or_default());
         if text.len() <= BYTES_MAX || share <= 1 {
             let logs = Logs {
                 nodes,
@@ -93,7 +93,7 @@ fn timed(lines: &[String], node: usize, zero_us: Option<i64>) -> Vec<Line> {
         if let (Some(stamp), Some(zero_us)) = (&stamp, zero_us) {
             time = Some((stamp.at_us.saturating_sub(zero_us)) as f64 / 1e6);
         }
-        // A stamp at the very beginning says again what stands beside the line.
+        // A leading timestamp would repeat the time shown beside the line.
         let said = match stamp {
             Some(stamp) if zero_us.is_some() && stamp.from == 0 => line[stamp.to..].trim_start(),
             _ => line,
@@ -103,7 +103,7 @@ fn timed(lines: &[String], node: usize, zero_us: Option<i64>) -> Vec<Line> {
     lines.iter().map(line).collect()
 }
 
-/// So many lines: those around the moment, and the last.
+/// Chooses `share` lines: those around the moment, and the last ones.
 fn chosen(mut lines: Vec<Line>, moment: Option<f64>, share: usize) -> (Vec<Line>, usize) {
     if lines.len() <= share {
         return (lines, 0);
@@ -130,7 +130,7 @@ fn chosen(mut lines: Vec<Line>, moment: Option<f64>, share: usize) -> (Vec<Line>
     (kept, left_out)
 }
 
-/// What was done to the nodes, as lines among theirs.
+/// Fault events, as log lines.
 fn faults(run: &Run, node: usize) -> impl Iterator<Item = Line> {
     run.history.faults.iter().filter_map(move |fault| {
         let phase = match fault.value.phase {
@@ -147,14 +147,14 @@ fn faults(run: &Run, node: usize) -> impl Iterator<Item = Line> {
     })
 }
 
-/// Where each contradiction became certain, as a line among those of the nodes.
+/// The moment at which each violation became certain, as a log line.
 fn violations(run: &Run, node: usize) -> impl Iterator<Item = Line> {
     let anomalies = run.summary.checks.iter().flat_map(|check| &check.anomalies);
     anomalies.take(ANOMALIES_MAX).filter_map(move |anomaly| {
         let culprit = run.history.get(anomaly.culprit)?;
         let by = culprit.node.map_or(String::new(), |node| format!(" by {node}"));
         let said = format!(
-            "{}: client {} was told{by}: {}",
+            "{}: client {} was answered{by}: {}",
             display::capitalized(&anomaly.name),
             culprit.process,
             display::operation(&culprit)

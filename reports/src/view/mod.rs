@@ -1,4 +1,4 @@
-//! What the page shows, as data: the JSON that is put into the page and drawn by its script.
+//! The view model: the JSON that is embedded in the report, and drawn by its script.
 
 mod anomaly;
 mod commit_index;
@@ -15,7 +15,6 @@ mod severity;
 mod timeline;
 
 use partita_checker::Verdict;
-use partita_history::Outcome;
 use serde::Serialize;
 
 pub(crate) use anomaly::core;
@@ -27,6 +26,7 @@ use crate::evidence;
 use crate::failover::no_failover;
 use crate::headline::Headline;
 use crate::load::Run;
+use crate::run::Outcomes;
 use crate::sequence::MarkKind;
 
 /// How large the operations may be in the page, in bytes: with all else it stays under 5 MB.
@@ -36,7 +36,7 @@ const AROUND_EVENTS: u32 = 2_000;
 /// The most of a plan that is shown, in characters.
 const PLAN_CHARS_MAX: usize = 60_000;
 
-/// All of the page.
+/// The data of the whole page.
 #[derive(Serialize)]
 pub(crate) struct Page<'a> {
     run: &'a str,
@@ -45,13 +45,13 @@ pub(crate) struct Page<'a> {
     /// Why a pass is a weak one.
     weak: Option<String>,
     exit_code: u8,
-    /// That the leader was hit and never changed.
+    /// A note if the leader was hit and never changed.
     failover: Option<String>,
-    /// Of a violation its story, and else the reason of the verdict.
+    /// The explanation of the violation, or else the reason for the verdict.
     headline: String,
     /// How many keys are violated.
     extent: Option<String>,
-    /// What the checks say beyond the reason, and what was missing, where the verdict is not valid.
+    /// Further reasons for a verdict other than valid.
     why: Vec<String>,
     notes: &'a [String],
     command: &'a str,
@@ -60,15 +60,15 @@ pub(crate) struct Page<'a> {
     /// What was done and survived, in sentences.
     survived: Vec<String>,
     anomalies: Vec<anomaly::Drawing>,
-    /// Which isolation levels transactions keep to.
+    /// Which isolation levels hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     isolation: Option<isolation::Ladder>,
-    /// How many more there are.
+    /// How many anomalies are not drawn.
     anomalies_left_out: usize,
-    /// What else was violated, and when: of a simulated run.
+    /// For a simulated run: the invariants that were violated.
     violated: Vec<Violated>,
     timeline: Option<timeline::Timeline>,
-    work: coverage::Work<'a>,
+    work: coverage::TestCoverage<'a>,
     faults: faults::Table,
     logs: logs::Logs,
     history: columns::Meta,
@@ -84,7 +84,7 @@ struct Violated {
     name: String,
 }
 
-/// What the page holds: its data, and what is too large to lie there as it is.
+/// The data of the page, and the parts that are embedded in compressed form.
 pub(crate) struct Contents<'a> {
     pub(crate) page: Page<'a>,
     /// The operations, in compressed columns.
@@ -122,7 +122,7 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
         anomalies_left_out: run.anomalies().skip(anomaly::ANOMALIES_MAX).count(),
         violated: violated(run),
         timeline: timeline::timeline(run, bands),
-        work: coverage::work(run),
+        work: coverage::coverage(run),
         faults: faults::table(&run.history),
         logs,
         history,
@@ -178,7 +178,7 @@ fn violated(run: &Run) -> Vec<Violated> {
 fn why(run: &Run) -> Vec<String> {
     let summary = &run.summary;
     let mut why: Vec<String> = Vec::new();
-    why.extend(evidence::planted(run));
+    why.extend(evidence::defect_note(run));
     for check in &summary.checks {
         if check.verdict > Verdict::Valid && check.reason != summary.reason {
             let reason = run.sentence(&check.reason);
@@ -194,33 +194,25 @@ fn why(run: &Run) -> Vec<String> {
 
 fn brief(run: &Run) -> Vec<String> {
     let summary = &run.summary;
-    let mut brief = Vec::new();
-    for word in [&summary.target, &summary.workload] {
-        if !word.is_empty() {
-            brief.push(word.clone());
-        }
-    }
-    if let Some(defect) = &summary.defect {
-        brief.push(format!("defect {defect}"));
-    }
-    if !summary.nodes.is_empty() {
-        brief.push(display::counted(summary.nodes.len() as u64, "node"));
-    }
-    brief.push(display::duration(summary.duration_ms));
-    brief.push(display::counted(run.history.len() as u64, "operation"));
-    if run.judged {
-        brief.push(format!("seed {}", summary.seed));
-    }
-    if !summary.started.is_empty() {
-        brief.push(summary.started.clone());
-    }
-    brief
+    let nodes = summary.nodes.len() as u64;
+    let brief = [
+        Some(summary.target.clone()),
+        Some(summary.workload.clone()),
+        summary.defect.as_ref().map(|defect| format!("defect {defect}")),
+        (nodes > 0).then(|| display::counted(nodes, "node")),
+        Some(display::duration(summary.duration_ms)),
+        Some(display::counted(run.history.len() as u64, "operation")),
+        run.judged.then(|| format!("seed {}", summary.seed)),
+        Some(summary.started.clone()),
+    ];
+    brief.into_iter().flatten().filter(|it| !it.is_empty()).collect()
 }
 
-/// What a passing run can be proud of.
+/// The operations and faults that a run went through, in sentences.
 fn survived(run: &Run) -> Vec<String> {
     let summary = &run.summary;
-    let [ok, fail, info] = [Outcome::Ok, Outcome::Fail, Outcome::Info].map(|outcome| run.total(outcome));
+    let total = |count: fn(&Outcomes) -> u64| summary.operations.values().map(count).sum::<u64>();
+    let (ok, fail, info) = (total(|it| it.ok), total(|it| it.fail), total(|it| it.info));
     let mut survived = Vec::new();
     if ok + fail + info > 0 {
         survived.push(format!(
@@ -252,7 +244,7 @@ fn survived(run: &Run) -> Vec<String> {
             display::thousands(on_leader),
         ));
     } else if run.plan.is_some() {
-        // Of a history without its run nobody knows.
+        // For a history without its run, that is unknown.
         survived.push("No faults were injected.".to_owned());
     }
     survived
@@ -289,7 +281,7 @@ fn facts(run: &Run) -> Vec<(&str, String)> {
     facts
 }
 
-/// Seconds, to the microsecond that it is in: finer is not to be seen, and makes the file large.
+/// Seconds, rounded down to microseconds: more digits can't be seen, and make the file larger.
 fn seconds(ns: u64) -> f64 {
     (ns / 1_000) as f64 / 1e6
 }

@@ -1,4 +1,4 @@
-//! What role each node had over time.
+//! The data for the role of each node over time.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use super::seconds;
 use crate::roles;
 use crate::run::Metric;
 
-/// How many stretches a node is shown with at most; beyond that, time is cut into as many cells.
+/// The most intervals shown per node. Beyond that, time is divided into this many cells.
 const STRETCHES_MAX: u64 = 800;
 
 /// One node over time.
@@ -20,12 +20,12 @@ pub(super) struct Strip {
     condensed: bool,
 }
 
-/// A time in which a node said the same of itself.
+/// An interval in which a node reported the same role and term.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 struct Stretch {
     from: f64,
     to: f64,
-    /// `down` if the node did not answer, `up` if it did but told no role.
+    /// `down` if the node did not answer, `up` if it answered without a role.
     role: String,
     term: Option<u64>,
 }
@@ -91,7 +91,7 @@ fn role(metric: &Metric) -> &str {
     }
 }
 
-/// Keeps the most telling sample of each cell of time.
+/// Keeps the most significant sample of each cell of time.
 fn condense<'a>(samples: &[&'a Metric], end_ns: u64) -> Vec<&'a Metric> {
     let cell_ns = (end_ns / STRETCHES_MAX).max(1);
     let telling = |metric: &Metric| match role(metric) {

@@ -1,4 +1,4 @@
-//! Numbers that people who run services ask for.
+//! The data for the section on performance: latency percentiles, outages and leaders.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::run::Metric;
 /// How many stretches of each kind are listed.
 const STRETCHES_MAX: usize = 200;
 
-/// What can be measured of a run.
+/// The performance figures of a run.
 #[derive(Serialize)]
 pub(super) struct Measures {
     latencies: Vec<Latencies>,
@@ -26,7 +26,7 @@ pub(super) struct Measures {
     silence: Option<Spread>,
 }
 
-/// How values are spread, in milliseconds.
+/// A distribution, in milliseconds.
 #[derive(Debug, PartialEq, Serialize)]
 struct Spread {
     p50: f64,
@@ -34,7 +34,7 @@ struct Spread {
     max: f64,
 }
 
-/// How long operations of a function took that ended in the same way, in milliseconds.
+/// The latencies of one function with one outcome, in milliseconds.
 #[derive(Debug, PartialEq, Serialize)]
 struct Latencies {
     f: String,
@@ -46,14 +46,14 @@ struct Latencies {
     max: f64,
 }
 
-/// Stretches in which clients asked and nothing succeeded.
+/// Outages: intervals in which clients sent requests and none succeeded.
 #[derive(Debug, PartialEq, Serialize)]
 struct Unavailable {
-    /// From this length on, in seconds.
+    /// The shortest outage that is listed, in seconds.
     from_s: f64,
-    /// Of all operations.
+    /// Outages of all operations.
     all: Stretches,
-    /// Of those that change something, where that is known.
+    /// Outages of writes, if it is known which operations are writes.
     writes: Option<Stretches>,
 }
 
@@ -65,28 +65,28 @@ struct Stretches {
     /// For how long clients asked.
     asked: f64,
     total: f64,
-    /// The longest, be it too short to be listed.
+    /// The longest, even if it is too short to be listed.
     longest: f64,
     stretches: Vec<(f64, f64)>,
     left_out: usize,
 }
 
 /// Measures a run whose history has times.
-pub(super) fn measures(run: &Run, told: &RoleSamples<'_>, end_ns: u64) -> Measures {
+pub(super) fn measures(run: &Run, samples: &RoleSamples<'_>, end_ns: u64) -> Measures {
     Measures {
         latencies: latencies(&run.history),
         unavailable: unavailable(run),
-        leaders: leaders::leaders(run, told, end_ns),
+        leaders: leaders::leaders(run, samples, end_ns),
         silence: silence(&run.metrics),
     }
 }
 
-/// For how long followers did not hear their leader: the longest of about a second, each time that they were asked.
+/// The longest gap between heartbeats that followers saw in the second before each poll.
 fn silence(metrics: &[Metric]) -> Option<Spread> {
-    let told = metrics.iter().filter_map(|metric| metric.leader_silence_us);
-    let mut told: Vec<u64> = told.collect();
-    told.sort_unstable();
-    let at = |percent: usize| Some(*told.get(told.len().checked_sub(1)? * percent / 100)? as f64 / 1e3);
+    let samples = metrics.iter().filter_map(|metric| metric.leader_silence_us);
+    let mut samples: Vec<u64> = samples.collect();
+    samples.sort_unstable();
+    let at = |percent: usize| Some(*samples.get(samples.len().checked_sub(1)? * percent / 100)? as f64 / 1e3);
     Some(Spread {
         p50: at(50)?,
         p99: at(99)?,

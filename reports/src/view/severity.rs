@@ -1,4 +1,4 @@
-//! How wrong a key is, ready to be shown.
+//! The data for the severity of a violation: its size, and which weaker guarantees still hold.
 
 use partita_checker::{Anomaly, Edge, Holds, Level, Severity};
 use serde::Serialize;
@@ -8,9 +8,9 @@ use crate::display;
 /// The longest cycle that is shown.
 const CYCLE_MAX: usize = 12;
 
-/// How wrong a key is.
+/// The severity of the violation on one key.
 #[derive(Serialize)]
-pub(super) struct HowWrong {
+pub(super) struct SeverityView {
     /// The sizes, in sentences.
     sizes: Vec<String>,
     levels: Vec<Guarantee>,
@@ -27,10 +27,10 @@ struct Guarantee {
     why: Option<String>,
 }
 
-/// Of an anomaly whose key was measured.
-pub(super) fn how_wrong(anomaly: &Anomaly) -> Option<HowWrong> {
+/// None if the severity was not measured.
+pub(super) fn severity(anomaly: &Anomaly) -> Option<SeverityView> {
     let severity = anomaly.severity.as_ref()?;
-    Some(HowWrong {
+    Some(SeverityView {
         sizes: sizes(severity),
         levels: severity.levels.iter().map(guarantee).collect(),
     })

@@ -51,8 +51,8 @@ pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
         return None;
     }
     let bucket_ns = bucket_ns(end_ns);
-    let told = roles::roles(run);
-    let metrics = told.with_pauses(&run.history.faults);
+    let samples = roles::roles(run);
+    let metrics = samples.with_pauses(&run.history.faults);
     Some(Timeline {
         to: seconds(end_ns),
         bucket: seconds(bucket_ns),
@@ -62,11 +62,11 @@ pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
         faults: bands,
         nodes: node_roles::strips(&metrics, &run.summary.nodes, end_ns),
         progress: commit_index::progress(&metrics, &run.summary.nodes, end_ns),
-        measures: performance::measures(run, &told, end_ns),
+        measures: performance::measures(run, &samples, end_ns),
     })
 }
 
-/// When the last thing happened that the run tells of.
+/// The time of the last event of the run.
 pub(super) fn end_ns(run: &Run) -> u64 {
     let operations = run.history.operations().map(|op| events::ended(&op));
     let faults = run.history.faults.iter().map(|fault| fault.time);

@@ -15,7 +15,7 @@ use crate::hunt::coverage::ObservationKind;
 use crate::hunt::coverage_estimate::Estimate;
 use crate::hunt::episodes::Episode;
 use crate::hunt::summary::{HuntSummary, minutes};
-use crate::plan::{command, quoted};
+use crate::program::{command, quoted};
 
 /// So many of an episode's faults fit into its line.
 const FAULTS_MAX: usize = 3;
@@ -81,7 +81,7 @@ pub(super) fn text(summary: &HuntSummary<'_>) -> String {
             counted(reproduction.runs, "run")
         );
         if let Some((shrunk, file)) = &reproduction.small {
-            text += &format!("  {}", shrink::told(shrunk, &finding.plan, file));
+            text += &format!("  {}", shrink::text_of_run(shrunk, &finding.plan, file));
         } else {
             text += &format!("  reproduce: {}\n", summary.command());
         }

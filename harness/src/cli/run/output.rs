@@ -9,7 +9,7 @@ use partita_reports::run::{Summary, times};
 use partita_reports::{Part, Run};
 
 use super::super::{print, print_painted, say, terminal, units};
-use crate::plan::quoted;
+use crate::program::quoted;
 use crate::progress::OnInterrupt;
 use crate::run::context::RunContext;
 use crate::run::explanation::PendingExplanation;

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::arguments::Arguments;
 use crate::console::json_result;
-use crate::plan::quoted;
+use crate::program::quoted;
 use crate::simulate::sweep::Totals;
 use crate::units::counted;
 

@@ -121,7 +121,7 @@ fn all_workloads_are_those_that_fit() {
 
 #[test]
 fn mistakes_are_told_with_their_line() {
-    for (wrong, told) in [
+    for (wrong, message) in [
         (
             GOOD.replace("\"zab\"", "\"zaab\""),
             "nightly.toml:6: unknown target `zaab`; did you mean `zab`?",
@@ -183,6 +183,6 @@ fn mistakes_are_told_with_their_line() {
         ("retries = 1".to_owned(), "the matrix is empty"),
     ] {
         let error = refused(&wrong);
-        assert!(error.contains(told), "{told:?} is not in {error:?}");
+        assert!(error.contains(message), "{message:?} is not in {error:?}");
     }
 }

@@ -1,0 +1,136 @@
+//! Looks up the names that need no cluster: workloads, models, defects, protocols and isolation levels. Suggests the right name
+//! for a misspelt one. Targets and faults are in [`registry`](crate::registry).
+
+use std::sync::OnceLock;
+
+use anyhow::{Context, anyhow};
+use partita_checker::Model;
+use partita_checker::transactions::Level;
+use partita_protocols::{Defect, ProtocolKind};
+use partita_workloads::Workload;
+
+/// What `partita list` shows.
+pub(crate) const LISTS: [&str; 10] = [
+    "targets",
+    "workloads",
+    "faults",
+    "settings",
+    "shapes",
+    "sets",
+    "models",
+    "levels",
+    "formats",
+    "defects",
+];
+
+/// More names than these are not listed in a message.
+const LISTED_MAX: usize = 10;
+/// How similar a name must be to be suggested, from 0 to 1.
+const SIMILARITY_MIN: f64 = 0.75;
+
+/// "unknown target `ectd`; did you mean `etcd`? `partita list targets` shows all".
+pub(crate) fn unknown<'a>(kind: &str, name: &str, names: impl Iterator<Item = &'a str>) -> String {
+    let names: Vec<&str> = names.collect();
+    let list = LISTS.iter().find(|list| list.strip_suffix('s') == Some(kind));
+    let list = list.map(|list| format!("`partita list {list}` shows all"));
+    let help = match (nearest(name, &names), list) {
+        (Some(nearest), Some(list)) => format!("did you mean `{nearest}`? {list}"),
+        (Some(nearest), None) => format!("did you mean `{nearest}`?"),
+        (None, Some(list)) if names.len() > LISTED_MAX => list,
+        (None, _) => format!("there are: {}", names.join(", ")),
+    };
+    format!("unknown {kind} `{name}`; {help}")
+}
+
+/// The name that was probably meant.
+pub(crate) fn nearest<'a>(name: &str, names: &[&'a str]) -> Option<&'a str> {
+    let name = name.to_lowercase();
+    let similarity = |known: &&str| strsim::jaro(&name, known);
+    let similar = names.iter().filter(|known| similarity(known) > SIMILARITY_MIN);
+    similar
+        .max_by(|a, b| similarity(a).total_cmp(&similarity(b)))
+        .copied()
+}
+
+/// The workloads that the program added. Set once, before anything is looked up.
+pub(crate) static ADDED_WORKLOADS: OnceLock<Vec<&'static dyn Workload>> = OnceLock::new();
+
+/// All workloads.
+pub(crate) fn workloads() -> impl Iterator<Item = &'static dyn Workload> {
+    let added = ADDED_WORKLOADS.get().into_iter().flatten();
+    partita_workloads::ALL.iter().chain(added).copied()
+}
+
+/// The deliberate bug of this name.
+pub(crate) fn defect(name: &str) -> anyhow::Result<&'static Defect> {
+    let names = || Defect::all().map(|defect| defect.name);
+    Defect::by_name(name).map_err(|_| anyhow!(unknown("defect", name, names())))
+}
+
+/// The isolation level of this name.
+pub(crate) fn level(name: &str) -> Result<Level, String> {
+    let names = Level::ALL.iter().map(|level| level.name());
+    Level::by_name(name).ok_or_else(|| unknown("level", name, names))
+}
+
+/// Our own protocol of this name.
+pub(crate) fn protocol(name: &str) -> anyhow::Result<ProtocolKind> {
+    let names = || ProtocolKind::ALL.iter().map(|kind| kind.name());
+    name.parse()
+        .map_err(|_| anyhow!(unknown("protocol", name, names())))
+}
+
+/// The model, or the check of whole histories, of this name.
+pub(crate) fn model(name: &str) -> anyhow::Result<&'static Model> {
+    let names = || partita_checker::model::all().map(|model| model.name);
+    Model::by_name(name).with_context(|| unknown("model", name, names()))
+}
+
+/// The names of all that checks the histories of a workload, its model first.
+pub(crate) fn checks(workload: &dyn Workload) -> impl Iterator<Item = &'static str> + use<> {
+    std::iter::once(workload.model()).chain(workload.extra_checks().iter().copied())
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_nemesis::fault;
+
+    use super::*;
+
+    #[test]
+    fn a_misspelt_name_is_told_with_the_one_that_was_meant() {
+        let targets = || partita_targets::ALL.iter().map(|target| target.name());
+        for (typed, meant) in [
+            ("ectd", "etcd"),
+            ("Redis", "redis-sentinel"),
+            ("zookeper", "zookeeper"),
+            ("raaft", "raft"),
+        ] {
+            assert_eq!(
+                unknown("target", typed, targets()),
+                format!("unknown target `{typed}`; did you mean `{meant}`? `partita list targets` shows all")
+            );
+        }
+        let few = ["one", "leader"];
+        assert_eq!(
+            unknown("shape of `kill`", "ledaer", few.into_iter()),
+            "unknown shape of `kill` `ledaer`; did you mean `leader`?"
+        );
+        assert_eq!(
+            unknown("shape of `kill`", "x", few.into_iter()),
+            "unknown shape of `kill` `x`; there are: one, leader"
+        );
+        let many = || fault::ALL.iter().map(|fault| fault.name());
+        assert_eq!(
+            unknown("fault", "x", many()),
+            "unknown fault `x`; `partita list faults` shows all"
+        );
+        assert!(
+            defect("stale-raeds")
+                .unwrap_err()
+                .to_string()
+                .contains("`stale-reads`")
+        );
+        assert!(protocol("zaab").unwrap_err().to_string().contains("`zab`"));
+    }
+}
