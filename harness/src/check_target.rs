@@ -16,7 +16,7 @@ use crate::run::context::RunContext;
 use crate::run::deployment;
 use crate::run::programs::Programs;
 use crate::run::smoke_test::{self, Attempt, SmokeTest};
-use partita_nemesis::lab;
+use partita_nemesis::sandbox;
 
 /// The system to try.
 #[derive(clap::Args)]
@@ -80,7 +80,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         other: None,
     };
     let folder = std::env::temp_dir().join(format!("partita-check-target-{}", std::process::id()));
-    let lab = lab::enter(plan.wishes()).map_err(|error| Failure::Harness(error.into()))?;
+    let lab = sandbox::enter(plan.wishes()).map_err(|error| Failure::Harness(error.into()))?;
     let run = RunContext::new(&plan, programs, lab, &folder, began, true, |_| OnInterrupt {
         early: "ending early",
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),

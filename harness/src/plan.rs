@@ -27,7 +27,7 @@ use anyhow::{Context, bail};
 use partita_checker::Model;
 use partita_generator::faults::{FaultKind, PlannedFault};
 use partita_nemesis::fault::{self, Fault};
-use partita_nemesis::lab::NetworkChoice;
+use partita_nemesis::sandbox::NetworkChoice;
 use partita_protocols::Defect;
 use partita_targets::{CommandFault, Reads, Target};
 use partita_workloads::Workload;

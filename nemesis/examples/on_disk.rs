@@ -10,7 +10,7 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use partita_nemesis::lab::{self, NetworkChoice};
+use partita_nemesis::sandbox::{self, NetworkChoice};
 use partita_nemesis::{Cluster, disk};
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -20,12 +20,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     let (folder, program) = (PathBuf::from(folder), PathBuf::from(program));
     let arguments: Vec<String> = arguments.collect();
-    let lab = lab::enter(NetworkChoice::Proxy)?;
-    if let Some(obstacle) = disk::obstacle(&lab) {
+    let sandbox = sandbox::enter(NetworkChoice::Proxy)?;
+    if let Some(obstacle) = sandbox.why_no_disk_faults() {
         return Err(obstacle.into());
     }
     tokio::runtime::Runtime::new()?.block_on(async {
-        let cluster = Cluster::start_network(&lab, &["n1".to_owned()], &folder).await?;
+        let cluster = Cluster::start_network(&sandbox, &["n1".to_owned()], &folder).await?;
         cluster.mount_disks(disk::Options::default())?;
         let plain = folder.join("plain");
         std::fs::create_dir_all(&plain)?;

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use partita_nemesis::lab::{self, NetworkChoice};
+use partita_nemesis::sandbox::{self, NetworkChoice};
 use partita_nemesis::{Cluster, CommandSpec, Endpoint, Interference, Link, PortRole, ProcessState};
 
 type Fallible<T> = Result<T, Box<dyn Error>>;
@@ -56,14 +56,14 @@ fn by_turns() -> Fallible<()> {
 }
 
 fn measure(network: NetworkChoice, folder: &Path) -> Fallible<()> {
-    let lab = lab::enter(network)?;
+    let sandbox = sandbox::enter(network)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
         .build()?;
     runtime.block_on(async {
         let names = (1..=NODES).map(|number| format!("n{number}")).collect::<Vec<_>>();
-        let cluster = Cluster::start_network(&lab, &names, folder).await?;
+        let cluster = Cluster::start_network(&sandbox, &names, folder).await?;
         let address = cluster.listen(0, PortRole::Peer);
         let start = |node, what: &str| {
             cluster.start(
@@ -80,8 +80,8 @@ fn measure(network: NetworkChoice, folder: &Path) -> Fallible<()> {
         while !matches!(cluster.status(1), ProcessState::Exited(_)) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        println!("{}: {}", lab.kind(), cluster.log_tail(1, 1).trim());
-        println!("{}: {}", lab.kind(), cut(&cluster, address).await?);
+        println!("{}: {}", sandbox.kind(), cluster.log_tail(1, 1).trim());
+        println!("{}: {}", sandbox.kind(), cut(&cluster, address).await?);
         cluster.stop_all(Duration::from_secs(2)).await;
         Ok(())
     })

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::host;
+use crate::cgroup;
 use crate::mark::{Mark, VARIABLE};
 use crate::procfs::{self, Stat};
 
@@ -66,7 +66,7 @@ pub fn clean() -> Vec<Removed> {
 pub fn clean_groups() -> Vec<PathBuf> {
     match procfs::pid_namespace(std::process::id().cast_signed()) {
         None => Vec::new(),
-        Some(own) => host::abandoned(|mark| mark.is_from(own) && !mark.controller_is_alive()),
+        Some(own) => cgroup::abandoned(|mark| mark.is_from(own) && !mark.controller_is_alive()),
     }
 }
 

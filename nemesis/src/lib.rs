@@ -1,6 +1,6 @@
 //! Hosts, networks, and every fault that can be done to them, with evidence.
 //!
-//! - [`lab`]: the namespaces, or what stands in for them, that a run happens in. Entered first of all.
+//! - [`sandbox`]: the namespaces, or what stands in for them, that a run happens in. Entered first of all.
 //! - [`Cluster`]: the nodes of a run and the network between them.
 //! - [`fault`]: what can be done to a cluster, one file each, and the registry [`fault::ALL`].
 //! - [`disk`]: what lies under the nodes' data when a fault is to make disks fail.
@@ -41,7 +41,7 @@
 //!         lengths_ms: fault.lengths_ms().to_vec(),
 //!     };
 //!     let kinds: Vec<_> = fault::ALL.iter().map(kind).collect();
-//!     let planned = faults::schedule(1, &kinds, 30_000);
+//!     let planned = faults::draw(1, &kinds, 30_000, &fault::hits_leader);
 //!     let start = std::time::Instant::now();
 //!     let conductor = schedule::Conductor {
 //!         context: Context { cluster: Arc::clone(&cluster), observer, administrator: None },
@@ -62,20 +62,26 @@
 //! Faults act only inside what Partita made: its namespaces, its children, its folders. The host's firewall,
 //! routes, clock and disks are never changed. Only the user's own commands may do more.
 
+mod cgroup;
 pub mod clean;
 mod clock;
 mod cluster;
-mod condition;
-mod descriptors;
+mod deprecated;
 pub mod disk;
+mod evidence;
 pub mod fault;
-mod host;
-pub mod lab;
+mod fd_limit;
 pub mod mark;
+mod namespaces;
+mod netlink;
 mod network;
+mod node;
 mod procfs;
+pub mod sandbox;
 pub mod schedule;
+mod shape;
 
 pub use cluster::{Cluster, ClusterError, check_names};
-pub use host::{CommandSpec, Exit, ProcessState, UnexpectedExit};
+pub use deprecated::lab;
 pub use network::{Endpoint, Interference, Jitter, Link, PortRole, Share};
+pub use node::{CommandSpec, Exit, ProcessState, UnexpectedExit};

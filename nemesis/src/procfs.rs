@@ -126,6 +126,16 @@ pub(crate) fn family(leader: i32) -> BTreeSet<i32> {
     }
 }
 
+/// Those of that [`family`] that have not ended.
+pub(crate) fn live_family(leader: i32) -> Vec<i32> {
+    family(leader).into_iter().filter(|&pid| is_alive(pid)).collect()
+}
+
+/// Whether a process exists and has not ended.
+pub(crate) fn is_alive(pid: i32) -> bool {
+    stat(pid).is_some_and(|stat| !stat.has_ended())
+}
+
 /// The value of a variable in the environment that a process was started with.
 pub(crate) fn variable(pid: i32, name: &str) -> Option<String> {
     let environment = fs::read(format!("/proc/{pid}/environ")).ok()?;
@@ -148,6 +158,13 @@ pub(crate) fn status_field(pid: i32, name: &str) -> Option<String> {
     status
         .lines()
         .find_map(|line| Some(line.strip_prefix(name)?.strip_prefix(':')?.trim().to_owned()))
+}
+
+/// The private memory of a process, in bytes.
+pub(crate) fn private_memory(pid: i32) -> Option<u64> {
+    let size = status_field(pid, "VmData")?;
+    let kibibytes: u64 = size.split_whitespace().next()?.parse().ok()?;
+    Some(kibibytes << 10)
 }
 
 /// Where a process has the kernel's vDSO; `None` if it has none.

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, bail};
 use partita_checker::Verdict;
 use partita_nemesis::fault;
-use partita_nemesis::lab::{self, Finding, SearchPath};
+use partita_nemesis::sandbox::{self, Finding, SearchPath};
 use serde::{Deserialize, Serialize};
 
 use super::terminal::{BAD, BOLD, hanging, is_verbose, table_width};
@@ -52,7 +52,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         print(&markdown()?);
         return Ok(Verdict::Valid);
     }
-    let findings = lab::probe(&SearchPath::from_environment());
+    let findings = sandbox::probe(&SearchPath::from_environment());
     let faults = fault_support();
     if arguments.json {
         print_json(&json(&findings, &faults));
@@ -94,7 +94,7 @@ fn text(findings: &[Finding], faults: &[FaultSupport], everything: bool) -> Stri
     let columns = table_width();
     let works = faults.iter().filter(|support| support.works).count();
     let mut out = String::new();
-    if let Some(network) = findings.iter().find(|finding| finding.name == lab::NETWORK) {
+    if let Some(network) = findings.iter().find(|finding| finding.name == sandbox::NETWORK) {
         let _ = writeln!(out, "network  {}", hanging(&network.detail, 9, columns));
     }
     let _ = writeln!(out, "faults   {works} of {} work here", faults.len());
@@ -123,7 +123,7 @@ fn text(findings: &[Finding], faults: &[FaultSupport], everything: bool) -> Stri
         .filter(|finding| !finding.ok && !is_mentioned(finding));
     for Finding {
         name, detail, remedy, ..
-    } in gaps.filter(|finding| finding.name != lab::NETWORK)
+    } in gaps.filter(|finding| finding.name != sandbox::NETWORK)
     {
         let _ = writeln!(
             out,
@@ -228,7 +228,7 @@ mod tests {
             remedy: remedy.into(),
         };
         let findings = [
-            finding(lab::NETWORK, true, "netns: a namespace for each node", ""),
+            finding(sandbox::NETWORK, true, "netns: a namespace for each node", ""),
             finding("iptables", false, "not installed", "apt-get install iptables"),
             finding("disks", false, "no faults of disks", "chmod 666 /dev/fuse"),
         ];

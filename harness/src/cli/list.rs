@@ -8,7 +8,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use partita_checker::Verdict;
 use partita_checker::transactions::Level;
 use partita_nemesis::fault::{self, Allowed, Fault, SETS, Setting};
-use partita_nemesis::lab::NetworkKind;
+use partita_nemesis::sandbox::NetworkKind;
 
 use super::terminal::{BOLD, hanging, table_width};
 use super::{Failure, check_target, print, print_json};

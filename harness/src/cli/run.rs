@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use anyhow::anyhow;
 use partita_checker::Verdict;
-use partita_nemesis::lab::{self, EnterError};
+use partita_nemesis::sandbox::{self, EnterError};
 use partita_reports::run::Summary;
 
 use super::{Failure, config_file, last_run, say, terminal};
@@ -59,7 +59,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         .init();
 
     // From here on this may be another process, in its own namespaces; there are no threads yet.
-    let lab = lab::enter(plan.wishes()).map_err(|error| match error {
+    let lab = sandbox::enter(plan.wishes()).map_err(|error| match error {
         EnterError::Impossible { .. } => Failure::usage(error),
         error => Failure::Harness(error.into()),
     })?;

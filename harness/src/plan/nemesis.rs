@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context, anyhow, bail};
 use partita_generator::faults::{self, FIRST_MS, FaultKind, PlannedFault, When};
 use partita_nemesis::fault::{self, Fault, SETS, Set};
-use partita_nemesis::lab::{NetworkChoice, NetworkKind};
+use partita_nemesis::sandbox::{NetworkChoice, NetworkKind};
 use partita_targets::{Capability, Target};
 
 use super::{Options, TIME_LIMIT_MS_MAX, unknown};
@@ -64,7 +64,7 @@ pub(super) fn draw(options: &Options, constraints: &Constraints<'_>) -> anyhow::
     if load_ms > TIME_LIMIT_MS_MAX {
         bail!("that would be too many faults: raise --nemesis-interval, or lower --time-limit");
     }
-    let mut faults = faults::schedule(options.seed, &kinds, load_ms);
+    let mut faults = faults::draw(options.seed, &kinds, load_ms, &fault::hits_leader);
     for fault in &mut faults {
         fault.at_ms = FIRST_MS + (fault.at_ms - FIRST_MS) * interval / DRAWN_INTERVAL_MS;
         fault.for_ms = fault.for_ms * interval / DRAWN_INTERVAL_MS;
@@ -75,7 +75,10 @@ pub(super) fn draw(options: &Options, constraints: &Constraints<'_>) -> anyhow::
 /// Repeats the shapes that hit the leader until they are half of all. At the pace of other systems few faults fit into a run,
 /// and what shows at a change of leaders is a race that one try often loses.
 fn favour_the_leader(kind: &mut FaultKind) {
-    let leaders = kind.shapes.iter().filter(|shape| faults::hits_leader(shape));
+    let leaders = kind
+        .shapes
+        .iter()
+        .filter(|shape| fault::hits_leader(&kind.name, shape));
     let leaders: Vec<String> = leaders.cloned().collect();
     let lacking = kind.shapes.len().saturating_sub(2 * leaders.len());
     kind.shapes.extend(leaders.into_iter().cycle().take(lacking));
@@ -92,7 +95,7 @@ impl Constraints<'_> {
             NetworkChoice::Attached => Some(NetworkKind::Attached),
         };
         if let Some(network) = network.filter(|kind| !fault.networks().contains(kind)) {
-            return Some(fault::not_over(fault, network));
+            return Some(fault::why_unsupported_network(fault, network));
         }
         let needed = fault.needs().map(|need| match need {
             Capability::Members => (need, "change its members"),
@@ -112,7 +115,7 @@ impl Constraints<'_> {
             return Some("it needs another program for the nodes: --binary-b".into());
         }
         let of_all_shapes = match shape {
-            None => fault::obstacle_to_all(fault, self.nodes.len(), self.target.has_leader()),
+            None => fault::why_no_shape(fault, self.nodes.len(), self.target.has_leader()),
             Some(_) => None,
         };
         of_all_shapes.or_else(|| (self.obstacle)(fault))
@@ -238,7 +241,8 @@ impl Constraints<'_> {
             let drawn = fault.shapes().iter().map(|known| known.name);
             let is_known = drawn.chain(on_request).any(|known| known == shape);
             if is_known
-                && let Some(why) = fault::obstacle(fault, shape, self.nodes.len(), self.target.has_leader())
+                && let Some(why) =
+                    fault::why_unsupported_shape(fault, shape, self.nodes.len(), self.target.has_leader())
             {
                 let (name, nodes, target) = (fault.name(), self.nodes.len(), self.target.name());
                 bail!(

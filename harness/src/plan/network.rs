@@ -1,14 +1,14 @@
 //! What a plan needs of the network.
 
-use partita_nemesis::lab::{NetworkKind, Wishes};
+use partita_nemesis::sandbox::{NetworkKind, SandboxOptions};
 
 use super::Plan;
 
 impl Plan {
     /// The network to build.
-    pub(crate) fn wishes(&self) -> Wishes {
+    pub(crate) fn wishes(&self) -> SandboxOptions {
         let mut faults = self.planned().map(|(fault, _)| fault);
-        Wishes {
+        SandboxOptions {
             network: self.network,
             prefer_switch: faults.any(|fault| !fault.networks().contains(&NetworkKind::Netns)),
             tcp: self.tcp,

@@ -14,7 +14,7 @@ use clap::Parser;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use partita_checker::transactions::Level;
 use partita_generator::faults::PlannedFault;
-use partita_nemesis::lab::TcpChoice;
+use partita_nemesis::sandbox::TcpChoice;
 use partita_targets::Reads;
 use partita_workloads::Settings;
 use serde::{Deserialize, Serialize};

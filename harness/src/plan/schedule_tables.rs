@@ -138,7 +138,7 @@ pub(super) fn draw(
         tracks.push(resolved);
         listed.push(names);
     }
-    drawn.faults = tracks::schedule(seed, &tracks).map_err(|NoTime { track, kind }| {
+    drawn.faults = tracks::draw(seed, &tracks, &fault::hits_leader).map_err(|NoTime { track, kind }| {
         let name = kind.and_then(|kind| listed[track].get(kind));
         let (name, until_ms) = (name.map_or("any fault", String::as_str), tracks[track].until_ms);
         anyhow!(

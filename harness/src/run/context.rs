@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::{Context, bail};
 use humantime::format_rfc3339_seconds;
 use partita_nemesis::fault;
-use partita_nemesis::lab::{Lab, NetworkKind};
+use partita_nemesis::sandbox::{NetworkKind, Sandbox};
 use partita_reports::run::Summary;
 use partita_targets::Target;
 use partita_workloads::Workload;
@@ -37,7 +37,7 @@ pub(crate) struct RunContext<'a> {
     pub(crate) runtime: Runtime,
     /// `plan.toml`, which is locked while the run goes on.
     _lock: File,
-    pub(crate) lab: Lab,
+    pub(crate) lab: Sandbox,
 }
 
 impl<'a> RunContext<'a> {
@@ -48,7 +48,7 @@ impl<'a> RunContext<'a> {
     pub(crate) fn new(
         plan: &'a Plan,
         programs: Programs,
-        lab: Lab,
+        lab: Sandbox,
         runs: &Path,
         began: Instant,
         quiet: bool,
@@ -100,13 +100,13 @@ impl<'a> RunContext<'a> {
 }
 
 /// Checks that everything in the plan is possible on this machine.
-fn check_possible(plan: &Plan, lab: &Lab) -> anyhow::Result<()> {
+fn check_possible(plan: &Plan, lab: &Sandbox) -> anyhow::Result<()> {
     for fault in plan.asked_by_name() {
         if !fault.networks().contains(&lab.kind()) {
             bail!(
                 "fault `{}` is not possible here: {} ({}); or leave it out",
                 fault.name(),
-                fault::not_over(fault, lab.kind()),
+                fault::why_unsupported_network(fault, lab.kind()),
                 lab.why()
             );
         }
@@ -120,7 +120,7 @@ fn check_possible(plan: &Plan, lab: &Lab) -> anyhow::Result<()> {
     }
     let disk_faults = plan.disk_faults();
     if !disk_faults.is_empty()
-        && let Some(obstacle) = partita_nemesis::disk::obstacle(lab)
+        && let Some(obstacle) = lab.why_no_disk_faults()
     {
         let names = disk_faults.into_iter().collect::<Vec<_>>().join(", ");
         bail!("{names}: not possible here: {obstacle}; or leave them out of --nemesis");

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use futures_util::future::OptionFuture;
-use partita_nemesis::schedule::Conductor;
+use partita_nemesis::schedule;
 use tokio::sync::watch;
 
 use super::checks::invariants::InvariantChecker;
@@ -79,10 +79,10 @@ pub(super) async fn apply(
 }
 
 /// Injects faults into the cluster, and records and shows them.
-fn conductor(run: &RunContext<'_>, live: &LiveCluster) -> Conductor {
+fn conductor(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
     let (progress, recorder) = (run.progress.clone(), Arc::clone(&live.recorder));
     let clock = Arc::clone(&live.recorder);
-    Conductor {
+    schedule::Nemesis {
         context: live.faults.clone(),
         sink: Arc::new(move |fault, value| {
             progress.fault(recorder.now(), fault, &value);

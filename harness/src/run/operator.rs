@@ -164,7 +164,7 @@ impl Operator {
         self.cluster.set_command(node, command.clone());
         for _ in 0..ATTEMPTS {
             if let Some(pid) = self.cluster.kill(node)
-                && self.cluster.gone(node, pid, GONE).await.is_none()
+                && self.cluster.wait_for_exit(node, pid, GONE).await.is_none()
             {
                 bail!("pid {pid} still runs after {} s", GONE.as_secs());
             }

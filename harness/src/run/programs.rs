@@ -5,7 +5,7 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use anyhow::anyhow;
-use partita_nemesis::lab::SearchPath;
+use partita_nemesis::sandbox::SearchPath;
 use partita_targets::{Compatibility, Options, Program};
 
 use super::deployment;

@@ -94,7 +94,7 @@ async fn recover(
         error = restarting => return Err(error.into()),
     };
     // A node that ended by itself is a finding. Anything else that isn't as before is our own failure.
-    if let Err(amiss) = schedule::clean_bill(cluster).await
+    if let Err(amiss) = schedule::verify_healed(cluster).await
         && cluster.unexpected_exits().is_empty()
     {
         bail!("not everything was healed: {}", amiss.join("; "));

@@ -44,18 +44,18 @@ pub(super) async fn prepare_hosts(
     let for_healing = Arc::downgrade(&cluster);
     run.progress.before_exit(move || {
         if let Some(cluster) = for_healing.upgrade() {
-            cluster.let_go();
+            cluster.heal_on_exit();
         }
     });
     if !plan.disk_faults().is_empty() {
         let options = disk::Options::default();
         let disks = match cluster.mount_disks(options)? {
-            disk::Reach::Everything => format!(
+            disk::DiskSupport::Everything => format!(
                 "passed through by the controller, which can undo what was not synced: data for {} s, names for {} s",
                 options.write_back_age.as_secs(),
                 options.commit_age.as_secs()
             ),
-            reach @ disk::Reach::Syncs => {
+            reach @ disk::DiskSupport::Syncs => {
                 format!("plain folders: faults of syncs only, by {}", reach.means())
             }
         };

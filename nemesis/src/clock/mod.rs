@@ -4,76 +4,77 @@
 //! the node's processes alone, by others that make the real system call and then bend what it says: the wall
 //! clock and the monotonic one each in its own way. Undoing writes back the very bytes that were there.
 //!
-//! - [`course`]: how far a clock is off, and how it comes back.
-//! - [`code`]: the functions that are put in.
+//! - [`distortion`]: how far a clock is off, and how it comes back.
+//! - [`vdso_patch`]: the functions that are put in.
 //! - [`vdso`]: where they go.
-//! - [`tracee`]: stopping a process for as long as that takes.
-//! - [`reading`]: what a process's clock shows.
-//! - [`boot`]: another time since boot, which takes a start.
-//! - [`preload`]: another means, for the wall clock alone, where that is not allowed.
-//! - [`trial`]: what this machine allows.
+//! - [`ptrace_stop`]: stopping a process for as long as that takes.
+//! - [`read_clock`]: what a process's clock shows.
+//! - [`time_namespace`]: another time since boot, which takes a start.
+//! - [`faketime`]: another means, for the wall clock alone, where that is not allowed.
+//! - [`detect`]: what this machine allows.
 //!
 //! What it does not reach: timers of the kernel (sleep, poll with a timeout, timerfd) run as they do, and so do
 //! programs that make the system call themselves. A thread that was interrupted by a signal in the midst of one
 //! of our functions, and is still in its handler when they are taken away, is not seen.
 
-mod boot;
 #[cfg(target_arch = "x86_64")]
-mod code;
-mod course;
-#[cfg(target_arch = "x86_64")]
-mod machine;
+#[path = "x86_64.rs"]
+mod arch;
 #[cfg(not(target_arch = "x86_64"))]
-#[path = "elsewhere.rs"]
-mod machine;
-mod preload;
+#[path = "unsupported_arch.rs"]
+mod arch;
+mod detect;
+mod distortion;
+mod faketime;
 #[cfg(target_arch = "x86_64")]
-mod reading;
+mod ptrace_stop;
 #[cfg(target_arch = "x86_64")]
-mod tracee;
-mod trial;
+mod read_clock;
+mod time_namespace;
 #[cfg(target_arch = "x86_64")]
 mod vdso;
+#[cfg(target_arch = "x86_64")]
+mod vdso_patch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::process::Command;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::time::{ClockId, clock_gettime};
-use tokio::sync::oneshot;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
-pub(crate) use boot::{boot_ahead, boot_elsewhere, try_boot};
-pub(crate) use course::{Change, UNIT};
-pub(crate) use preload::own_shared_memory;
-pub(crate) use trial::{Means, means};
+pub(crate) use detect::{Mechanism, mechanism};
+pub(crate) use distortion::{ClockFault, UNIT};
+pub(crate) use faketime::own_shared_memory;
+pub(crate) use time_namespace::{boot_ahead, shift_boot_time, try_boot};
 
 use crate::procfs;
-use course::{Bend, Course};
-use preload::Preload;
+use distortion::{ClockFaults, Distortion};
+use faketime::Preload;
 
 /// Which clock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Kind {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum ClockKind {
     /// The time of day. It may be set, backwards too.
     Wall,
     /// The time that passes. It never goes back.
     Monotonic,
 }
 
-impl Kind {
-    pub(crate) const ALL: [Kind; 2] = [Kind::Wall, Kind::Monotonic];
+impl ClockKind {
+    pub(crate) const ALL: [ClockKind; 2] = [ClockKind::Wall, ClockKind::Monotonic];
 
     /// The kind of the clock that the kernel numbers so (linux/time.h); none if it is not for us to bend.
-    fn of(number: usize) -> Option<Kind> {
+    fn of(number: usize) -> Option<ClockKind> {
         match number {
             // REALTIME, REALTIME_COARSE, TAI
-            0 | 5 | 11 => Some(Kind::Wall),
+            0 | 5 | 11 => Some(ClockKind::Wall),
             // MONOTONIC, MONOTONIC_RAW, MONOTONIC_COARSE, BOOTTIME
-            1 | 4 | 6 | 7 => Some(Kind::Monotonic),
+            1 | 4 | 6 | 7 => Some(ClockKind::Monotonic),
             _ => None,
         }
     }
@@ -81,15 +82,15 @@ impl Kind {
     /// The number of the clock that stands for all of its kind.
     fn number(self) -> usize {
         match self {
-            Kind::Wall => 0,
-            Kind::Monotonic => 1,
+            ClockKind::Wall => 0,
+            ClockKind::Monotonic => 1,
         }
     }
 
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Kind::Wall => "wall",
-            Kind::Monotonic => "monotonic",
+            ClockKind::Wall => "wall",
+            ClockKind::Monotonic => "monotonic",
         }
     }
 }
@@ -111,7 +112,7 @@ pub(crate) enum ClockError {
     Busy(Duration),
     /// Anything else about it.
     #[error("{0}")]
-    Odd(String),
+    Other(String),
 }
 
 /// How many clocks have a number of their own (linux/time.h).
@@ -128,15 +129,15 @@ impl Epoch {
 
     /// The same moment, by the clocks of who has its time since boot so far ahead of ours.
     fn seen_by(&self, ahead: i64) -> [i64; CLOCKS] {
-        std::array::from_fn(|number| match Kind::of(number) {
-            Some(Kind::Monotonic) => self.0[number].saturating_add(ahead),
+        std::array::from_fn(|number| match ClockKind::of(number) {
+            Some(ClockKind::Monotonic) => self.0[number].saturating_add(ahead),
             _ => self.0[number],
         })
     }
 
     /// The time since then.
     fn elapsed(&self) -> i64 {
-        shows(Kind::Monotonic.number()).unwrap_or(0) - self.0[Kind::Monotonic.number()]
+        shows(ClockKind::Monotonic.number()).unwrap_or(0) - self.0[ClockKind::Monotonic.number()]
     }
 }
 
@@ -154,15 +155,15 @@ struct Wanted {
     epoch: Epoch,
     /// By how much the kernel gives the processes a time since boot that is ahead of ours, in nanoseconds.
     boot_ahead: i64,
-    wall: Bend,
-    monotonic: Bend,
+    wall: Distortion,
+    monotonic: Distortion,
     /// Even if a monotonic clock has to go back for it.
     at_once: bool,
 }
 
 /// What became of the clocks of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Bent {
+struct Patched {
     /// For how long it stood still.
     standstill: Duration,
     /// When its monotonic clock will have come back to the true time, if no fault bends it, since the epoch.
@@ -209,7 +210,7 @@ pub(crate) struct NodeClock(Mutex<State>);
 #[derive(Debug)]
 struct State {
     epoch: Epoch,
-    courses: BTreeMap<Kind, Course>,
+    faults: BTreeMap<ClockKind, ClockFaults>,
     /// By how much the kernel gives the node's processes a time since boot that is ahead of ours, in nanoseconds.
     boot_ahead: i64,
     /// When the monotonic clocks of all processes will have come back to the true time, since the epoch. It may be
@@ -226,15 +227,15 @@ const ROUNDS_MAX: usize = 20;
 
 impl State {
     fn is_true(&self) -> bool {
-        self.courses.values().all(Course::is_free) && self.epoch.elapsed() >= self.back_at
+        self.faults.values().all(ClockFaults::is_free) && self.epoch.elapsed() >= self.back_at
     }
 
     /// Brings every process of the node to where its clocks ought to be: at once, or without that a monotonic clock
     /// goes back.
     fn apply(&mut self, leader: Option<i32>, at_once: bool) -> Result<Standstill, ClockError> {
-        let [wall, monotonic] = [Kind::Wall, Kind::Monotonic].map(|kind| &self.courses[&kind]);
+        let [wall, monotonic] = [ClockKind::Wall, ClockKind::Monotonic].map(|kind| &self.faults[&kind]);
         let is_free = monotonic.is_free();
-        let (wall, monotonic) = (wall.bend(), monotonic.bend());
+        let (wall, monotonic) = (wall.distortion(), monotonic.distortion());
         self.back_at = 0;
         if let Some(preload) = &mut self.preload {
             preload.follow(leader, wall)?;
@@ -261,12 +262,12 @@ impl State {
             }
             for pid in new {
                 seen.insert(pid);
-                match machine::bend(pid, &wanted) {
-                    Ok(Some(bent)) => {
+                match arch::patch(pid, &wanted) {
+                    Ok(Some(patched)) => {
                         standstill.processes += 1;
-                        standstill.longest = standstill.longest.max(bent.standstill);
+                        standstill.longest = standstill.longest.max(patched.standstill);
                         if is_free {
-                            self.back_at = self.back_at.max(bent.back_at);
+                            self.back_at = self.back_at.max(patched.back_at);
                         }
                     }
                     Ok(None) | Err(ClockError::Gone) => {}
@@ -279,57 +280,53 @@ impl State {
 }
 
 impl NodeClock {
-    pub(crate) fn new() -> Arc<NodeClock> {
-        Arc::new(NodeClock(Mutex::new(State {
+    pub(crate) fn new() -> NodeClock {
+        NodeClock(Mutex::new(State {
             epoch: Epoch::now(),
-            courses: Kind::ALL.map(|kind| (kind, Course::default())).into(),
+            faults: ClockKind::ALL.map(|kind| (kind, ClockFaults::default())).into(),
             boot_ahead: 0,
             back_at: 0,
             touched: false,
             preload: None,
-        })))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        }))
     }
 
     /// Has the node's programs be begun with a library that bends their wall clocks as a file of ours says.
     pub(crate) fn preload(&self, library: &Path, file: &Path) -> io::Result<()> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.preload = Some(Preload::new(library, file, state.epoch)?);
         Ok(())
     }
 
     /// Sees to a program of the node that is about to be begun.
     pub(crate) fn put_into(&self, command: &mut Command) {
-        if let Some(preload) = &self.lock().preload {
+        if let Some(preload) = &self.0.lock().preload {
             preload.put_into(command);
         }
     }
 
     /// Does a library bend them?
     pub(crate) fn is_preloaded(&self) -> bool {
-        self.lock().preload.is_some()
+        self.0.lock().preload.is_some()
     }
 
     /// Why the clocks of the node that has this first process can't be bent, though others' may be. May take a while.
-    pub(crate) fn out_of_reach(&self, leader: i32) -> Option<String> {
-        self.lock().preload.as_mut()?.lacking(leader)
+    pub(crate) fn why_unchangeable(&self, leader: i32) -> Option<String> {
+        self.0.lock().preload.as_mut()?.lacking(leader)
     }
 
     /// The clocks that can be bent.
-    pub(crate) fn kinds(&self) -> &'static [Kind] {
+    pub(crate) fn kinds(&self) -> &'static [ClockKind] {
         if self.is_preloaded() {
-            &[Kind::Wall]
+            &[ClockKind::Wall]
         } else {
-            &Kind::ALL
+            &ClockKind::ALL
         }
     }
 
     /// The node's processes, which have just been begun, have their time since boot so many seconds ahead of ours.
     pub(crate) fn booted(&self, ahead: i64) {
-        self.lock().boot_ahead = ahead.saturating_mul(1_000_000_000);
+        self.0.lock().boot_ahead = ahead.saturating_mul(1_000_000_000);
     }
 
     /// Begins what a fault does. `leader` is the first process of the node, if it runs; what starts later gets
@@ -339,22 +336,22 @@ impl NodeClock {
         &self,
         leader: Option<i32>,
         fault: u64,
-        changes: &BTreeMap<Kind, Change>,
+        changes: &BTreeMap<ClockKind, ClockFault>,
     ) -> Result<Standstill, ClockError> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.touched = true;
         let now = state.epoch.elapsed();
         for (kind, change) in changes {
-            if let Some(course) = state.courses.get_mut(kind) {
-                course.begin(fault, *change, now);
+            if let Some(faults) = state.faults.get_mut(kind) {
+                faults.begin(fault, *change, now);
             }
         }
         let applied = state.apply(leader, false);
         if applied.is_err() {
             state
-                .courses
+                .faults
                 .values_mut()
-                .for_each(|course| course.end(fault, now));
+                .for_each(|faults| faults.end(fault, now));
             // What can't be had can't be undone either, but some processes may already have it.
             let _ = state.apply(leader, false);
         }
@@ -364,12 +361,12 @@ impl NodeClock {
     /// Ends what a fault does. A monotonic clock that is ahead does not go back: it creeps until it is right.
     /// Returns how long that takes, if nothing else keeps it; then call [`settle`](NodeClock::settle).
     pub(crate) fn end(&self, leader: Option<i32>, fault: u64) -> Result<Duration, ClockError> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let now = state.epoch.elapsed();
         state
-            .courses
+            .faults
             .values_mut()
-            .for_each(|course| course.end(fault, now));
+            .for_each(|faults| faults.end(fault, now));
         state.apply(leader, false)?;
         let left = state.back_at - state.epoch.elapsed();
         Ok(Duration::from_nanos(u64::try_from(left).unwrap_or(0)))
@@ -378,7 +375,7 @@ impl NodeClock {
     /// Brings a node's processes to where its clocks ought to be by now: back to what the kernel gave them, if
     /// no fault is left.
     pub(crate) fn settle(&self, leader: Option<i32>) -> Result<Standstill, ClockError> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         if state.touched || state.preload.is_some() {
             state.apply(leader, false)
         } else {
@@ -389,27 +386,27 @@ impl NodeClock {
     /// Ends whatever faults do, at once, even if a clock has to go back for it. Returns whether there was
     /// anything to end.
     pub(crate) fn restore(&self, leader: Option<i32>) -> Result<bool, ClockError> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         if !state.touched {
             return Ok(false);
         }
         let was_true = state.is_true();
         state
-            .courses
+            .faults
             .values_mut()
-            .for_each(|course| *course = Course::default());
+            .for_each(|faults| *faults = ClockFaults::default());
         state.apply(leader, true)?;
         Ok(!was_true)
     }
 
     /// Does no fault do anything to it, and has it come back?
     pub(crate) fn is_true(&self) -> bool {
-        self.lock().is_true()
+        self.0.lock().is_true()
     }
 
     /// Those of a node's processes that do not read the clock as the kernel meant them to.
-    pub(crate) fn bent(&self, leader: i32) -> Vec<i32> {
-        let state = self.lock();
+    pub(crate) fn patched(&self, leader: i32) -> Vec<i32> {
+        let state = self.0.lock();
         let family = procfs::family(leader).into_iter();
         if let Some(preload) = &state.preload {
             return family.filter(|_| !preload.is_right()).collect();
@@ -417,21 +414,21 @@ impl NodeClock {
         // Who never bent a clock need not be allowed to look at memory.
         let family = family.filter(|_| state.touched);
         family
-            .filter(|&pid| matches!(machine::bent(pid), Ok(Some(_))))
+            .filter(|&pid| matches!(arch::patched(pid), Ok(Some(_))))
             .collect()
     }
 
     /// Compares a process's clock with ours.
-    pub(crate) fn compare(&self, pid: i32, kind: Kind) -> Result<Reading, ClockError> {
-        let mut state = self.lock();
-        let bend = state.courses[&kind].bend();
+    pub(crate) fn compare(&self, pid: i32, kind: ClockKind) -> Result<Reading, ClockError> {
+        let mut state = self.0.lock();
+        let distortion = state.faults[&kind].distortion();
         let ours = || shows(kind.number());
         if let Some(preload) = &mut state.preload {
-            if procfs::stat(pid).is_none_or(procfs::Stat::has_ended) {
+            if !procfs::is_alive(pid) {
                 return Err(ClockError::Gone);
             }
             if let Some(lacking) = preload.lacking(pid) {
-                return Err(ClockError::Odd(lacking));
+                return Err(ClockError::Other(lacking));
             }
             let before = ours()?;
             let (theirs, since) = preload.read()?;
@@ -439,43 +436,47 @@ impl NodeClock {
             return Ok(Reading {
                 ahead: theirs - after,
                 within: after - before,
-                wanted: bend.range(since, until),
+                wanted: distortion.range(since, until),
             });
         }
-        let bend = match (kind, machine::bent(pid)?) {
+        let distortion = match (kind, arch::patched(pid)?) {
             // Each process has its own way back, and one that began later its own beginning.
-            (Kind::Monotonic, Some(Bend { step, floor, .. })) => Bend { step, floor, ..bend },
-            _ => bend,
+            (ClockKind::Monotonic, Some(Distortion { step, floor, .. })) => Distortion {
+                step,
+                floor,
+                ..distortion
+            },
+            _ => distortion,
         };
         let (before, since) = (ours()?, state.epoch.elapsed());
-        let theirs = machine::read(pid, kind.number())?;
+        let theirs = arch::read(pid, kind.number())?;
         let (until, after) = (state.epoch.elapsed(), ours()?);
         let boot_ahead = match kind {
-            Kind::Wall => 0,
-            Kind::Monotonic => state.boot_ahead,
+            ClockKind::Wall => 0,
+            ClockKind::Monotonic => state.boot_ahead,
         };
         Ok(Reading {
             ahead: theirs - boot_ahead - after,
             within: after - before,
-            wanted: bend.range(since, until),
+            wanted: distortion.range(since, until),
         })
     }
 }
 
-/// Does work on a thread of its own while the caller waits. Whatever that thread may still hold when it fails goes
-/// on when it ends.
-pub(crate) fn apart<T: Send>(work: impl FnOnce() -> T + Send) -> std::thread::Result<T> {
-    std::thread::scope(|scope| scope.spawn(work).join())
-}
-
-/// Does work on a thread of its own, for tracees belong to a thread.
-pub(crate) fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> oneshot::Receiver<T> {
-    let (done, answer) = oneshot::channel();
-    // If there is no thread to be had, nobody answers, which is how the caller learns of it.
-    let _ = std::thread::Builder::new().name("clocks".into()).spawn(move || {
-        let _ = done.send(work());
-    });
-    answer
+/// Runs `work` on a new thread, and waits for it. Tracees belong to a thread: if `work` fails, whatever it still holds
+/// stopped continues when that thread ends.
+pub(crate) fn on_own_thread<T: Send>(
+    work: impl FnOnce() -> Result<T, ClockError> + Send,
+) -> Result<T, ClockError> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new()
+            .name("clocks".into())
+            .spawn_scoped(scope, work);
+        let thread = thread.map_err(|error| ClockError::Other(format!("can't start a thread: {error}")))?;
+        thread
+            .join()
+            .map_err(|_| ClockError::Other("the thread that changes clocks panicked".into()))?
+    })
 }
 
 #[cfg(test)]
@@ -502,8 +503,8 @@ mod tests {
     #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
     #[test]
     fn every_process_of_a_node_is_hit_and_what_it_starts_later() {
-        if let Some(trouble) = trial::obstacle() {
-            println!("*** SKIPPED: {}: {} ***", trouble.why, trouble.remedy);
+        if let Some(unsupported) = detect::obstacle() {
+            println!("*** SKIPPED: {}: {} ***", unsupported.why, unsupported.remedy);
             return;
         }
         let script = "sleep 1000 & while :; do sleep 0.01; done";
@@ -523,20 +524,20 @@ mod tests {
             std::thread::yield_now();
         }
         let clock = NodeClock::new();
-        assert!(clock.bent(leader).is_empty() && clock.is_true());
-        let jump = BTreeMap::from([(Kind::Wall, Change::Jump(-UNIT * 1_000_000))]);
+        assert!(clock.patched(leader).is_empty() && clock.is_true());
+        let jump = BTreeMap::from([(ClockKind::Wall, ClockFault::Jump(-UNIT * 1_000_000))]);
         let standstill = clock.begin(Some(leader), 1, &jump).unwrap();
         assert!(
             standstill.processes >= 2 && standstill.longest > Duration::ZERO,
             "{standstill:?}"
         );
-        assert!(clock.bent(leader).len() >= 2 && !clock.is_true());
-        let reading = clock.compare(leader, Kind::Wall).unwrap();
+        assert!(clock.patched(leader).len() >= 2 && !clock.is_true());
+        let reading = clock.compare(leader, ClockKind::Wall).unwrap();
         assert!(reading.is_as_wanted() && reading.is_off(), "{reading:?}");
-        let reading = clock.compare(leader, Kind::Monotonic).unwrap();
+        let reading = clock.compare(leader, ClockKind::Monotonic).unwrap();
         assert!(reading.is_as_wanted() && reading.wanted == (0, 0), "{reading:?}");
         assert_eq!(clock.end(Some(leader), 1).unwrap(), Duration::ZERO);
         clock.settle(Some(leader)).unwrap();
-        assert!(clock.bent(leader).is_empty() && clock.is_true());
+        assert!(clock.patched(leader).is_empty() && clock.is_true());
     }
 }

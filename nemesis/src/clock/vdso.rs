@@ -8,8 +8,8 @@ use std::os::unix::fs::FileExt as _;
 use std::sync::OnceLock;
 
 use super::CLOCKS;
-use super::code::{self, ENTRIES, LENGTH};
-use super::course::Bend;
+use super::distortion::Distortion;
+use super::vdso_patch::{self, ENTRIES, LENGTH};
 use crate::procfs;
 
 /// A jump to any place within 2 GiB: its code, and the distance.
@@ -35,7 +35,7 @@ pub(super) struct Image {
 pub(super) enum State {
     Pristine,
     /// It has our code, which bends its monotonic clock like this.
-    Bent(Bend),
+    Patched(Distortion),
     /// It is not the one that we know: the process is a 32-bit one, or someone else is at work.
     Foreign,
 }
@@ -121,9 +121,9 @@ impl Image {
     }
 
     /// The vDSO of a process whose clocks are bent so.
-    fn bent(&self, epoch: &[i64; CLOCKS], wall: Bend, monotonic: Bend) -> Vec<u8> {
+    fn patched(&self, epoch: &[i64; CLOCKS], wall: Distortion, monotonic: Distortion) -> Vec<u8> {
         let mut bytes = self.bytes.clone();
-        bytes[self.site..self.site + LENGTH].copy_from_slice(&code::code(epoch, wall, monotonic));
+        bytes[self.site..self.site + LENGTH].copy_from_slice(&vdso_patch::code(epoch, wall, monotonic));
         for (entry, function) in self.entries.into_iter().zip(ENTRIES) {
             // The distance is counted from behind the jump; both places are within one image.
             let distance = (self.site + function) as i64 - (entry + JUMP_LENGTH) as i64;
@@ -143,12 +143,12 @@ impl Image {
         if bytes.len() != self.bytes.len() {
             return Ok(State::Foreign);
         }
-        let bend = code::monotonic(&bytes[self.site..]).ok_or(io::ErrorKind::InvalidData)?;
+        let distortion = vdso_patch::monotonic(&bytes[self.site..]).ok_or(io::ErrorKind::InvalidData)?;
         for range in self.ours() {
             bytes[range.clone()].copy_from_slice(&self.bytes[range]);
         }
         Ok(if bytes == self.bytes {
-            State::Bent(bend)
+            State::Patched(distortion)
         } else {
             State::Foreign
         })
@@ -160,9 +160,9 @@ impl Image {
         pid: i32,
         mapped: &Range<u64>,
         epoch: &[i64; CLOCKS],
-        bends: (Bend, Bend),
+        distortions: (Distortion, Distortion),
     ) -> io::Result<()> {
-        self.write(pid, mapped, &self.bent(epoch, bends.0, bends.1))
+        self.write(pid, mapped, &self.patched(epoch, distortions.0, distortions.1))
     }
 
     /// Makes a process's vDSO what it was. All its threads must be stopped, and elsewhere.
@@ -248,9 +248,9 @@ mod tests {
             .map(|symbol| symbol.name)
             .collect();
         assert!(names.contains(&"__vdso_clock_gettime".to_owned()), "{names:?}");
-        let bent = image.bent(&[0; CLOCKS], Bend::NONE, Bend::NONE);
-        let changed: Vec<_> = (0..bent.len())
-            .filter(|&at| bent[at] != image.bytes[at])
+        let patched = image.patched(&[0; CLOCKS], Distortion::NONE, Distortion::NONE);
+        let changed: Vec<_> = (0..patched.len())
+            .filter(|&at| patched[at] != image.bytes[at])
             .collect();
         let ours = image.ours();
         assert!(

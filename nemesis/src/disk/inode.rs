@@ -6,17 +6,18 @@ use std::fs::{File, OpenOptions, ReadDir};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use nix::fcntl::OFlag;
+use parking_lot::{Mutex, MutexGuard};
 
-use super::shelf::{Shelf, proc_path};
-use super::undo::FileKey;
+use super::fd_cache::{FdCache, proc_path};
+use super::undo_log::FileKey;
 
 /// See the module's text.
 pub(super) struct Inode {
-    pub(super) shelf: Arc<Shelf>,
+    pub(super) fd_cache: Arc<FdCache>,
     pub(super) key: FileKey,
     /// Held from the reading of old bytes to the note of the change.
     change: Mutex<()>,
@@ -26,23 +27,23 @@ pub(super) struct Inode {
 
 impl Inode {
     /// The root of a volume, and its attic.
-    pub(super) fn roots(root: &Path, attic: &Path) -> io::Result<[Arc<Inode>; 2]> {
-        let shelf = Arc::new(Shelf::new(root, attic)?);
-        Ok([shelf.root, shelf.attic].map(|key| {
-            shelf.hold_again(key);
-            Arc::new(Inode::held(&shelf, key))
+    pub(super) fn roots(root: &Path, unlinked: &Path) -> io::Result<[Arc<Inode>; 2]> {
+        let fd_cache = Arc::new(FdCache::new(root, unlinked)?);
+        Ok([fd_cache.root, fd_cache.unlinked].map(|key| {
+            fd_cache.hold_again(key);
+            Arc::new(Inode::held(&fd_cache, key))
         }))
     }
 
     /// The entry of this name in a directory.
     pub(super) fn at(directory: &Inode, name: &OsStr) -> io::Result<Inode> {
-        let key = directory.shelf.hold((directory.key, name))?;
-        Ok(Inode::held(&directory.shelf, key))
+        let key = directory.fd_cache.hold((directory.key, name))?;
+        Ok(Inode::held(&directory.fd_cache, key))
     }
 
-    fn held(shelf: &Arc<Shelf>, key: FileKey) -> Inode {
+    fn held(fd_cache: &Arc<FdCache>, key: FileKey) -> Inode {
         Inode {
-            shelf: Arc::clone(shelf),
+            fd_cache: Arc::clone(fd_cache),
             key,
             change: Mutex::new(()),
             is_emptied: AtomicBool::new(false),
@@ -51,7 +52,7 @@ impl Inode {
 
     /// Names it, and need not be good for more (`O_PATH`).
     pub(super) fn handle(&self) -> io::Result<Arc<File>> {
-        self.shelf.descriptor(self.key)
+        self.fd_cache.descriptor(self.key)
     }
 
     pub(super) fn metadata(&self) -> io::Result<std::fs::Metadata> {
@@ -66,7 +67,7 @@ impl Inode {
 
     /// Where it is just now, below the root; `None` for what has lost its name.
     pub(super) fn path(&self) -> Option<PathBuf> {
-        self.shelf.path(self.key)
+        self.fd_cache.path(self.key)
     }
 
     /// The name that it has just now, for people.
@@ -79,12 +80,12 @@ impl Inode {
 
     /// To read and write it by.
     pub(super) fn data(&self) -> io::Result<Arc<File>> {
-        self.shelf.data(self.key)
+        self.fd_cache.data(self.key)
     }
 
     /// It was opened when it was made, in whatever mode it was made with.
     pub(super) fn opened_as(&self, file: File) {
-        self.shelf.opened_as(self.key, file);
+        self.fd_cache.opened_as(self.key, file);
     }
 
     /// To fsync a directory by.
@@ -99,7 +100,7 @@ impl Inode {
     }
 
     pub(super) fn begin_change(&self) -> MutexGuard<'_, ()> {
-        self.change.lock().unwrap_or_else(PoisonError::into_inner)
+        self.change.lock()
     }
 }
 
@@ -112,6 +113,6 @@ impl fmt::Debug for Inode {
 
 impl Drop for Inode {
     fn drop(&mut self) {
-        self.shelf.release(self.key);
+        self.fd_cache.release(self.key);
     }
 }

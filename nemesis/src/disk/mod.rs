@@ -24,23 +24,23 @@
 //! Modes, owners and times are not rolled back. Extended attributes, `O_TMPFILE` and ioctls are refused, as on file systems
 //! without them.
 
-mod answered;
-mod attic;
-mod either;
+mod backend;
+mod corruption;
+mod fd_cache;
+mod file_pattern;
 mod fuse;
-mod gate;
+mod fuse_disk;
 mod inode;
-mod inverse;
-mod mounted;
-mod notice;
+mod inode_table;
+mod io_faults;
 mod passthrough;
-mod pattern;
+mod power;
 mod rollback;
-mod rot;
-mod shelf;
-mod table;
-mod trouble;
-mod undo;
+mod seccomp;
+mod seccomp_disk;
+mod undo_log;
+mod undo_record;
+mod unlinked_files;
 mod volume;
 
 #[cfg(test)]
@@ -48,16 +48,25 @@ mod tests;
 
 use std::time::Duration;
 
-pub(crate) use answered::Watch;
-pub(crate) use either::{Disk, impossible, means, reach_with};
-pub use either::{Reach, obstacle};
-pub(crate) use pattern::Pattern;
-pub(crate) use rollback::{Extent, Loss};
-pub(crate) use rot::{Damage, Kind as DamageKind, damage, files};
-pub(crate) use trouble::{Calls, Hits, Trouble};
+use serde::{Deserialize, Serialize};
 
-/// How a disk forgets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(deprecated, reason = "the old paths stay")]
+pub use crate::deprecated::{Reach, why_no_disk_faults as obstacle};
+pub use backend::DiskSupport;
+pub(crate) use backend::{Disk, detect, impossible, mechanism};
+pub(crate) use corruption::{Damage, DamageKind, damage, files};
+pub(crate) use file_pattern::FilePattern;
+pub(crate) use fuse::UNSUPPORTED_CALLS;
+pub(crate) use fuse_disk::FuseDisk;
+pub(crate) use io_faults::{Calls, Hits, IoError, IoFault};
+pub(crate) use rollback::{Extent, Loss};
+pub(crate) use seccomp_disk::SyncInterceptor;
+
+/// Where a node keeps its data, in its folder.
+pub(crate) const DATA: &str = "data";
+
+/// When changes become durable without an fsync.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Options {
     /// Names and sizes older than this are in the journal.
     pub commit_age: Duration,

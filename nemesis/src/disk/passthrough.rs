@@ -5,33 +5,34 @@ use std::ffi::OsStr;
 use std::io;
 use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, OFlag};
 use nix::sys::stat::{FchmodatFlags, Mode, SFlag, UtimensatFlags, fchmodat, utimensat};
 use nix::sys::time::TimeSpec;
 use nix::unistd::{Gid, Uid, Whence, fchownat, getegid, geteuid, lseek};
+use parking_lot::Mutex;
 use rustix::fs::RenameFlags;
 
 use super::fuse::{self, Attributes, Changes, DirectoryEntry, FileSystem, Operation, Reply, Request};
-use super::gate::Power;
 use super::inode::Inode;
-use super::inverse::Place;
-use super::table::Table;
+use super::inode_table::InodeTable;
+use super::power::Power;
+use super::undo_record::DirEntry;
 use super::volume::Volume;
 
 /// A volume, and what the kernel knows of it.
 pub(super) struct Passthrough {
     volume: Arc<Volume>,
-    table: Arc<Table>,
+    table: Arc<InodeTable>,
     listings: Mutex<BTreeMap<u64, Arc<Vec<DirectoryEntry>>>>,
     next_listing: AtomicU64,
 }
 
 impl Passthrough {
-    pub(super) fn new(volume: Arc<Volume>, table: Arc<Table>) -> Passthrough {
+    pub(super) fn new(volume: Arc<Volume>, table: Arc<InodeTable>) -> Passthrough {
         Passthrough {
             volume,
             table,
@@ -89,7 +90,7 @@ impl Passthrough {
                 let (from, to) = (self.table.get(inode)?, self.table.get(to)?);
                 let flags = RenameFlags::from_bits_truncate(flags);
                 volume
-                    .rename(&Place::new(&from, name), &Place::new(&to, new_name), flags)
+                    .rename(&DirEntry::new(&from, name), &DirEntry::new(&to, new_name), flags)
                     .map(nothing)
             }
             Operation::Open => {
@@ -113,7 +114,7 @@ impl Passthrough {
                 Ok(fuse::directory(&listing, offset, size))
             }
             Operation::ReleaseDir { handle } => {
-                let mut listings = self.listings.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut listings = self.listings.lock();
                 listings.remove(&handle);
                 Ok(Vec::new())
             }
@@ -156,7 +157,9 @@ impl Passthrough {
         let metadata = inode.metadata()?;
         Ok(Attributes {
             inode: number,
-            links: metadata.nlink().saturating_sub(self.volume.attic.names_of(inode)),
+            links: metadata
+                .nlink()
+                .saturating_sub(self.volume.unlinked.names_of(inode)),
             metadata,
         })
     }
@@ -226,7 +229,7 @@ impl Passthrough {
 
     /// The listing that was begun, so that nobody reads a name twice; a new one for whoever begins again.
     fn listing(&self, handle: u64, inode: &Inode, rewind: bool) -> io::Result<Arc<Vec<DirectoryEntry>>> {
-        let mut listings = self.listings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listings = self.listings.lock();
         if let Some(listing) = listings.get(&handle)
             && !rewind
         {

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use super::inode::Inode;
-use super::inverse::{OldData, OldName, read_up_to};
-use super::undo::{Change, FileKey};
+use super::undo_log::{Change, FileKey};
+use super::undo_record::{OldData, OldName, read_up_to};
 use super::volume::{Volume, forget};
 
 /// What a power cut took.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Loss {
     /// Changes of data that are gone.
     pub(crate) writes: usize,
@@ -29,7 +31,7 @@ pub(crate) struct Loss {
 }
 
 /// How much of the un-synced is lost.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Extent {
     /// All of it.
     All,
@@ -125,12 +127,12 @@ struct Touched {
     name: String,
     start: u64,
     end: u64,
-    before: io::Result<Look>,
+    before: io::Result<Checksum>,
 }
 
 /// What one sees of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Look {
+struct Checksum {
     length: u64,
     hash: u32,
 }
@@ -146,7 +148,7 @@ impl Touched {
         }
     }
 
-    fn look(&self) -> io::Result<Look> {
+    fn look(&self) -> io::Result<Checksum> {
         let file = self.file.data()?;
         let length = file.metadata()?.len();
         let mut hasher = crc32fast::Hasher::new();
@@ -161,7 +163,7 @@ impl Touched {
             hasher.update(&buffer[..read]);
             at += read as u64;
         }
-        Ok(Look {
+        Ok(Checksum {
             length,
             hash: hasher.finalize(),
         })

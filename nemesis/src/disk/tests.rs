@@ -12,10 +12,10 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
 use super::Options;
+use super::fd_cache::OPEN_MAX;
 use super::inode::Inode;
-use super::inverse::Place;
 use super::rollback::{Extent, roll_back};
-use super::shelf::OPEN_MAX;
+use super::undo_record::DirEntry;
 use super::volume::Volume;
 
 /// Nothing is written back by age while a test runs.
@@ -51,9 +51,9 @@ impl Scene {
         })
     }
 
-    fn place(&self, path: &str) -> Place {
+    fn place(&self, path: &str) -> DirEntry {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
-        Place::new(&self.inode(folder), OsStr::new(name))
+        DirEntry::new(&self.inode(folder), OsStr::new(name))
     }
 
     fn cut(&self) -> super::Loss {
@@ -332,7 +332,7 @@ fn a_closed_file_is_found_whatever_became_of_its_names() {
     for (file, content) in files.iter().zip(names) {
         assert_eq!(volume.read(file, 0, 100).unwrap(), content.as_bytes());
     }
-    let links = |file: &Arc<Inode>| file.metadata().unwrap().nlink() - volume.attic.names_of(file);
+    let links = |file: &Arc<Inode>| file.metadata().unwrap().nlink() - volume.unlinked.names_of(file);
     assert_eq!(files.each_ref().map(links), [1, 1, 0, 0, 1, 1]);
     assert_eq!(files[0].path(), Some("folder/moved".into()));
     drop(files);
@@ -460,13 +460,20 @@ fn power_goes_in_the_middle_of_the_next_long_write() {
     let place = scene.place("log");
     drop(scene.volume.create(&place.directory, &place.name, 0o644).unwrap());
     let file = scene.inode("log");
-    let mut cut = scene.volume.arm();
+    scene
+        .volume
+        .is_armed
+        .store(true, std::sync::atomic::Ordering::Relaxed);
+    let is_cut = || scene.volume.gate.power() == super::power::Power::Cut;
     scene.volume.write(&file, 0, &[1; 100], false).unwrap();
-    assert!(cut.try_recv().is_err(), "100 bytes lie within a sector");
+    assert!(!is_cut(), "100 bytes lie within a sector");
     let volume = &scene.volume;
     std::thread::scope(|scope| {
         let writer = scope.spawn(|| volume.write(&file, 100, &[2; 1000], false));
-        cut.blocking_recv().unwrap();
+        while !is_cut() {
+            assert!(!writer.is_finished());
+            std::thread::yield_now();
+        }
         volume.gate.release();
         assert!(
             writer.join().unwrap().is_err(),
@@ -479,17 +486,17 @@ fn power_goes_in_the_middle_of_the_next_long_write() {
 
 #[test]
 fn an_fsync_that_the_power_cut_overtakes_has_not_happened() {
-    use super::trouble::Trouble;
+    use super::io_faults::IoFault;
     let scene = Scene::new(FOR_EVER);
     let place = scene.place("log");
     drop(scene.volume.create(&place.directory, &place.name, 0o644).unwrap());
     let (file, volume) = (scene.inode("log"), &scene.volume);
     volume.sync_directory(&volume.root).unwrap();
     volume.write(&file, 0, b"promised", false).unwrap();
-    volume.troubles.begin(1, Trouble::Slow(None), None);
+    volume.io_faults.begin(1, IoFault::Slow(None), None);
     std::thread::scope(|scope| {
         let syncing = scope.spawn(|| volume.sync_file(&file, true));
-        while volume.troubles.hits(1).unwrap().calls == 0 {
+        while volume.io_faults.hits(1).unwrap().calls == 0 {
             std::thread::yield_now();
         }
         volume.cut();
@@ -503,16 +510,16 @@ fn an_fsync_that_the_power_cut_overtakes_has_not_happened() {
 
 #[test]
 fn a_stuck_fsync_goes_on_when_the_trouble_ends() {
-    use super::trouble::Trouble;
+    use super::io_faults::IoFault;
     let scene = Scene::new(FOR_EVER);
     let volume = &scene.volume;
-    volume.troubles.begin(7, Trouble::Slow(None), None);
+    volume.io_faults.begin(7, IoFault::Slow(None), None);
     std::thread::scope(|scope| {
         let syncing = scope.spawn(|| volume.sync_directory(&volume.root));
-        while volume.troubles.hits(7).unwrap().calls == 0 {
+        while volume.io_faults.hits(7).unwrap().calls == 0 {
             std::thread::yield_now();
         }
-        assert!(volume.troubles.end(7).is_some());
+        assert!(volume.io_faults.end(7).is_some());
         volume.gate.tell();
         syncing.join().unwrap().unwrap();
     });

@@ -6,24 +6,24 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, FallocateFlags, OFlag, fallocate, openat};
 use nix::sys::stat::{Mode, SFlag, mkdirat, mknodat};
 use nix::unistd::{linkat, symlinkat};
+use parking_lot::Mutex;
 use rustix::fs::RenameFlags;
-use tokio::sync::oneshot;
 
 use super::Options;
-use super::attic::{Attic, Kept};
-use super::gate::{Gate, Power};
 use super::inode::Inode;
-use super::inverse::{OldData, OldName, Place, read_up_to};
-use super::trouble::{Call, Path as PathOf, Troubles};
-use super::undo::{Change, Moment, UndoLog};
+use super::io_faults::{Call, IoFaults, Path as PathOf};
+use super::power::{Power, PowerSwitch};
+use super::undo_log::{Change, Moment, UndoLog};
+use super::undo_record::{DirEntry, OldData, OldName, read_up_to};
+use super::unlinked_files::{Unlinked, UnlinkedFiles};
 
 type Log = UndoLog<OldData, OldName>;
 
@@ -31,40 +31,30 @@ type Log = UndoLog<OldData, OldName>;
 #[derive(Debug)]
 pub(super) struct Volume {
     pub(super) root: Arc<Inode>,
-    pub(super) attic: Attic,
+    pub(super) unlinked: UnlinkedFiles,
     log: Mutex<Log>,
-    pub(super) gate: Gate,
-    pub(super) troubles: Troubles,
+    pub(super) gate: PowerSwitch,
+    pub(super) io_faults: IoFaults,
     refused: Mutex<BTreeSet<&'static str>>,
     begun: Instant,
-    is_armed: AtomicBool,
-    /// To be told when the power was cut in the middle of a write.
-    armed: Mutex<Option<oneshot::Sender<()>>>,
-}
-
-fn errno(errno: Errno) -> io::Error {
-    io::Error::from_raw_os_error(errno as i32)
+    /// Whether the next write that can be torn cuts the power.
+    pub(super) is_armed: AtomicBool,
 }
 
 impl Volume {
     /// Over this directory. What has lost its name is kept in the attic, a directory on the same file system.
-    pub(super) fn new(root: &Path, attic: &Path, options: Options) -> io::Result<Volume> {
-        let [root, attic] = Inode::roots(root, attic)?;
+    pub(super) fn new(root: &Path, unlinked: &Path, options: Options) -> io::Result<Volume> {
+        let [root, unlinked] = Inode::roots(root, unlinked)?;
         Ok(Volume {
             root,
-            attic: Attic::new(attic),
+            unlinked: UnlinkedFiles::new(unlinked),
             refused: Mutex::default(),
             log: Mutex::new(UndoLog::new(options)),
-            gate: Gate::new(),
-            troubles: Troubles::default(),
+            gate: PowerSwitch::new(),
+            io_faults: IoFaults::default(),
             begun: Instant::now(),
             is_armed: AtomicBool::new(false),
-            armed: Mutex::new(None),
         })
-    }
-
-    fn log(&self) -> MutexGuard<'_, Log> {
-        self.log.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn now_ms(&self) -> u64 {
@@ -76,15 +66,15 @@ impl Volume {
         if self.gate.pass() {
             Ok(())
         } else {
-            Err(errno(Errno::EIO))
+            Err(Errno::EIO.into())
         }
     }
 
     /// Waits for power, and refuses what is to be refused of this file.
     fn admit_call(&self, call: Call, path: PathOf<'_>) -> io::Result<()> {
         self.admit()?;
-        match self.troubles.refusal(call, path) {
-            Some(refusal) => Err(errno(refusal)),
+        match self.io_faults.refusal(call, path) {
+            Some(refusal) => Err(refusal.into()),
             None => Ok(()),
         }
     }
@@ -96,25 +86,25 @@ impl Volume {
 
     /// Takes note that somebody asked for what this file system does not have.
     pub(super) fn refuse(&self, call: &'static str) {
-        let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut refused = self.refused.lock();
         refused.insert(call);
     }
 
     /// What was asked for in vain.
     pub(super) fn refused(&self) -> BTreeSet<&'static str> {
-        let refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        let refused = self.refused.lock();
         refused.clone()
     }
 
     fn note(&self, bytes: usize, change: Change<OldData, OldName>) {
-        let settled = self.log().push(self.now_ms(), bytes, change);
+        let settled = self.log.lock().push(self.now_ms(), bytes, change);
         forget(settled);
     }
 
     /// Has all that the file holds by now go with the names.
     fn commit_with_names(&self, inode: &Inode) {
         let now = self.now_ms();
-        self.log().commit_with_names(now, inode.key);
+        self.log.lock().commit_with_names(now, inode.key);
     }
 
     fn note_name(&self, old: OldName) {
@@ -140,18 +130,16 @@ impl Volume {
         durable: bool,
     ) -> io::Result<()> {
         self.admit_call(Call::Write, &|| inode.path())?;
-        let armed = {
+        let is_torn = {
             let _change = inode.begin_change();
             let old = OldData::read(inode, offset, offset + bytes.len() as u64, true)?;
             let can_tear = self.is_armed.load(Relaxed) && is_worth_tearing(&old, bytes);
             self.note(old.bytes(), Change::Data(inode.key, old));
             inode.data()?.write_all_at(bytes, offset)?;
-            if can_tear { self.disarm() } else { None }
+            can_tear && self.is_armed.swap(false, Relaxed)
         };
-        if let Some(armed) = armed {
+        if is_torn {
             self.cut();
-            // Whoever armed it may have given up.
-            let _ = armed.send(());
             self.admit()?;
         }
         if durable {
@@ -182,10 +170,10 @@ impl Volume {
 
     pub(super) fn allocate(&self, inode: &Arc<Inode>, offset: u64, length: u64, mode: i32) -> io::Result<()> {
         self.admit_call(Call::Allocate, &|| inode.path())?;
-        let mode = FallocateFlags::from_bits(mode).ok_or_else(|| errno(Errno::EOPNOTSUPP))?;
+        let mode = FallocateFlags::from_bits(mode).ok_or(Errno::EOPNOTSUPP)?;
         let moves = FallocateFlags::FALLOC_FL_COLLAPSE_RANGE | FallocateFlags::FALLOC_FL_INSERT_RANGE;
         if mode.intersects(moves) {
-            return Err(errno(Errno::EOPNOTSUPP));
+            return Err(Errno::EOPNOTSUPP.into());
         }
         let clears = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_ZERO_RANGE;
         let _change = inode.begin_change();
@@ -208,7 +196,7 @@ impl Volume {
 
     /// Whether an fsync would be held up: then it must not be asked for on a thread that others wait for.
     pub(super) fn is_slow(&self) -> bool {
-        self.troubles.is_slow()
+        self.io_faults.is_slow()
     }
 
     pub(super) fn sync_file(&self, inode: &Inode, data_only: bool) -> io::Result<()> {
@@ -237,13 +225,13 @@ impl Volume {
         settle: impl FnOnce(&mut Log, Moment) -> Vec<Change<OldData, OldName>>,
     ) -> io::Result<()> {
         self.admit_call(Call::Sync, &|| inode.path())?;
-        let begun = self.log().now();
-        if self.troubles.hold_up(&self.gate, &|| inode.path()) {
+        let begun = self.log.lock().now();
+        if self.io_faults.hold_up(&self.gate, &|| inode.path()) {
             self.admit()?;
         }
         sync()?;
         let settled = {
-            let mut log = self.log();
+            let mut log = self.log.lock();
             // A disk that lost its power before it said so has not synced.
             (self.gate.power() == Power::On).then(|| settle(&mut log, begun))
         };
@@ -261,7 +249,7 @@ impl Volume {
         self.admit_name(directory, name)?;
         let flags = OFlag::O_CREAT | OFlag::O_EXCL | OFlag::O_RDWR | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         let made = openat(directory.handle()?, name, flags, Mode::from_bits_truncate(mode))?;
-        self.note_name(OldName::Free(Place::new(directory, name)));
+        self.note_name(OldName::Free(DirEntry::new(directory, name)));
         Ok(made.into())
     }
 
@@ -269,24 +257,24 @@ impl Volume {
         self.admit_name(directory, name)?;
         let kind = SFlag::from_bits_truncate(mode & SFlag::S_IFMT.bits());
         if !matches!(kind, SFlag::S_IFREG | SFlag::S_IFIFO | SFlag::S_IFSOCK) {
-            return Err(errno(Errno::EPERM));
+            return Err(Errno::EPERM.into());
         }
         mknodat(directory.handle()?, name, kind, Mode::from_bits_truncate(mode), 0)?;
-        self.note_name(OldName::Free(Place::new(directory, name)));
+        self.note_name(OldName::Free(DirEntry::new(directory, name)));
         Ok(())
     }
 
     pub(super) fn make_directory(&self, directory: &Arc<Inode>, name: &OsStr, mode: u32) -> io::Result<()> {
         self.admit_name(directory, name)?;
         mkdirat(directory.handle()?, name, Mode::from_bits_truncate(mode))?;
-        self.note_name(OldName::FreeOfDirectory(Place::new(directory, name)));
+        self.note_name(OldName::FreeOfDirectory(DirEntry::new(directory, name)));
         Ok(())
     }
 
     pub(super) fn make_symlink(&self, directory: &Arc<Inode>, name: &OsStr, target: &Path) -> io::Result<()> {
         self.admit_name(directory, name)?;
         symlinkat(target, directory.handle()?, name)?;
-        self.note_name(OldName::Free(Place::new(directory, name)));
+        self.note_name(OldName::Free(DirEntry::new(directory, name)));
         Ok(())
     }
 
@@ -294,23 +282,23 @@ impl Volume {
         self.admit_name(directory, name)?;
         let (cwd, within) = (nix::fcntl::AT_FDCWD, directory.handle()?);
         inode.by_path(|path| Ok(linkat(cwd, path, &within, name, AtFlags::AT_SYMLINK_FOLLOW)?))?;
-        self.note_name(OldName::Free(Place::new(directory, name)));
+        self.note_name(OldName::Free(DirEntry::new(directory, name)));
         Ok(())
     }
 
     pub(super) fn remove(&self, directory: &Arc<Inode>, name: &OsStr, is_directory: bool) -> io::Result<()> {
         self.admit()?;
-        let place = Place::new(directory, name);
+        let place = DirEntry::new(directory, name);
         let inode = Inode::at(directory, name)?;
         if is_directory && inode.entries()?.next().is_some() {
-            return Err(errno(Errno::ENOTEMPTY));
+            return Err(Errno::ENOTEMPTY.into());
         }
-        let kept = self.attic.take(&place, &inode, is_directory)?;
-        self.note_name(OldName::Borne(place, kept));
+        let kept = self.unlinked.take(&place, &inode, is_directory)?;
+        self.note_name(OldName::Removed(place, kept));
         Ok(())
     }
 
-    pub(super) fn rename(&self, from: &Place, to: &Place, flags: RenameFlags) -> io::Result<()> {
+    pub(super) fn rename(&self, from: &DirEntry, to: &DirEntry, flags: RenameFlags) -> io::Result<()> {
         self.admit_name(&to.directory, &to.name)?;
         if flags == RenameFlags::EXCHANGE {
             from.rename_with(to, flags, None)?;
@@ -330,7 +318,7 @@ impl Volume {
                     return Ok(());
                 }
                 if flags.contains(RenameFlags::NOREPLACE) {
-                    return Err(errno(Errno::EEXIST));
+                    return Err(Errno::EEXIST.into());
                 }
                 self.commit_with_names(&renamed);
                 Some(self.keep_overwritten(to, &target)?)
@@ -352,43 +340,26 @@ impl Volume {
     }
 
     /// A file gets a second name, so that its first is never free in between; a directory, which can't have two, goes.
-    fn keep_overwritten(&self, place: &Place, inode: &Inode) -> io::Result<Kept> {
+    fn keep_overwritten(&self, place: &DirEntry, inode: &Inode) -> io::Result<Unlinked> {
         if inode.metadata()?.is_dir() {
             if inode.entries()?.next().is_some() {
-                return Err(errno(Errno::ENOTEMPTY));
+                return Err(Errno::ENOTEMPTY.into());
             }
-            return self.attic.take(place, inode, true);
+            return self.unlinked.take(place, inode, true);
         }
-        self.attic.link(place, inode)
+        self.unlinked.link(place, inode)
     }
 
     /// The power goes: nothing is answered, and nothing becomes durable.
     pub(super) fn cut(&self) {
-        let _log = self.log();
+        let _log = self.log.lock();
         self.gate.cut();
-    }
-
-    /// Has the power go in the middle of the next write that is long enough to be torn.
-    pub(super) fn arm(&self) -> oneshot::Receiver<()> {
-        let (armed, cut) = oneshot::channel();
-        *self.armed.lock().unwrap_or_else(PoisonError::into_inner) = Some(armed);
-        self.is_armed.store(true, Relaxed);
-        cut
-    }
-
-    pub(super) fn is_armed(&self) -> bool {
-        self.is_armed.load(Relaxed)
-    }
-
-    pub(super) fn disarm(&self) -> Option<oneshot::Sender<()>> {
-        self.is_armed.store(false, Relaxed);
-        self.armed.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// Takes all that is not durable, in the order in which it happened.
     pub(super) fn take_unsynced(&self) -> Vec<Change<OldData, OldName>> {
         let (settled, lost) = {
-            let mut log = self.log();
+            let mut log = self.log.lock();
             (log.write_back(self.now_ms()), log.take())
         };
         forget(settled);
@@ -397,13 +368,13 @@ impl Volume {
 
     /// All that was done until now is durable.
     pub(super) fn settle(&self) {
-        let settled = self.log().take();
+        let settled = self.log.lock().take();
         forget(settled);
     }
 
     /// How many changes became durable only for want of memory.
     pub(super) fn spilled(&self) -> u64 {
-        self.log().spilled
+        self.log.lock().spilled
     }
 }
 

@@ -4,23 +4,18 @@
 use partita_generator::Random;
 use partita_generator::settings::Settings;
 
-use super::clock::{self, CLOCK, WALL, either_way, span};
-use super::node_fault::NodeFault;
+use super::builtin::Builtin;
+use super::clock_common::{self, CLOCK, CLOCK_FAULT, WALL, either_way, span};
 use super::{Allowed, Setting};
-use crate::clock::{Change, Kind};
+use crate::clock::{ClockFault, ClockKind};
 
-/// See the module's text.
-pub(super) const CLOCK_JUMP: NodeFault = NodeFault {
+pub(super) const CLOCK_JUMP: Builtin = Builtin {
     name: "clock-jump",
     summary: "Makes clocks of nodes jump: the wall clock by up to an hour forward or back, the monotonic clock by up to two seconds forward, or both.",
-    bends_clocks: true,
-    impossible: clock::impossible,
-    impossible_with: clock::impossible_with,
-    means: clock::means,
     settings: &[BY_MS, CLOCK],
-    go_together,
-    act: |hit| Box::pin(clock::inject(hit, draw)),
-    ..NodeFault::PLAIN
+    validate,
+    inject: |hit| Box::pin(clock_common::inject(hit, draw)),
+    ..CLOCK_FAULT
 };
 
 const BY_MS: Setting = Setting {
@@ -44,7 +39,7 @@ const MOST: f64 = 3.6e12;
 const MOST_MONOTONIC: f64 = 2e9;
 
 /// A monotonic clock can't be set by just anything.
-fn go_together(settings: &Settings) -> Result<(), String> {
+fn validate(settings: &Settings) -> Result<(), String> {
     let Some(by) = settings.whole::<i64>(BY_MS.name) else {
         return Ok(());
     };
@@ -63,14 +58,14 @@ fn go_together(settings: &Settings) -> Result<(), String> {
     ))
 }
 
-fn draw(kind: Kind, rng: &mut Random, settings: &Settings) -> Change {
+fn draw(kind: ClockKind, rng: &mut Random, settings: &Settings) -> ClockFault {
     let drawn = match kind {
-        Kind::Wall => {
+        ClockKind::Wall => {
             let length = span(rng, LEAST, MOST);
             either_way(rng, length)
         }
-        Kind::Monotonic => span(rng, LEAST, MOST_MONOTONIC),
+        ClockKind::Monotonic => span(rng, LEAST, MOST_MONOTONIC),
     };
     let set = settings.whole::<i64>(BY_MS.name);
-    Change::Jump(set.map_or(drawn, |by| by * MS))
+    ClockFault::Jump(set.map_or(drawn, |by| by * MS))
 }

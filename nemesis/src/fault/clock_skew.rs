@@ -4,23 +4,18 @@ use partita_generator::Random;
 use partita_generator::settings::Settings;
 use rand::RngExt;
 
-use super::clock::{self, CLOCK};
-use super::node_fault::NodeFault;
+use super::builtin::Builtin;
+use super::clock_common::{self, CLOCK, CLOCK_FAULT};
 use super::{Allowed, Setting};
-use crate::clock::{Change, Kind, UNIT};
+use crate::clock::{ClockFault, ClockKind, UNIT};
 
-/// See the module's text.
-pub(super) const CLOCK_SKEW: NodeFault = NodeFault {
+pub(super) const CLOCK_SKEW: Builtin = Builtin {
     name: "clock-skew",
     summary: "Makes clocks of nodes run at 0.2 to 2 times their speed: the wall clock, the monotonic clock, or both.",
-    bends_clocks: true,
-    impossible: clock::impossible,
-    impossible_with: clock::impossible_with,
-    means: clock::means,
     settings: &[RATE, CLOCK],
-    go_together,
-    act: |hit| Box::pin(clock::inject(hit, draw)),
-    ..NodeFault::PLAIN
+    validate,
+    inject: |hit| Box::pin(clock_common::inject(hit, draw)),
+    ..CLOCK_FAULT
 };
 
 const RATE: Setting = Setting {
@@ -39,7 +34,7 @@ const LEAST_OFF: f64 = 0.05;
 const SLOWER: std::ops::RangeInclusive<i64> = 4..=17;
 const FASTER: std::ops::RangeInclusive<i64> = 23..=40;
 
-fn go_together(settings: &Settings) -> Result<(), String> {
+fn validate(settings: &Settings) -> Result<(), String> {
     match settings.number(RATE.name) {
         Some(rate) if (rate - 1.0).abs() < LEAST_OFF => Err(format!(
             "rate = {rate}: the clock would go as it does, for all that can be seen; it must be off by {LEAST_OFF} or more"
@@ -48,7 +43,7 @@ fn go_together(settings: &Settings) -> Result<(), String> {
     }
 }
 
-fn draw(_: Kind, rng: &mut Random, settings: &Settings) -> Change {
+fn draw(_: ClockKind, rng: &mut Random, settings: &Settings) -> ClockFault {
     let drawn = if rng.random_bool(0.5) {
         rng.random_range(SLOWER)
     } else {
@@ -56,5 +51,5 @@ fn draw(_: Kind, rng: &mut Random, settings: &Settings) -> Change {
     };
     let set = settings.number(RATE.name);
     let rate = set.map_or(drawn * UNIT / 20, |rate| (rate * UNIT as f64) as i64);
-    Change::Skew(rate - UNIT)
+    ClockFault::Skew(rate - UNIT)
 }

@@ -4,21 +4,16 @@ use partita_generator::Random;
 use partita_generator::settings::Settings;
 use rand::RngExt;
 
-use super::clock::{self, CLOCK, either_way, span};
-use super::node_fault::NodeFault;
-use crate::clock::{Change, Kind};
+use super::builtin::Builtin;
+use super::clock_common::{self, CLOCK, CLOCK_FAULT, either_way, span};
+use crate::clock::{ClockFault, ClockKind};
 
-/// See the module's text.
-pub(super) const CLOCK_STROBE: NodeFault = NodeFault {
+pub(super) const CLOCK_STROBE: Builtin = Builtin {
     name: "clock-strobe",
     summary: "Makes clocks of nodes oscillate many times a second: the wall clock jumps forward and back, the monotonic clock alternates between fast and slow, or both.",
-    bends_clocks: true,
-    impossible: clock::impossible,
-    impossible_with: clock::impossible_with,
-    means: clock::means,
     settings: &[CLOCK],
-    act: |hit| Box::pin(clock::inject(hit, draw)),
-    ..NodeFault::PLAIN
+    inject: |hit| Box::pin(clock_common::inject(hit, draw)),
+    ..CLOCK_FAULT
 };
 
 /// Half periods of 17, 34 and 67 ms, as powers of two of nanoseconds.
@@ -27,16 +22,16 @@ const HALVES: std::ops::RangeInclusive<u32> = 24..=26;
 const LEAST: f64 = 1e8;
 const MOST: f64 = 3.6e12;
 
-fn draw(kind: Kind, rng: &mut Random, _: &Settings) -> Change {
+fn draw(kind: ClockKind, rng: &mut Random, _: &Settings) -> ClockFault {
     let half = 1 << rng.random_range(HALVES);
     match kind {
-        Kind::Wall => {
+        ClockKind::Wall => {
             let length = span(rng, LEAST, MOST);
-            Change::Strobe {
+            ClockFault::Strobe {
                 by: either_way(rng, length),
                 half,
             }
         }
-        Kind::Monotonic => Change::Stutter { half },
+        ClockKind::Monotonic => ClockFault::Stutter { half },
     }
 }

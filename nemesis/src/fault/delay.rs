@@ -6,18 +6,18 @@ use partita_generator::Random;
 use partita_generator::settings::Settings;
 use rand::RngExt;
 
-use super::traffic::{STREAMS, TrafficFault};
+use super::builtin::Builtin;
+use super::link_traffic::{self, STREAMS};
 use super::{Allowed, Setting};
 use crate::network::{Interference, Jitter};
 
-/// See the module's text.
-pub(super) const DELAY: TrafficFault = TrafficFault {
+pub(super) const DELAY: Builtin = Builtin {
     name: "delay",
     summary: "Delays packets on network links by 5 to 150 ms, with up to as much jitter, uniform or with a long tail.",
-    networks: STREAMS,
     slows: true,
     settings: &[DELAY_MS, JITTER_MS],
-    draw,
+    inject: |hit| link_traffic::inject(hit, draw),
+    ..STREAMS
 };
 
 const DELAY_MS: Setting = Setting {

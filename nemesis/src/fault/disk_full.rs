@@ -1,35 +1,31 @@
 //! Disks have no room left.
 
-use nix::errno::Errno;
+use super::Category;
+use super::builtin::Builtin;
+use super::disk_io::{self, Description, FILES};
+use crate::disk::{Calls, DiskSupport, IoError, IoFault};
 
-use super::node_fault::NodeFault;
-use super::troubled_disk::{self, FILES, Told};
-use crate::disk::{Calls, Reach, Trouble};
-
-/// See the module's text.
-pub(super) const DISK_FULL: NodeFault = NodeFault {
+pub(super) const DISK_FULL: Builtin = Builtin {
     name: "disk-full",
     summary: "Fails writes and new files with ENOSPC, as a full copy-on-write disk does. Reads still work.",
     nodes_were: "out of disk space",
-    needs_disk: Some(Reach::Everything),
-    harsh: true,
+    needs_disk: Some(DiskSupport::Everything),
+    is_harsh: true,
     settings: &[FILES],
-    act: |hit| {
+    category: Category::Disk,
+    inject: |hit| {
         let calls = Calls {
             write: true,
             allocate: true,
             ..Calls::default()
         };
-        let told = Told {
+        let description = Description {
             what: "ENOSPC for each write and each new name".into(),
             calls: "calls answered with ENOSPC",
-            excuse: Some("its disk was full".into()),
+            exit_reason: Some("its disk was full"),
         };
-        Box::pin(troubled_disk::inject(
-            hit,
-            Trouble::Refuse(calls, Errno::ENOSPC),
-            told,
-        ))
+        let io_fault = IoFault::Refuse(calls, IoError::NoSpace);
+        Box::pin(disk_io::inject(hit, io_fault, description))
     },
-    ..NodeFault::PLAIN
+    ..Builtin::PLAIN
 };

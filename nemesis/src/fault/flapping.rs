@@ -1,6 +1,5 @@
 //! A cut that comes and goes, as with a loose plug.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use partita_generator::random;
@@ -8,8 +7,8 @@ use rand::RngExt;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::Context;
-use crate::network::{Interference, Link};
+use super::hit::Hit;
+use crate::network::Interference;
 
 /// How long it is cut, or open, in milliseconds: about an election timeout, now below and now above it.
 const TURN_MS: std::ops::RangeInclusive<u64> = 200..=700;
@@ -17,20 +16,14 @@ const TURN_MS: std::ops::RangeInclusive<u64> = 200..=700;
 /// Cuts and opens links by turns until it is ended, or dropped. It begins with links that are cut.
 pub(super) struct Flapping {
     stop: watch::Sender<bool>,
-    task: Option<JoinHandle<u32>>,
+    task: JoinHandle<u32>,
 }
 
 impl Flapping {
-    pub(super) fn begin(
-        context: &Context,
-        id: u64,
-        seed: u64,
-        interference: Interference,
-        links: BTreeSet<Link>,
-    ) -> Flapping {
+    pub(super) fn begin(hit: &Hit<'_>, interference: Interference) -> Flapping {
         let (stop, mut stopped) = watch::channel(false);
-        let cluster = context.cluster.clone();
-        let mut rng = random(seed, "flapping");
+        let (cluster, id, links) = (hit.context.cluster.clone(), hit.id, hit.links.clone());
+        let mut rng = random(hit.seed, "flapping");
         let task = tokio::spawn(async move {
             let mut cuts = 1;
             let mut is_cut = true;
@@ -52,26 +45,18 @@ impl Flapping {
                 is_cut = !is_cut;
             }
         });
-        Flapping {
-            stop,
-            task: Some(task),
-        }
+        Flapping { stop, task }
     }
 
     /// Cuts no more; how often it has cut. What is cut just now stays so.
     pub(super) async fn end(mut self) -> u32 {
         self.stop.send_replace(true);
-        match self.task.take() {
-            Some(task) => task.await.unwrap_or_default(),
-            None => 0,
-        }
+        (&mut self.task).await.unwrap_or_default()
     }
 }
 
 impl Drop for Flapping {
     fn drop(&mut self) {
-        if let Some(task) = &self.task {
-            task.abort();
-        }
+        self.task.abort();
     }
 }

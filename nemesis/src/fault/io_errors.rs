@@ -1,43 +1,27 @@
 //! Disks refuse to read, write or sync.
 
-use nix::errno::Errno;
 use partita_generator::random;
 use partita_generator::settings::Settings;
 use rand::RngExt as _;
 
-use super::node_fault::NodeFault;
-use super::troubled_disk::{self, FILES, Told};
-use super::{Allowed, Setting};
-use crate::disk::{self, Calls, Reach, Trouble};
+use super::builtin::Builtin;
+use super::disk_io::{self, Description, FILES};
+use super::hit::{Hit, Injection};
+use super::{Allowed, Category, Setting};
+use crate::disk::{self, Calls, DiskSupport, IoError, IoFault};
 
-/// See the module's text.
-pub(super) const IO_ERRORS: NodeFault = NodeFault {
+pub(super) const IO_ERRORS: Builtin = Builtin {
     name: "io-errors",
     summary: "Fails each fsync, each write, or every disk operation with EIO. A server may exit because of it.",
     nodes_were: "given disk errors",
-    needs_disk: Some(Reach::Syncs),
-    means: disk::means,
-    harsh: true,
+    needs_disk: Some(DiskSupport::Syncs),
+    mechanism: disk::mechanism,
+    is_harsh: true,
     settings: &[ON, FILES],
     impossible_with,
-    act: |hit| {
-        let drawn = drawn(hit.seed, hit.reach());
-        let on = hit.settings.text(ON.name).unwrap_or(drawn);
-        if on != FSYNC && hit.reach() == Some(Reach::Syncs) {
-            let why = format!(
-                "on = \"{on}\": the disks of its nodes can be made to fail their fsyncs only ({})",
-                Reach::Syncs.means()
-            );
-            return Box::pin(async move { hit.skipped(why) });
-        }
-        let (calls, told) = which(on);
-        Box::pin(troubled_disk::inject(
-            hit,
-            Trouble::Refuse(calls, Errno::EIO),
-            told,
-        ))
-    },
-    ..NodeFault::PLAIN
+    category: Category::Disk,
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
 };
 
 /// What is refused.
@@ -54,57 +38,57 @@ const ALL: &str = "all";
 /// Nothing but syncs can be refused without a file system of ours.
 fn impossible_with(settings: &Settings) -> Option<String> {
     let on = settings.text(ON.name).filter(|on| *on != FSYNC)?;
-    let why = disk::impossible(Reach::Everything)?;
+    let why = disk::impossible(DiskSupport::Everything)?;
     Some(format!("on = \"{on}\": {why}; or set on = \"{FSYNC}\""))
 }
 
-/// What is refused where nobody says: syncs, where no others can be.
-fn drawn(seed: u64, reach: Option<Reach>) -> &'static str {
-    let which = match reach {
-        Some(Reach::Syncs) => 0,
-        _ => random(seed, "calls").random_range(0..3),
-    };
-    [FSYNC, WRITE, ALL][which]
-}
-
-/// Which calls are refused, and how that is told.
-fn which(on: &str) -> (Calls, Told) {
-    let none = Calls::default();
-    let (calls, what, told, excuse) = match on {
+async fn inject(hit: Hit<'_>) -> Injection {
+    let support = |&node: &usize| hit.cluster.node(node).disk_support();
+    let only_syncs = hit.victims.iter().map(support).min().flatten() == Some(DiskSupport::Syncs);
+    let drawn = [FSYNC, WRITE, ALL][random(hit.seed, "calls").random_range(0..3)];
+    let on = hit
+        .settings
+        .text(ON.name)
+        .unwrap_or(if only_syncs { FSYNC } else { drawn });
+    if on != FSYNC && only_syncs {
+        let means = DiskSupport::Syncs.means();
+        return Err(format!(
+            "on = \"{on}\": the disks of its nodes can be made to fail their fsyncs only ({means})"
+        ));
+    }
+    let (what, calls, exit_reason) = match on {
         READ => (
-            Calls { read: true, ..none },
-            "EIO for each read",
+            "each read",
             "reads answered with EIO",
             "its disk had answered a read with EIO",
         ),
         WRITE => (
-            Calls { write: true, ..none },
-            "EIO for each write",
+            "each write",
             "writes answered with EIO",
             "its disk had answered a write with EIO",
         ),
         FSYNC => (
-            Calls { sync: true, ..none },
-            "EIO for each fsync",
+            "each fsync",
             "fsyncs answered with EIO",
             "its disk had answered an fsync with EIO",
         ),
         _ => (
-            Calls {
-                read: true,
-                write: true,
-                sync: true,
-                allocate: true,
-            },
-            "EIO for everything",
+            "everything",
             "reads, writes and fsyncs answered with EIO",
             "its disk had answered with EIO",
         ),
     };
-    let told = Told {
-        what: what.into(),
-        calls: told,
-        excuse: Some(excuse.into()),
+    let (what, exit_reason) = (format!("EIO for {what}"), Some(exit_reason));
+    let description = Description {
+        what,
+        calls,
+        exit_reason,
     };
-    (calls, told)
+    let refused = Calls {
+        read: [READ, ALL].contains(&on),
+        write: [WRITE, ALL].contains(&on),
+        sync: [FSYNC, ALL].contains(&on),
+        allocate: on == ALL,
+    };
+    disk_io::inject(hit, IoFault::Refuse(refused, IoError::Io), description).await
 }

@@ -2,169 +2,159 @@
 
 use std::time::Duration;
 
-use partita_history::FaultOutcome;
+use tokio::time::Instant;
 
-use super::node_fault::{Hit, NodeFault};
-use super::{BoxFuture, Context, Healed, Injected};
-use crate::host::ProcessState;
-use crate::network::Evidence;
+use super::Context;
+use super::builtin::Builtin;
+use super::hit::{Hit, Injection};
+use crate::cluster::Cluster;
+use crate::evidence::Evidence;
+use crate::node::ProcessState;
 
-/// See the module's text.
-pub(super) const KILL: NodeFault = NodeFault {
+pub(super) const KILL: Builtin = Builtin {
     name: "kill",
     summary: "Kills node processes (SIGKILL). Healing restarts them with their data.",
     nodes_were: "killed",
     isolates: true,
-    act: |hit| Box::pin(inject(hit)),
-    ..NodeFault::PLAIN
+    is_standard: true,
+    is_outage: true,
+    crash_rank: 1,
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
 };
 
 /// How long a killed process may take to be gone.
-const GONE: Duration = Duration::from_secs(10);
-/// How long a restarted node may take to answer.
-const ANSWERS: Duration = Duration::from_secs(10);
-const ASK_EVERY: Duration = Duration::from_millis(25);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a restarted node may take to answer, unless its command allows more.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-async fn inject(hit: Hit<'_>) -> Injected {
-    let killed = strike(hit.context, &hit.victims);
-    let ran = |ran: bool| -> Vec<usize> {
-        let nodes = killed.iter().filter(|(_, pid)| pid.is_some() == ran);
-        nodes.map(|(node, _)| *node).collect()
-    };
-    let (nodes, down) = (ran(true), ran(false));
-    if nodes.is_empty() {
-        return hit.nobody_ran();
-    }
-    let (certain, mut words) = gone(hit.context, &killed).await;
+async fn inject(hit: Hit<'_>) -> Injection {
+    let killed = Killed::all(hit.cluster, &hit.victims);
+    let nodes = hit.or_none_ran(killed.that_ran())?;
+    let mut evidence = killed.wait(hit.cluster).await;
+    let mut down = hit.victims.clone();
+    down.retain(|node| !nodes.contains(node));
+    // These are not ours to restart: another fault keeps them down, or they exited by themselves.
     if !down.is_empty() {
-        words.push(format!("{} did not run before", hit.names(&down).join(", ")));
+        evidence.note(format!("{} did not run before", hit.names(&down)));
     }
-    // Those that were down are kept down by another fault, or ended by themselves: they are not ours to start.
-    let victims = nodes.clone();
-    let undo = Box::new(move |context| restart(context, victims));
-    hit.injected(&nodes, Evidence::new(certain, words.join("; ")), undo)
+    Ok(hit.injected(nodes, evidence, restart))
 }
 
-/// Kills all at once; questions later. Gives the pids of those that ran.
-pub(super) fn strike(context: &Context, victims: &[usize]) -> Vec<(usize, Option<i32>)> {
-    let kill = |&node: &usize| (node, context.cluster.kill(node));
-    victims.iter().map(kill).collect()
-}
+/// Nodes that were sent SIGKILL, each with its pid if it ran.
+pub(super) struct Killed(pub(super) Vec<(usize, Option<i32>)>);
 
-/// Of those that were just struck, those that another fault does not keep down: they are the striker's to start.
-pub(super) fn ours(context: &Context, struck: &[(usize, Option<i32>)]) -> Vec<usize> {
-    let is_ours = |&&(node, pid): &&(usize, Option<i32>)| pid.is_some() || !is_kept_down(context, node);
-    struck.iter().filter(is_ours).map(|(node, _)| *node).collect()
-}
+impl Killed {
+    /// Kills all these nodes before it waits for any.
+    pub(super) fn all(cluster: &Cluster, nodes: &[usize]) -> Killed {
+        Killed(nodes.iter().map(|&node| (node, cluster.kill(node))).collect())
+    }
 
-/// Does another fault keep the node down? For one that has not killed it itself: only faults kill nodes.
-pub(super) fn is_kept_down(context: &Context, node: usize) -> bool {
-    matches!(context.cluster.status(node), ProcessState::Killed(_))
-}
+    pub(super) fn that_ran(&self) -> Vec<usize> {
+        self.0
+            .iter()
+            .filter_map(|&(node, pid)| pid.and(Some(node)))
+            .collect()
+    }
 
-/// Of a node that is left out because another fault keeps it down.
-pub(super) fn left_out(context: &Context, node: usize) -> String {
-    format!(
-        "{} was left out: another fault keeps it down",
-        context.cluster.name(node)
-    )
-}
+    /// Those that the killer has to restart: all but those that another fault keeps down.
+    pub(super) fn ours(&self, cluster: &Cluster) -> Vec<usize> {
+        let is_ours = |&&(node, pid): &&(usize, Option<i32>)| pid.is_some() || !is_kept_down(cluster, node);
+        self.0.iter().filter(is_ours).map(|(node, _)| *node).collect()
+    }
 
-/// Waits until nothing is left of those that were killed. Says whether all ended as killed ones do, and how each
-/// did.
-pub(super) async fn gone(context: &Context, killed: &[(usize, Option<i32>)]) -> (bool, Vec<String>) {
-    let cluster = &context.cluster;
-    let mut words = Vec::new();
-    let mut certain = true;
-    for &(node, pid) in killed {
-        let Some(pid) = pid else { continue };
-        let name = cluster.name(node);
-        match cluster.gone(node, pid, GONE).await {
-            Some(ProcessState::Killed(exit)) if exit.signal() == Some(9) => {
-                words.push(format!("{name} (pid {pid}) ended by signal 9 and is gone"));
-            }
-            Some(state) => {
-                certain = false;
-                words.push(not_of(name, pid, 9, state));
-            }
-            None => {
-                certain = false;
-                words.push(format!(
-                    "{name} (pid {pid}) is not gone after {} s",
-                    GONE.as_secs()
-                ));
+    /// Waits until they are gone, and checks that each ended by SIGKILL.
+    pub(super) async fn wait(&self, cluster: &Cluster) -> Evidence {
+        let mut evidence = Evidence::default();
+        for &(node, pid) in &self.0 {
+            let Some(pid) = pid else { continue };
+            let who = format!("{} (pid {pid})", cluster.name(node));
+            match cluster.wait_for_exit(node, pid, EXIT_TIMEOUT).await {
+                Some(ProcessState::Killed(exit)) if exit.signal() == Some(9) => {
+                    evidence.note(format!("{who} ended by signal 9 and is gone"));
+                }
+                Some(state) => {
+                    evidence.doubt(format!("{who} did not end by signal 9: its process is {state}"))
+                }
+                None => evidence.doubt(format!("{who} is not gone after {} s", EXIT_TIMEOUT.as_secs())),
             }
         }
+        evidence
     }
-    (certain, words)
 }
 
-/// That a process ended in another way than by our signal.
-pub(super) fn not_of(name: &str, pid: i32, signal: i32, state: ProcessState) -> String {
-    format!("{name} (pid {pid}) did not end by signal {signal}: its process is {state}")
+/// Whether another fault keeps the node down. Only faults kill nodes, so this is valid for any fault that has not killed it.
+pub(super) fn is_kept_down(cluster: &Cluster, node: usize) -> bool {
+    matches!(cluster.status(node), ProcessState::Killed(_))
 }
 
-/// Starts those that are down, all at once, and waits until each answers.
-pub(super) fn restart(context: Context, victims: Vec<usize>) -> BoxFuture<'static, Healed> {
-    Box::pin(async move { start_again(&context, victims).await })
+/// Removes the nodes that another fault keeps down, and notes that.
+pub(super) fn leave_out_kept_down(cluster: &Cluster, nodes: &mut Vec<usize>, evidence: &mut Evidence) {
+    for node in nodes.extract_if(.., |node| is_kept_down(cluster, *node)) {
+        evidence.note(left_out(cluster, node));
+    }
 }
 
-async fn start_again(context: &Context, victims: Vec<usize>) -> Healed {
+pub(super) fn left_out(cluster: &Cluster, node: usize) -> String {
+    format!("{} was left out: another fault keeps it down", cluster.name(node))
+}
+
+/// Starts those of these nodes that are down, all at once, and waits until each answers.
+pub(super) async fn restart(context: Context, nodes: Vec<usize>) -> Evidence {
     let cluster = &context.cluster;
-    let mut words = Vec::new();
-    let mut certain = true;
+    let mut evidence = Evidence::default();
     let mut up = Vec::new();
-    for node in victims {
-        match (cluster.restart(node), cluster.status(node).pid()) {
-            (Ok(_), Some(pid)) => up.push((node, pid)),
-            (Ok(_), None) => {
-                certain = false;
-                let (name, status) = (cluster.name(node), cluster.status(node));
-                words.push(format!("{name} was started, and its process is {status}"));
-            }
-            (Err(error), _) => {
-                certain = false;
-                words.push(error.to_string());
-            }
+    for node in nodes {
+        match (cluster.restart(node), cluster.status(node)) {
+            (Ok(_), ProcessState::Running { pid } | ProcessState::Paused { pid }) => up.push((node, pid)),
+            (Ok(_), state) => evidence.doubt(format!(
+                "{} was started, and its process is {state}",
+                cluster.name(node)
+            )),
+            (Err(error), _) => evidence.doubt(error.to_string()),
         }
     }
-    let begun = tokio::time::Instant::now();
+    let began = Instant::now();
     for (node, pid) in up {
         let name = cluster.name(node);
-        let answered = wait_for_answer(context, node, pid, begun).await;
-        certain &= answered;
-        words.push(if answered {
-            format!(
-                "{name} answers as pid {pid} after {} ms",
-                begun.elapsed().as_millis()
-            )
+        if wait_for_answer(&context, node, pid, began).await {
+            let ms = began.elapsed().as_millis();
+            evidence.note(format!("{name} answers as pid {pid} after {ms} ms"));
         } else {
-            let status = cluster.status(node);
-            format!("{name} (pid {pid}) does not answer: its process is {status}")
-        });
+            let state = cluster.status(node);
+            evidence.doubt(format!(
+                "{name} (pid {pid}) does not answer: its process is {state}"
+            ));
+        }
     }
-    let outcome = if certain {
-        FaultOutcome::Took
-    } else {
-        FaultOutcome::Uncertain
-    };
-    Healed {
-        outcome,
-        evidence: words.join("; "),
-    }
+    evidence
 }
 
-async fn wait_for_answer(context: &Context, node: usize, pid: i32, begun: tokio::time::Instant) -> bool {
-    let name = context.cluster.name(node);
-    let own = context.cluster.command(node).and_then(|spec| spec.answer_limit);
-    let limit = own.unwrap_or(ANSWERS);
-    // While another fault pauses it, it can't answer; that is not for this fault to judge.
-    while context.cluster.status(node).pid() == Some(pid) && begun.elapsed() < limit {
-        let left = limit.saturating_sub(begun.elapsed());
-        if tokio::time::timeout(left, context.observer.answers(name)).await == Ok(true) {
-            return context.cluster.status(node).pid() == Some(pid);
+/// Restarts those of these nodes that exited by themselves.
+pub(super) async fn restart_exited(context: Context, mut nodes: Vec<usize>) -> Evidence {
+    let (cluster, mut evidence) = (&context.cluster, Evidence::default());
+    nodes.retain(|&node| {
+        let ProcessState::Exited(exit) = cluster.status(node) else {
+            return false;
+        };
+        evidence.note(format!("{} had ended by itself ({exit})", cluster.name(node)));
+        true
+    });
+    evidence.and(restart(context, nodes).await)
+}
+
+async fn wait_for_answer(context: &Context, node: usize, pid: i32, began: Instant) -> bool {
+    let cluster = &context.cluster;
+    let own = cluster.command(node).and_then(|spec| spec.answer_limit);
+    let limit = own.unwrap_or(ANSWER_TIMEOUT);
+    // Keep asking: another fault may be pausing it.
+    while cluster.status(node).pid() == Some(pid) && began.elapsed() < limit {
+        let left = limit.saturating_sub(began.elapsed());
+        if tokio::time::timeout(left, context.observer.answers(cluster.name(node))).await == Ok(true) {
+            return cluster.status(node).pid() == Some(pid);
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     false
 }

@@ -1,25 +1,12 @@
 //! Links lose packets, as radio links and full queues do; TCP sends them again, later and later.
 
-use partita_generator::Random;
-use partita_generator::settings::Settings;
-use rand::RngExt;
+use super::builtin::Builtin;
+use super::link_traffic::{self, PACKETS, share};
+use crate::network::Interference;
 
-use super::traffic::{PACKETS, PERCENT, TrafficFault};
-use crate::network::{Interference, Share};
-
-/// See the module's text.
-pub(super) const LOSS: TrafficFault = TrafficFault {
+pub(super) const LOSS: Builtin = Builtin {
     name: "loss",
     summary: "Drops 2 to 30 % of the packets on network links.",
-    networks: PACKETS,
-    slows: false,
-    settings: &[PERCENT],
-    draw,
+    inject: |hit| link_traffic::inject(hit, |rng, set| Interference::Loss(share(rng, set, 2..=30))),
+    ..PACKETS
 };
-
-const DRAWN: std::ops::RangeInclusive<u32> = 2..=30;
-
-fn draw(rng: &mut Random, settings: &Settings) -> Interference {
-    let drawn = rng.random_range(DRAWN);
-    Interference::Loss(Share::percent(settings.whole(PERCENT.name).unwrap_or(drawn)))
-}

@@ -5,47 +5,39 @@
 
 use partita_history::counted;
 
-use super::bit_rot::{SPOILING_NODES, SPOILING_SHAPES, may_be_spoilt};
-use super::node_fault::{Hit, NodeFault};
-use super::{Capability, Injected, kill};
-use crate::network::Evidence;
+use super::bit_rot::{CORRUPTING_NODES, CORRUPTING_SHAPES, corruptible};
+use super::builtin::Builtin;
+use super::hit::{Hit, Injection};
+use super::kill::{self, Killed};
+use super::{Capability, Category};
 
-/// See the module's text.
-pub(super) const LOST_DISK: NodeFault = NodeFault {
+pub(super) const LOST_DISK: Builtin = Builtin {
     name: "lost-disk",
     summary: "Kills nodes and deletes all of their data. A run always hits the same minority. Healing restarts them with \
               empty disks.",
     nodes_were: "killed and lost its data",
     isolates: true,
-    shapes: SPOILING_SHAPES,
-    least_nodes: SPOILING_NODES,
+    shapes: CORRUPTING_SHAPES,
+    least_nodes: CORRUPTING_NODES,
     needs: Some(Capability::EmptyDisks),
-    act: |hit| Box::pin(inject(hit)),
-    ..NodeFault::PLAIN
+    category: Category::Disk,
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
 };
 
-async fn inject(hit: Hit<'_>) -> Injected {
-    let context = hit.context;
-    let Some(administrator) = &context.administrator else {
-        return hit.skipped("the target has no call for it");
-    };
-    let victims = match may_be_spoilt(&hit) {
-        Ok(victims) => victims,
-        Err(skipped) => return *skipped,
-    };
-    let killed = kill::strike(context, &victims);
-    let (mut certain, mut words) = kill::gone(context, &killed).await;
+async fn inject(hit: Hit<'_>) -> Injection {
+    let (cluster, administrator, victims) = (hit.cluster, hit.administrator()?, corruptible(&hit)?);
+    let mut evidence = Killed::all(cluster, &victims).wait(cluster).await;
     for &node in &victims {
-        let name = context.cluster.name(node);
-        let wiped = administrator.wipe(node).await;
-        // One that somebody else has started meanwhile may have read what was there.
-        certain &= wiped.is_ok() && kill::is_kept_down(context, node);
-        words.push(match wiped {
-            Ok(files) => format!("{name} has lost {}", counted(files as u64, "file")),
-            Err(why) => format!("the data of {name} could not be taken away for good: {why}"),
-        });
+        let name = cluster.name(node);
+        match administrator.wipe(node).await {
+            // If another fault has restarted the node meanwhile, it may have read its data.
+            Ok(files) => evidence.check(
+                kill::is_kept_down(cluster, node),
+                format!("{name} has lost {}", counted(files as u64, "file")),
+            ),
+            Err(why) => evidence.doubt(format!("the data of {name} could not be deleted: {why}")),
+        }
     }
-    let hit_now = victims.clone();
-    let undo = Box::new(move |context| kill::restart(context, victims));
-    hit.injected(&hit_now, Evidence::new(certain, words.join("; ")), undo)
+    Ok(hit.injected(victims, evidence, kill::restart))
 }

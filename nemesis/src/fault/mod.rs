@@ -1,64 +1,64 @@
-//! All faults: each has a file, and a line in [`ALL`].
+//! All faults. Each is a constant of type `Builtin` (`builtin.rs`) in a file of its own, with a line in [`ALL`].
 //!
-//! | a fault that | is a constant of type | for example |
+//! | a fault that | starts from | for example |
 //! |---|---|---|
-//! | hits nodes | `NodeFault` (`node_fault.rs`) | `restart_storm.rs` |
-//! | cuts links | `CutFault` (`cut.rs`) | `partition.rs` |
-//! | changes the traffic over links | `TrafficFault` (`traffic.rs`) | `loss.rs` |
+//! | hits nodes | `Builtin::PLAIN` | `restart_storm.rs` |
+//! | cuts links | `link_cut::CUT` | `partition.rs` |
+//! | changes the traffic over links | `link_traffic::PACKETS` or `STREAMS` | `loss.rs` |
+//! | changes clocks | `clock_common::CLOCK_FAULT` | `clock_skew.rs` |
 //!
-//! Any other implements [`Fault`] itself, as `transfer.rs` does.
+//! A built-in fault acts on a node only through the requests in `node/requests.rs`, and never on this machine's processes or
+//! files. A fault from another crate implements [`Fault`] itself, and is registered with [`add`].
 
-mod added;
 mod administrator;
 mod bit_rot;
-mod clock;
+mod builtin;
+mod clock_common;
 mod clock_jump;
 mod clock_skew;
 mod clock_strobe;
-mod command;
 mod corrupt;
 mod cpu;
-mod cut;
 mod delay;
 mod disk_full;
+mod disk_io;
 mod duplicate;
 mod file_descriptors;
 mod flapping;
 mod freeze;
-mod grudge;
+mod hit;
 mod hold;
 mod io_errors;
 mod kill;
 mod kill_in_snapshot;
-mod lag;
-mod limit;
-mod links;
+mod link_cut;
+mod link_traffic;
 mod loss;
 mod lost_disk;
 mod membership;
 mod memory;
-mod node_fault;
 mod other_boot;
 mod partition;
 mod pause;
 mod power_cut;
 mod rate;
+mod registry;
 mod reject;
 mod reorder;
+mod resource_limit;
 mod restart_storm;
 mod rolling_restart;
-mod selection;
 mod sets;
 mod settings;
 mod slow_fsync;
 mod snapshot;
+mod snapshot_lag;
 mod stop;
 mod stuck_fsync;
 mod torn_writes;
-mod traffic;
 mod transfer;
-mod troubled_disk;
 mod upgrade;
+mod user_commands;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -69,19 +69,19 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 use partita_history::{FaultEffect, FaultOutcome};
 pub use partita_target::{BoxFuture, Capability, Changed, Status};
-/// Earlier names, which keep working.
-#[doc(hidden)]
-pub use partita_target::{Capability as Need, Status as Standing};
 
-pub use self::added::{add, all, find, find_with};
 pub use self::administrator::Administrator;
-pub use self::grudge::CLIENTS;
 pub use self::membership::restore_members;
+pub use self::registry::{add, all, find, find_with};
 pub use self::sets::{SETS, Set};
 pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
-use crate::lab::NetworkKind;
-use crate::network::Evidence;
+#[expect(deprecated, reason = "the old paths stay")]
+pub use crate::deprecated::{Need, Standing, not_over, obstacle, obstacle_to_all};
+use crate::evidence::Evidence;
+use crate::sandbox::NetworkKind;
+pub use crate::shape::{CLIENTS, Shape, ShapeFacts, common_shapes};
+use crate::shape::{is_grudge, parse_grudge, too_few};
 
 /// All built-in faults.
 pub const ALL: &[&dyn Fault] = &[
@@ -112,8 +112,8 @@ pub const ALL: &[&dyn Fault] = &[
     &disk_full::DISK_FULL,
     &bit_rot::BIT_ROT,
     &lost_disk::LOST_DISK,
-    &membership::Membership,
-    &transfer::Transfer,
+    &membership::MEMBERSHIP,
+    &transfer::TRANSFER,
     &snapshot::SNAPSHOT,
     &kill_in_snapshot::KILL_IN_SNAPSHOT,
     &clock_jump::CLOCK_JUMP,
@@ -153,13 +153,18 @@ impl Context {
     }
 }
 
-/// Which nodes or links a fault hits, or how.
+/// What part of a system a fault attacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shape {
-    /// Its name, in kebab case.
-    pub name: &'static str,
-    /// What it does, as a continuation of the fault's name.
-    pub summary: &'static str,
+#[non_exhaustive]
+pub enum Category {
+    /// It cuts links.
+    Partition,
+    /// It makes disks fail, or damages files.
+    Disk,
+    /// It changes the clocks of running nodes.
+    Clock,
+    /// Anything else.
+    Other,
 }
 
 /// One in three is about as long as an election, so that a node returns before the others have replaced it. The others are longer,
@@ -187,6 +192,37 @@ pub trait Fault: Sync {
     /// The fewest nodes with which this shape of the fault makes sense.
     fn least_nodes(&self, _shape: &str) -> usize {
         1
+    }
+
+    /// What planners need to know about one of its shapes. By default, a shape with the name of a built-in one has the same facts,
+    /// and any other hits the leader if `leader` is in its name.
+    fn shape_facts(&self, shape: &str) -> ShapeFacts {
+        ShapeFacts::by_name(shape)
+    }
+
+    /// What it attacks. This decides whether it is in the [set](SETS) `disk` or `clock`. By default these hold the faults that
+    /// [need disks](Fault::needs_disks), and those whose names begin with `clock-`.
+    fn category(&self) -> Category {
+        match (self.needs_disks(), self.name().starts_with("clock-")) {
+            (true, _) => Category::Disk,
+            (false, true) => Category::Clock,
+            (false, false) => Category::Other,
+        }
+    }
+
+    /// Whether it is in the default [set](SETS), `standard`.
+    fn is_standard(&self) -> bool {
+        false
+    }
+
+    /// Whether it is one of the basic ways to take a node out of service. These expose most bugs, so a hunt injects them more often.
+    fn is_outage(&self) -> bool {
+        false
+    }
+
+    /// How good a first test of recovery from a crash it is: the highest is the best, and 0 is none.
+    fn crash_rank(&self) -> u8 {
+        0
     }
 
     /// How long it lasts, in milliseconds: one of these ranges is drawn, then a time within it.
@@ -362,18 +398,6 @@ impl Injected {
     }
 }
 
-/// For a fault that does not last.
-fn nothing_to_undo() -> Undo {
-    Box::new(|_| {
-        Box::pin(async {
-            Healed {
-                outcome: FaultOutcome::Took,
-                evidence: "there was nothing to undo".into(),
-            }
-        })
-    })
-}
-
 impl fmt::Debug for Injected {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Injected")
@@ -391,8 +415,8 @@ impl fmt::Debug for Injected {
 impl From<Evidence> for Healed {
     fn from(evidence: Evidence) -> Self {
         Healed {
-            outcome: evidence.outcome,
-            evidence: evidence.text,
+            outcome: evidence.outcome(),
+            evidence: evidence.to_string(),
         }
     }
 }
@@ -400,59 +424,62 @@ impl From<Evidence> for Healed {
 /// The shapes of a fault that are possible in a cluster of this size, with or without a leader.
 pub fn shapes(fault: &dyn Fault, nodes: usize, has_leader: bool) -> Vec<String> {
     let shapes = fault.shapes().iter();
-    let possible = shapes.filter(|shape| obstacle(fault, shape.name, nodes, has_leader).is_none());
+    let possible =
+        shapes.filter(|shape| why_unsupported_shape(fault, shape.name, nodes, has_leader).is_none());
     possible.map(|shape| shape.name.to_owned()).collect()
 }
 
 /// Why a shape of a fault is not possible in a cluster of this size, with or without a leader; `None` if it is.
-pub fn obstacle(fault: &dyn Fault, shape: &str, nodes: usize, has_leader: bool) -> Option<String> {
-    if selection::needs_leader(shape) && !has_leader {
+pub fn why_unsupported_shape(
+    fault: &dyn Fault,
+    shape: &str,
+    nodes: usize,
+    has_leader: bool,
+) -> Option<String> {
+    if fault.shape_facts(shape).needs_leader && !has_leader {
         return Some(format!("{shape} needs a leader, and there is none"));
     }
-    let least = selection::least(shape).max(fault.least_nodes(shape));
-    selection::too_few(shape, least, nodes)
+    too_few(shape, min_nodes(fault, shape), nodes)
+}
+
+fn min_nodes(fault: &dyn Fault, shape: &str) -> usize {
+    fault.shape_facts(shape).min_nodes.max(fault.least_nodes(shape))
 }
 
 /// Why no shape of a fault is possible in a cluster of this size, with or without a leader; `None` if one is.
-pub fn obstacle_to_all(fault: &dyn Fault, nodes: usize, has_leader: bool) -> Option<String> {
+pub fn why_no_shape(fault: &dyn Fault, nodes: usize, has_leader: bool) -> Option<String> {
     if !shapes(fault, nodes, has_leader).is_empty() {
         return None;
     }
     let names = fault.shapes().iter().map(|shape| shape.name);
-    let names = names.filter(|shape| has_leader || !selection::needs_leader(shape));
-    let least = names.map(|shape| selection::least(shape).max(fault.least_nodes(shape)));
+    let names = names.filter(|shape| has_leader || !fault.shape_facts(shape).needs_leader);
+    let least = names.map(|shape| min_nodes(fault, shape));
     match least.min() {
-        Some(least) => selection::too_few("it", least, nodes),
+        Some(least) => too_few("it", least, nodes),
         None => Some("it needs a leader, and there is none".into()),
     }
 }
 
 /// Whether the fault accepts the name of a node to hit: `kill:n3`.
 pub fn takes_names(fault: &dyn Fault) -> bool {
-    let has_again = fault.shapes().iter().any(|shape| shape.name == selection::AGAIN);
-    has_again || !fault.shapes_on_request().is_empty()
+    let hits_previous = |shape: &Shape| fault.shape_facts(shape.name).hits_previous;
+    fault.shapes().iter().any(hits_previous) || !fault.shapes_on_request().is_empty()
 }
 
-/// The shapes that mean the same nodes, or the same links, for every fault that has them.
-pub fn common_shapes() -> Vec<Shape> {
-    let mut common = selection::PROCESS_SHAPES.to_vec();
-    for shape in [links::CUT_SHAPES, links::TRAFFIC_SHAPES].concat() {
-        if !common.contains(&shape) {
-            common.push(shape);
-        }
-    }
-    common
+/// Whether this shape of the fault with this name hits the leader. Schedules are drawn with it.
+pub fn hits_leader(fault: &str, shape: &str) -> bool {
+    let facts = find(fault).map_or_else(|| ShapeFacts::by_name(shape), |fault| fault.shape_facts(shape));
+    facts.hits_leader
 }
 
 /// Checks links that are given instead of a shape, such as `n1>n2+n3`. `None` if this is a shape, or the fault accepts no
 /// links; the error says what is wrong with the links.
 pub fn grudge(fault: &dyn Fault, shape: &str, nodes: &[String]) -> Option<Result<(), String>> {
-    let is_grudge = fault.takes_grudges() && grudge::is_grudge(shape);
-    is_grudge.then(|| grudge::parse(shape, nodes).map(drop))
+    (fault.takes_grudges() && is_grudge(shape)).then(|| parse_grudge(shape, nodes).map(drop))
 }
 
 /// Says that a fault is not possible on a network, and on which it is.
-pub fn not_over(fault: &dyn Fault, kind: NetworkKind) -> String {
+pub fn why_unsupported_network(fault: &dyn Fault, kind: NetworkKind) -> String {
     if kind == NetworkKind::Attached {
         return "the cluster already runs, and Partita breaks it only by commands that its definition gives"
             .into();
@@ -461,45 +488,47 @@ pub fn not_over(fault: &dyn Fault, kind: NetworkKind) -> String {
     format!("it needs the network {}, and this is {kind}", names.join(" or "))
 }
 
-/// The nodes by role, for the nodes that were hit.
-fn roles_of(roles: &BTreeMap<String, String>, hit: &[String]) -> BTreeMap<String, String> {
-    let of_hit = roles.iter().filter(|(node, _)| hit.contains(node));
-    of_hit.map(|(node, role)| (node.clone(), role.clone())).collect()
-}
-
-/// How long after a fault of resources is healed a process may still end because of it.
-const AFTERMATH: std::time::Duration = std::time::Duration::from_secs(5);
-
 /// What the leader is called, whatever the protocol calls it.
 pub(crate) const LEADER: &str = "leader";
-
-/// How long to wait for a leader if a shape needs one.
-const LEADER_PATIENCE: std::time::Duration = std::time::Duration::from_secs(1);
-
-/// The roles, and the indexes of the leaders, after waiting for one if it is `wanted`. There can be two, because a deposed leader may
-/// not know it yet.
-async fn roles_and_leaders(context: &Context, wanted: bool) -> (BTreeMap<String, String>, Vec<usize>) {
-    let deadline = tokio::time::Instant::now() + LEADER_PATIENCE;
-    loop {
-        let roles = context.observer.roles().await;
-        let leaders: Vec<usize> = roles
-            .iter()
-            .filter(|(_, role)| *role == LEADER)
-            .filter_map(|(node, _)| context.cluster.find(node))
-            .filter(|node| !context.cluster.status(*node).has_ended())
-            .collect();
-        if !wanted || !leaders.is_empty() || tokio::time::Instant::now() >= deadline {
-            return (roles, leaders);
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
-}
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::shape::{Draw, Shapes, links};
+
+    #[test]
+    fn faults_and_shapes_carry_the_facts_that_planners_ask_for() {
+        let named = |has: &dyn Fn(&dyn Fault) -> bool| -> Vec<&str> {
+            ALL.iter()
+                .filter(|fault| has(**fault))
+                .map(|fault| fault.name())
+                .collect()
+        };
+        assert_eq!(
+            named(&|fault| fault.category() == Category::Partition),
+            ["partition", "reject"]
+        );
+        assert_eq!(
+            named(&|fault| fault.is_outage()),
+            ["kill", "pause", "power-cut", "membership"]
+        );
+        assert_eq!(named(&|fault| fault.crash_rank() > 0), ["kill", "power-cut"]);
+        for fault in ALL {
+            for Shape { name, .. } in fault.shapes().iter().chain(fault.shapes_on_request()) {
+                // Stored seeds were drawn by these rules.
+                let facts = fault.shape_facts(name);
+                assert_eq!(facts.hits_leader, name.contains("leader"), "{name}");
+                assert_eq!(facts.hits_all, *name == "all", "{name}");
+                assert_eq!(
+                    facts.deposes_leader(),
+                    facts.hits_leader || *name == "handover",
+                    "{name}"
+                );
+            }
+        }
+    }
 
     fn is_kebab_case(name: &str) -> bool {
         !name.is_empty()
@@ -554,25 +583,27 @@ mod tests {
             let spoilable = (nodes - 1) / 2 > 0;
             for fault in ALL {
                 for shape in fault.shapes() {
+                    let picks = |shapes: Shapes| {
+                        let draw = Draw::new(nodes, &[0], None, 1);
+                        shapes.find(shape.name).unwrap().pick(draw).is_ok()
+                    };
                     let can = match fault.name() {
-                        "partition" | "reject" => links::cut(shape.name, nodes, &[0], 1).is_ok(),
-                        "transfer" => selection::successor(shape.name, nodes, &[0], 1).is_ok(),
-                        "bit-rot" | "lost-disk" => {
-                            spoilable && selection::victims(shape.name, nodes, &[0], 1).is_ok()
-                        }
-                        _ if fault.takes_grudges() => links::traffic(shape.name, nodes, &[0], 1).is_ok(),
+                        "partition" | "reject" => picks(links::CUT),
+                        "transfer" => picks(crate::shape::nodes::TRANSFER),
+                        "bit-rot" | "lost-disk" => spoilable && picks(crate::shape::nodes::PROCESS),
+                        _ if fault.takes_grudges() => picks(links::TRAFFIC),
                         _ => continue,
                     };
-                    let why = obstacle(*fault, shape.name, nodes, true);
+                    let why = why_unsupported_shape(*fault, shape.name, nodes, true);
                     let what = format!("{}:{} on {nodes} nodes: {why:?}", fault.name(), shape.name);
                     assert_eq!(why.is_none(), can, "{what}");
                     assert!(why.is_none_or(|why| why.contains("needs at least ")), "{what}");
                 }
                 let none = shapes(*fault, nodes, true).is_empty();
-                assert_eq!(obstacle_to_all(*fault, nodes, true).is_some(), none);
+                assert_eq!(why_no_shape(*fault, nodes, true).is_some(), none);
             }
         }
-        let of_all = |name, nodes| obstacle_to_all(find(name).unwrap(), nodes, true);
+        let of_all = |name, nodes| why_no_shape(find(name).unwrap(), nodes, true);
         assert_eq!(
             of_all("lost-disk", 2).unwrap(),
             "it needs at least 3 nodes; there are 2"
@@ -582,7 +613,7 @@ mod tests {
             "it needs at least 2 nodes; there are 1"
         );
         assert_eq!(of_all("delay", 1), None, "clients have links, too");
-        let leaderless = obstacle(find("kill").unwrap(), "leader", 5, false);
+        let leaderless = why_unsupported_shape(find("kill").unwrap(), "leader", 5, false);
         assert_eq!(leaderless.unwrap(), "leader needs a leader, and there is none");
     }
 }

@@ -1,11 +1,13 @@
 //! Links are cut, in both directions or one. Connections stay open and silent, as when a cable is pulled.
 
-use super::cut::CutFault;
+use super::builtin::Builtin;
+use super::link_cut::{self, CUT};
 use crate::network::Interference;
 
-/// See the module's text.
-pub(super) const PARTITION: CutFault = CutFault {
+pub(super) const PARTITION: Builtin = Builtin {
     name: "partition",
     summary: "Cuts network links: packets are dropped, connections stay open.",
-    interference: Interference::Stall,
+    is_standard: true,
+    inject: |hit| Box::pin(link_cut::inject(hit, Interference::Stall)),
+    ..CUT
 };

@@ -2,106 +2,61 @@
 
 use partita_history::counted;
 
-use super::node_fault::{Hit, NodeFault};
-use super::{Context, Injected, kill};
-use crate::disk::{Extent, Loss, Reach};
-use crate::network::Evidence;
+use super::builtin::Builtin;
+use super::hit::{Hit, Injection};
+use super::kill::{self, Killed};
+use super::{Category, Injected};
+use crate::disk::{DiskSupport, Extent, Loss};
 
-/// See the module's text.
-pub(super) const POWER_CUT: NodeFault = NodeFault {
+pub(super) const POWER_CUT: Builtin = Builtin {
     name: "power-cut",
     summary: "Kills nodes and discards what they had not synced to disk. Healing restarts them.",
     nodes_were: "hit by a power failure",
     isolates: true,
-    needs_disk: Some(Reach::Everything),
-    act: |hit| {
-        Box::pin(async move {
-            let nodes: Vec<usize> = hit.running().into_keys().collect();
-            if nodes.is_empty() {
-                return hit.nobody_ran();
-            }
-            for &node in &nodes {
-                if let Some(disk) = hit
-                    .context
-                    .cluster
-                    .host(node)
-                    .disk()
-                    .and_then(|disk| disk.mounted())
-                {
-                    disk.cut();
-                }
-            }
-            let lost = lose(hit.context, &nodes, |_| Extent::All).await;
-            lost.injected(&hit, &nodes)
-        })
-    },
-    ..NodeFault::PLAIN
+    needs_disk: Some(DiskSupport::Everything),
+    category: Category::Disk,
+    is_outage: true,
+    crash_rank: 2,
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
 };
 
-/// What nodes lost.
-pub(super) struct Lost {
-    /// Whether all went as it should.
-    pub(super) certain: bool,
-    pub(super) words: Vec<String>,
-    pub(super) losses: Vec<Loss>,
-    /// Those that another fault has not killed meanwhile.
-    ours: Vec<usize>,
+async fn inject(hit: Hit<'_>) -> Injection {
+    Ok(cut_power(&hit, hit.running()?, |_| Extent::All).await)
 }
 
-/// Kills nodes whose power is cut, and undoes what they had not synced.
-pub(super) async fn lose(context: &Context, nodes: &[usize], extent: impl Fn(usize) -> Extent) -> Lost {
-    let cluster = &context.cluster;
-    let killed = kill::strike(context, nodes);
-    let ours = kill::ours(context, &killed);
-    let (mut certain, mut words) = kill::gone(context, &killed).await;
-    let mut losses = Vec::new();
-    for &node in nodes {
-        let name = cluster.name(node);
-        let Some(disk) = cluster.host(node).disk() else {
-            continue;
-        };
-        let (disk, extent) = (std::sync::Arc::clone(disk), extent(node));
-        // Files may be long.
-        let rolled_back = tokio::task::spawn_blocking(move || disk.mounted()?.roll_back(extent)).await;
-        match rolled_back {
-            Ok(Some(loss)) => {
-                certain &= loss.failed.is_empty();
-                words.push(told(name, &loss));
-                losses.push(loss);
-            }
-            Ok(None) => {
-                certain = false;
-                words.push(format!(
-                    "{name} was started again before one could look at what it lost"
-                ));
-            }
-            Err(error) => {
-                certain = false;
-                words.push(format!("{name}: {error}"));
-            }
+/// Cuts the power of the nodes' disks, kills the nodes, and undoes this much of what each had not synced.
+pub(super) async fn cut_power(
+    hit: &Hit<'_>,
+    nodes: Vec<usize>,
+    extent: impl Fn(usize) -> Extent + Copy + Send + 'static,
+) -> Injected {
+    let cluster = hit.cluster;
+    nodes.iter().for_each(|&node| cluster.node(node).cut_power());
+    let killed = Killed::all(cluster, &nodes);
+    let ours = killed.ours(cluster);
+    let mut evidence = killed.wait(cluster).await;
+    let losses = cluster
+        .on_each(&nodes, move |index, node| node.roll_back(extent(index)))
+        .await;
+    for (name, loss) in nodes.iter().map(|&node| cluster.name(node)).zip(&losses) {
+        match loss {
+            Some(loss) => evidence.check(loss.failed.is_empty(), describe(name, loss)),
+            None => evidence.doubt(format!(
+                "{name} was restarted before its losses could be examined"
+            )),
         }
     }
-    Lost {
-        certain,
-        words,
-        losses,
-        ours,
+    if nodes.iter().any(|&node| extent(node) != Extent::All) {
+        evidence.require(losses.iter().flatten().any(|loss| loss.torn.is_some()));
     }
-}
-
-impl Lost {
-    pub(super) fn injected(self, hit: &Hit<'_>, nodes: &[usize]) -> Injected {
-        let ours = self.ours;
-        let undo = Box::new(move |context| kill::restart(context, ours));
-        let evidence = Evidence::new(self.certain, self.words.join("; "));
-        hit.injected(nodes, evidence, undo)
-    }
+    hit.injected(nodes, evidence, |context, _| kill::restart(context, ours))
 }
 
 /// How many files are named.
-const FILES_TOLD: usize = 3;
+const FILES_NAMED: usize = 3;
 
-fn told(name: &str, loss: &Loss) -> String {
+fn describe(name: &str, loss: &Loss) -> String {
     if loss.writes + loss.names == 0 {
         return format!("{name} had synced all that it had written");
     }
@@ -116,18 +71,18 @@ fn told(name: &str, loss: &Loss) -> String {
             loss.names
         ),
     };
-    for file in loss.files.iter().take(FILES_TOLD) {
+    for file in loss.files.iter().take(FILES_NAMED) {
         text.push_str(&format!("; {file}"));
     }
-    if loss.files.len() > FILES_TOLD {
+    if loss.files.len() > FILES_NAMED {
         text.push_str(&format!(
             "; and {}",
-            counted((loss.files.len() - FILES_TOLD) as u64, "more file")
+            counted((loss.files.len() - FILES_NAMED) as u64, "more file")
         ));
     }
     if loss.spilled > 0 {
         text.push_str(&format!(
-            "; {} so far became durable early, for want of memory",
+            "; {} so far became durable early, because the undo log was full",
             counted(loss.spilled, "change")
         ));
     }

@@ -4,18 +4,17 @@ use partita_generator::Random;
 use partita_generator::settings::Settings;
 use rand::RngExt;
 
-use super::traffic::{STREAMS, TrafficFault};
+use super::builtin::Builtin;
+use super::link_traffic::{self, STREAMS};
 use super::{Allowed, Setting};
 use crate::network::Interference;
 
-/// See the module's text.
-pub(super) const RATE: TrafficFault = TrafficFault {
+pub(super) const RATE: Builtin = Builtin {
     name: "rate",
     summary: "Limits network links to 50 to 200 kB/s. Packets that would wait longer than 0.3 s are dropped.",
-    networks: STREAMS,
-    slows: false,
     settings: &[BYTES_PER_SECOND],
-    draw,
+    inject: |hit| link_traffic::inject(hit, draw),
+    ..STREAMS
 };
 
 /// Down to a packet every second or two, up to what nobody would call narrow.

@@ -1,12 +1,13 @@
 //! Links refuse what is sent over them: connections break and new ones are refused, as when a process or a firewall
 //! that answers stands at the other end.
 
-use super::cut::CutFault;
+use super::builtin::Builtin;
+use super::link_cut::{self, CUT};
 use crate::network::Interference;
 
-/// See the module's text.
-pub(super) const REJECT: CutFault = CutFault {
+pub(super) const REJECT: Builtin = Builtin {
     name: "reject",
     summary: "Resets connections over network links, and refuses new ones.",
-    interference: Interference::Reset,
+    inject: |hit| Box::pin(link_cut::inject(hit, Interference::Reset)),
+    ..CUT
 };

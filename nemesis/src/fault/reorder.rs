@@ -6,26 +6,23 @@ use partita_generator::Random;
 use partita_generator::settings::Settings;
 use rand::RngExt;
 
-use super::traffic::{PACKETS, PERCENT, TrafficFault};
-use crate::network::{Interference, Share};
+use super::builtin::Builtin;
+use super::link_traffic::{self, PACKETS};
+use crate::network::Interference;
 
-/// See the module's text.
-pub(super) const REORDER: TrafficFault = TrafficFault {
+pub(super) const REORDER: Builtin = Builtin {
     name: "reorder",
     summary: "Reorders packets on network links: delays 10 to 50 % of them by 10 to 50 ms.",
-    networks: PACKETS,
-    slows: false,
-    settings: &[PERCENT],
-    draw,
+    inject: |hit| link_traffic::inject(hit, draw),
+    ..PACKETS
 };
 
 const DRAWN: std::ops::RangeInclusive<u32> = 10..=50;
 const BY_MS: std::ops::RangeInclusive<u64> = 10..=50;
 
 fn draw(rng: &mut Random, settings: &Settings) -> Interference {
-    let drawn = rng.random_range(DRAWN);
     Interference::Reorder {
-        share: Share::percent(settings.whole(PERCENT.name).unwrap_or(drawn)),
+        share: link_traffic::share(rng, settings, DRAWN),
         by: Duration::from_millis(rng.random_range(BY_MS)),
     }
 }

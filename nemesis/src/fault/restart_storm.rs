@@ -6,59 +6,44 @@ use std::time::Duration;
 use partita_generator::random;
 use rand::RngExt as _;
 
-use super::node_fault::{Hit, NodeFault};
-use super::{Injected, kill};
-use crate::network::Evidence;
+use super::builtin::Builtin;
+use super::hit::{Hit, Injection};
+use super::kill::{self, Killed};
+use crate::evidence::Evidence;
 
-/// See the module's text.
-pub(super) const RESTART_STORM: NodeFault = NodeFault {
+pub(super) const RESTART_STORM: Builtin = Builtin {
     name: "restart-storm",
     summary: "Kills node processes (SIGKILL) five times in a row, each time up to 300 ms after their restart.",
     nodes_were: "killed and restarted several times",
     lasts: false,
-    act: |hit| Box::pin(inject(hit)),
-    ..NodeFault::PLAIN
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
 };
 
 const TIMES: usize = 5;
 /// From before a server has opened its log to well into an election, in milliseconds.
 const LIFE_MS: std::ops::RangeInclusive<u64> = 1..=300;
 
-async fn inject(hit: Hit<'_>) -> Injected {
-    let cluster = &hit.context.cluster;
-    let mut nodes: Vec<usize> = hit.running().into_keys().collect();
-    if nodes.is_empty() {
-        return hit.nobody_ran();
-    }
+async fn inject(hit: Hit<'_>) -> Injection {
+    let (cluster, mut nodes) = (hit.cluster, hit.running()?);
     let mut rng = random(hit.seed, "lives");
-    let mut certain = true;
-    let mut struck = BTreeSet::new();
-    let mut words = Vec::new();
+    let (mut ever_killed, mut evidence) = (BTreeSet::new(), Evidence::default());
     for time in 0..TIMES {
         if time > 0 {
-            for &node in &nodes {
-                if let Err(error) = cluster.restart(node) {
-                    certain = false;
-                    words.push(error.to_string());
-                }
+            for error in nodes.iter().filter_map(|&node| cluster.restart(node).err()) {
+                evidence.doubt(error.to_string());
             }
             tokio::time::sleep(Duration::from_millis(rng.random_range(LIFE_MS))).await;
         }
-        let killed = kill::strike(hit.context, &nodes);
-        // One that another fault has killed between our blows stays down until that fault is healed.
-        let ours = kill::ours(hit.context, &killed);
-        let left_out = nodes.iter().filter(|node| !ours.contains(node));
-        words.extend(left_out.map(|&node| kill::left_out(hit.context, node)));
-        struck.extend(killed.iter().filter_map(|(node, pid)| pid.map(|_| *node)));
-        nodes = ours;
-        let (ended, told) = kill::gone(hit.context, &killed).await;
-        certain &= ended;
-        words.extend(told);
+        let killed = Killed::all(cluster, &nodes);
+        // A node that another fault has killed in between stays down until that fault is healed.
+        let ours = killed.ours(cluster);
+        for node in nodes.extract_if(.., |node| !ours.contains(node)) {
+            evidence.note(kill::left_out(cluster, node));
+        }
+        ever_killed.extend(killed.that_ran());
+        evidence.add(killed.wait(cluster).await);
     }
-    if struck.is_empty() {
-        return hit.nobody_ran();
-    }
-    let struck: Vec<usize> = struck.into_iter().collect();
-    let undo = Box::new(move |context| kill::restart(context, nodes));
-    hit.injected(&struck, Evidence::new(certain, words.join("; ")), undo)
+    let ever_killed = hit.or_none_ran(Vec::from_iter(ever_killed))?;
+    Ok(hit.injected(ever_killed, evidence, |context, _| kill::restart(context, nodes)))
 }

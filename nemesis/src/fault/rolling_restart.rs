@@ -1,53 +1,32 @@
 //! Nodes are restarted one after another, as at every deployment.
 
-use super::node_fault::{Hit, NodeFault};
-use super::{Injected, Shape, kill, nothing_to_undo, stop};
-use crate::network::Evidence;
+use super::builtin::Builtin;
+use super::hit::{Hit, Injection, nothing_to_heal};
+use super::{kill, stop};
+use crate::evidence::Evidence;
+use crate::shape::nodes::{ALL, FOLLOWERS};
+use crate::shape::shapes;
 
-/// See the module's text.
-pub(super) const ROLLING_RESTART: NodeFault = NodeFault {
+pub(super) const ROLLING_RESTART: Builtin = Builtin {
     name: "rolling-restart",
     summary: "Restarts the nodes (SIGTERM) one after another, each as soon as the previous one answers.",
     nodes_were: "restarted",
-    shapes: SHAPES,
+    shapes: shapes![ALL.summary("all nodes"), FOLLOWERS],
     lasts: false,
-    act: |hit| Box::pin(inject(hit)),
-    ..NodeFault::PLAIN
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
 };
 
-const SHAPES: &[Shape] = &[
-    Shape {
-        name: "all",
-        summary: "all nodes",
-    },
-    Shape {
-        name: "followers",
-        summary: "all nodes but the leader",
-    },
-];
-
-async fn inject(hit: Hit<'_>) -> Injected {
-    let nodes: Vec<usize> = hit.running().into_keys().collect();
-    if nodes.is_empty() {
-        return hit.nobody_ran();
-    }
-    let mut certain = true;
-    let mut words = Vec::new();
-    let mut hit_now = Vec::new();
-    for &node in &nodes {
-        if kill::is_kept_down(hit.context, node) {
-            words.push(kill::left_out(hit.context, node));
+async fn inject(hit: Hit<'_>) -> Injection {
+    let (mut restarted, mut evidence) = (Vec::new(), Evidence::default());
+    for node in hit.running()? {
+        if kill::is_kept_down(hit.cluster, node) {
+            evidence.note(kill::left_out(hit.cluster, node));
             continue;
         }
-        hit_now.push(node);
-        let stopped = stop::stop(hit.context, &[node]).await;
-        let started = kill::restart(hit.context.clone(), vec![node]).await;
-        certain &= [stopped.outcome, started.outcome] == [partita_history::FaultOutcome::Took; 2];
-        words.extend([stopped.text, started.evidence]);
+        restarted.push(node);
+        evidence.add(stop::stop(hit.cluster, &[node]).await);
+        evidence.add(kill::restart(hit.context.clone(), vec![node]).await);
     }
-    if hit_now.is_empty() {
-        return hit.nobody_ran();
-    }
-    let evidence = Evidence::new(certain, words.join("; "));
-    hit.injected(&hit_now, evidence, nothing_to_undo())
+    Ok(hit.injected(hit.or_none_ran(restarted)?, evidence, nothing_to_heal))
 }

@@ -1,6 +1,6 @@
 //! Faults that are often wanted together.
 
-use super::{Fault, all};
+use super::{Category, Fault, all};
 
 /// Some faults under one name.
 pub struct Set {
@@ -21,17 +21,17 @@ pub const SETS: &[Set] = &[
     Set {
         name: "standard",
         summary: "`partition`, `kill` and `pause`: the default; works on every machine",
-        holds: |fault| ["partition", "kill", "pause"].contains(&fault.name()),
+        holds: |fault| fault.is_standard(),
     },
     Set {
         name: "disk",
         summary: "all faults of disks",
-        holds: |fault| fault.needs_disks() || ["bit-rot", "lost-disk"].contains(&fault.name()),
+        holds: |fault| fault.category() == Category::Disk,
     },
     Set {
         name: "clock",
         summary: "all faults of clocks",
-        holds: |fault| fault.name().starts_with("clock-"),
+        holds: |fault| fault.category() == Category::Clock,
     },
     Set {
         name: "hard",

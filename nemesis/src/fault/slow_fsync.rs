@@ -5,32 +5,32 @@ use std::time::Duration;
 use partita_generator::random;
 use rand::seq::IndexedRandom as _;
 
-use super::node_fault::NodeFault;
-use super::troubled_disk::{self, FILES, Told};
-use super::{Allowed, Setting};
-use crate::disk::{self, Reach, Trouble};
+use super::builtin::Builtin;
+use super::disk_io::{self, Description, FILES};
+use super::{Allowed, Category, Setting};
+use crate::disk::{self, DiskSupport, IoFault};
 
-/// See the module's text.
-pub(super) const SLOW_FSYNC: NodeFault = NodeFault {
+pub(super) const SLOW_FSYNC: Builtin = Builtin {
     name: "slow-fsync",
     summary: "Makes each fsync take 20 ms to 1 s longer. Only writes to the same file wait for it.",
     nodes_were: "slowed down by its disk",
-    needs_disk: Some(Reach::Syncs),
-    means: disk::means,
+    needs_disk: Some(DiskSupport::Syncs),
+    mechanism: disk::mechanism,
     settings: &[MS, FILES],
-    act: |hit| {
+    category: Category::Disk,
+    inject: |hit| {
         let set = hit.settings.whole(MS.name);
         let delay = set.unwrap_or_else(|| drawn_ms(hit.seed));
-        let told = Told {
+        let description = Description {
             what: format!("each fsync takes {delay} ms longer"),
             calls: "fsyncs held up",
-            excuse: None,
+            exit_reason: None,
         };
-        let trouble = Trouble::Slow(Some(Duration::from_millis(delay)));
-        Box::pin(troubled_disk::inject(hit, trouble, told))
+        let io_fault = IoFault::Slow(Some(Duration::from_millis(delay)));
+        Box::pin(disk_io::inject(hit, io_fault, description))
     },
     slows: true,
-    ..NodeFault::PLAIN
+    ..Builtin::PLAIN
 };
 
 const MS: Setting = Setting {

@@ -5,95 +5,87 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::node_fault::{Hit, NodeFault};
-use super::{Capability, Changed, Context, Injected, Status, selection};
-use crate::network::Evidence;
+use super::builtin::Builtin;
+use super::hit::{Hit, Injection, nothing_to_heal};
+use super::{Capability, Changed, Context, Status};
+use crate::evidence::Evidence;
+use crate::shape::nodes::{ALL, LEADER, ONE};
+use crate::shape::shapes;
 
-/// See the module's text.
-pub(super) const SNAPSHOT: NodeFault = NodeFault {
+pub(super) const SNAPSHOT: Builtin = Builtin {
     name: "snapshot",
     summary: "Makes nodes take a snapshot and truncate their logs. Nothing to heal.",
     nodes_were: "told to take a snapshot",
-    shapes: selection::SNAPSHOT_SHAPES,
+    shapes: shapes![ONE, ALL, LEADER],
     needs: Some(Capability::Snapshots),
     lasts: false,
-    act: |hit| Box::pin(inject(hit)),
-    ..NodeFault::PLAIN
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
 };
 
 /// How long a node may take until its status tells of the snapshot.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 /// How long nodes have to tell of the snapshots that they have before.
-const FIRST_LOOK: Duration = Duration::from_secs(1);
-const ASK_EVERY: Duration = Duration::from_millis(50);
+const FIRST_STATUS_TIMEOUT: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-async fn inject(hit: Hit<'_>) -> Injected {
-    let context = hit.context;
-    let Some(administrator) = &context.administrator else {
-        return hit.skipped("the target has no call for it");
-    };
-    let cluster = &context.cluster;
-    let before = tells_of_all(context, &hit.victims).await;
+async fn inject(hit: Hit<'_>) -> Injection {
+    let (context, cluster, administrator) = (hit.context, hit.cluster, hit.administrator()?);
+    let before = statuses_with_snapshots(context, &hit.victims).await;
     let is_empty = |node: &usize| matches!(before.get(*node), Some(Some(status)) if status.applied == 0);
     let (empty, victims): (Vec<usize>, Vec<usize>) = hit.victims.iter().partition(|node| is_empty(node));
     let asked = victims.iter().map(|&node| administrator.snapshot(node));
     let answers = futures_util::future::join_all(asked).await;
     let nothing = |node| format!("{} has nothing to take a snapshot of", cluster.name(node));
-    let mut words: Vec<String> = empty.into_iter().map(nothing).collect();
+    let mut evidence = Evidence::default();
+    evidence.notes.extend(empty.into_iter().map(nothing));
     let mut waiting = Vec::new();
     for (&node, answer) in victims.iter().zip(answers) {
         match answer {
             Changed::Done => waiting.push((node, "")),
             Changed::Unknown(_) => waiting.push((node, " (asked, and not answered)")),
-            Changed::Rejected(why) => words.push(format!("{} refused: {why}", cluster.name(node))),
+            Changed::Rejected(why) => evidence.note(format!("{} refused: {why}", cluster.name(node))),
         }
     }
     if waiting.is_empty() {
-        return hit.skipped(words.join("; "));
+        return Err(evidence.to_string());
     }
     let nodes: Vec<usize> = waiting.iter().map(|(node, _)| *node).collect();
-    let mut certain = true;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !waiting.is_empty() {
         let now = context.observer.look().await;
         waiting.retain(|&(node, note)| {
             let status = |all: &[Option<Status>]| all.get(node).cloned().flatten();
             match taken(status(&before).as_ref(), status(&now).as_ref()) {
                 Some(taken) => {
-                    words.push(format!("{}{note}: {taken}", cluster.name(node)));
+                    evidence.note(format!("{}{note}: {taken}", cluster.name(node)));
                     false
                 }
                 None => true,
             }
         });
         if Instant::now() >= deadline {
-            certain = waiting.is_empty();
-            words.extend(waiting.drain(..).map(|(node, note)| {
-                format!(
-                    "{}{note} tells of no new snapshot after {} s",
-                    cluster.name(node),
-                    PATIENCE.as_secs()
-                )
-            }));
+            for (node, note) in waiting.drain(..) {
+                let (name, seconds) = (cluster.name(node), TIMEOUT.as_secs());
+                evidence.doubt(format!("{name}{note} reports no new snapshot after {seconds} s"));
+            }
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-    let evidence = Evidence::new(certain, words.join("; "));
-    hit.injected(&nodes, evidence, super::nothing_to_undo())
+    Ok(hit.injected(nodes, evidence, nothing_to_heal))
 }
 
 /// What all nodes say, once these tell of their snapshots: what is not known before can't be seen to grow. Not every
 /// target tells.
-async fn tells_of_all(context: &Context, nodes: &[usize]) -> Vec<Option<Status>> {
-    let deadline = Instant::now() + FIRST_LOOK;
+async fn statuses_with_snapshots(context: &Context, nodes: &[usize]) -> Vec<Option<Status>> {
+    let deadline = Instant::now() + FIRST_STATUS_TIMEOUT;
     loop {
-        let told = context.observer.look().await;
-        let tells =
-            |node: &usize| matches!(told.get(*node), Some(Some(status)) if status.snapshot_index.is_some());
-        if nodes.iter().all(tells) || Instant::now() >= deadline {
-            return told;
+        let statuses = context.observer.look().await;
+        let has_index = |node: &usize| matches!(statuses.get(*node), Some(Some(status)) if status.snapshot_index.is_some());
+        if nodes.iter().all(has_index) || Instant::now() >= deadline {
+            return statuses;
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

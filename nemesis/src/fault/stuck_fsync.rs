@@ -1,24 +1,25 @@
 //! Disks never come back from a sync.
 
-use super::node_fault::NodeFault;
-use super::troubled_disk::{self, FILES, Told};
-use crate::disk::{self, Reach, Trouble};
+use super::Category;
+use super::builtin::Builtin;
+use super::disk_io::{self, Description, FILES};
+use crate::disk::{self, DiskSupport, IoFault};
 
-/// See the module's text.
-pub(super) const STUCK_FSYNC: NodeFault = NodeFault {
+pub(super) const STUCK_FSYNC: Builtin = Builtin {
     name: "stuck-fsync",
     summary: "Blocks each fsync until healing. Only writes to the same file wait for it.",
     nodes_were: "blocked by its disk",
-    needs_disk: Some(Reach::Syncs),
-    means: disk::means,
+    needs_disk: Some(DiskSupport::Syncs),
+    mechanism: disk::mechanism,
     settings: &[FILES],
-    act: |hit| {
-        let told = Told {
+    category: Category::Disk,
+    inject: |hit| {
+        let description = Description {
             what: "no fsync comes back".into(),
             calls: "fsyncs held up",
-            excuse: None,
+            exit_reason: None,
         };
-        Box::pin(troubled_disk::inject(hit, Trouble::Slow(None), told))
+        Box::pin(disk_io::inject(hit, IoFault::Slow(None), description))
     },
-    ..NodeFault::PLAIN
+    ..Builtin::PLAIN
 };

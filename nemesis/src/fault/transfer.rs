@@ -3,106 +3,66 @@
 
 use std::time::Duration;
 
-use partita_generator::faults::PlannedFault;
-use partita_history::{FaultEffect, FaultOutcome};
 use tokio::time::Instant;
 
 use super::administrator::acknowledged_leader;
-use super::{
-    BoxFuture, Capability, Changed, Context, Fault, Injected, Shape, roles_and_leaders, roles_of, selection,
+use super::builtin::Builtin;
+use super::hit::{ByHand, Hit, Injection, nothing_to_heal};
+use super::{Capability, Changed};
+use crate::evidence::Evidence;
+use crate::shape::nodes;
+
+pub(super) const TRANSFER: Builtin = Builtin {
+    name: "transfer",
+    summary: "Tells the leader to hand leadership over to another node. Nothing to heal.",
+    nodes_were: "asked to hand over its leadership",
+    shapes: nodes::TRANSFER,
+    by_hand: ByHand::Nothing,
+    least_nodes: 2,
+    needs: Some(Capability::Leadership),
+    lasts: false,
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
 };
 
-/// See the module's text.
-pub(super) struct Transfer;
-
-impl Fault for Transfer {
-    fn name(&self) -> &'static str {
-        "transfer"
-    }
-
-    fn summary(&self) -> &'static str {
-        "Tells the leader to hand leadership over to another node. Nothing to heal."
-    }
-
-    fn shapes(&self) -> &'static [Shape] {
-        selection::TRANSFER_SHAPES
-    }
-
-    fn least_nodes(&self, _: &str) -> usize {
-        2
-    }
-
-    fn needs(&self) -> Option<Capability> {
-        Some(Capability::Leadership)
-    }
-
-    fn lasts(&self) -> bool {
-        false
-    }
-
-    fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected> {
-        Box::pin(inject(context, &planned.shape, planned.seed))
-    }
-}
-
 /// How long the nodes may take to know the new leader.
-const PATIENCE: Duration = Duration::from_secs(3);
-const ASK_EVERY: Duration = Duration::from_millis(50);
+const TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-async fn inject(context: &Context, shape: &str, seed: u64) -> Injected {
-    let Some(administrator) = &context.administrator else {
-        return Injected::skipped(shape, "the target has no call for it");
-    };
-    let cluster = &context.cluster;
-    let (roles, leaders) = roles_and_leaders(context, true).await;
-    let (from, to) = match selection::successor(shape, cluster.len(), &leaders, seed) {
-        Ok(chosen) => chosen,
-        Err(reason) => return Injected::skipped(shape, reason),
-    };
-    let from = cluster.name(from).to_owned();
-    let before = acknowledged_leader(&context.observer.look().await);
+async fn inject(hit: Hit<'_>) -> Injection {
+    let (observer, administrator) = (&hit.context.observer, hit.administrator()?);
+    let (from, to) = (hit.cluster.name(hit.victims[0]), hit.victims.get(1).copied());
+    let before = acknowledged_leader(&observer.look().await);
+    let before = before.map_or("nobody".into(), |(leader, term)| format!("{leader}, term {term}"));
     let began = Instant::now();
     let answer = match administrator.transfer(to).await {
         Changed::Done => "done".to_owned(),
-        Changed::Rejected(why) => return Injected::skipped(shape, why),
+        Changed::Rejected(why) => return Err(why),
         Changed::Unknown(why) => format!("unknown ({why})"),
     };
-    let wanted = to.map(|to| cluster.name(to).to_owned());
-    let (outcome, seen) = loop {
-        match acknowledged_leader(&context.observer.look().await) {
+    let wanted = to.map(|to| hit.cluster.name(to));
+    let (is_certain, seen) = loop {
+        match acknowledged_leader(&observer.look().await) {
             Some((leader, term)) if leader != from => {
-                let as_wanted = wanted.as_ref().is_none_or(|wanted| *wanted == leader);
-                let outcome = if as_wanted {
-                    FaultOutcome::Took
-                } else {
-                    FaultOutcome::Uncertain
-                };
-                let after = began.elapsed().as_millis();
+                let ms = began.elapsed().as_millis();
+                let seen = format!("after {ms} ms a majority named {leader}, term {term}");
+                break (wanted.is_none_or(|wanted| wanted == leader), seen);
+            }
+            _ if began.elapsed() >= TIMEOUT => {
                 break (
-                    outcome,
-                    format!("after {after} ms a majority named {leader}, term {term}"),
+                    false,
+                    format!("no majority named another leader within {} s", TIMEOUT.as_secs()),
                 );
             }
-            _ if began.elapsed() >= PATIENCE => {
-                let seen = format!("no majority named another leader within {} s", PATIENCE.as_secs());
-                break (FaultOutcome::Uncertain, seen);
-            }
-            _ => tokio::time::sleep(ASK_EVERY).await,
+            _ => tokio::time::sleep(POLL_INTERVAL).await,
         }
     };
-    let before = before.map_or("nobody".into(), |(leader, term)| format!("{leader}, term {term}"));
-    let nodes = vec![from.clone()];
-    Injected {
-        what: format!("{from} to {}", wanted.as_deref().unwrap_or("whichever it chose")),
-        roles: roles_of(&roles, &nodes),
-        nodes,
-        links: Vec::new(),
-        effect: FaultEffect {
-            nodes_were: "asked to hand over its leadership".into(),
-            ..FaultEffect::default()
-        },
-        outcome,
-        evidence: format!("before, a majority named {before}; the answer was: {answer}; {seen}"),
-        undo: Some(super::nothing_to_undo()),
-    }
+    let note = format!("before, a majority named {before}; the answer was: {answer}; {seen}");
+    let mut injected = hit.result(
+        vec![hit.victims[0]],
+        Evidence::new(is_certain, note),
+        nothing_to_heal,
+    );
+    injected.what = format!("{from} to {}", wanted.unwrap_or("whichever it chose"));
+    Ok(injected)
 }

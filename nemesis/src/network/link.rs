@@ -15,6 +15,15 @@ pub enum Endpoint {
     Clients,
 }
 
+impl Endpoint {
+    pub(crate) fn node(self) -> Option<usize> {
+        match self {
+            Endpoint::Node(node) => Some(node),
+            Endpoint::Clients => None,
+        }
+    }
+}
+
 /// One direction between two ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Link {
@@ -171,7 +180,7 @@ impl fmt::Display for Interference {
 
 /// What one fault does to a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Force {
+pub(crate) struct LinkFault {
     pub(crate) interference: Interference,
     pub(crate) fault: u64,
     /// Decides which packets are hit.
@@ -180,12 +189,12 @@ pub(crate) struct Force {
 
 /// What is in force, by the fault that imposed it, so that healing one undoes that one exactly.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Impositions {
-    by_fault: BTreeMap<u64, (Force, BTreeSet<Link>)>,
+pub(crate) struct LinkFaults {
+    by_fault: BTreeMap<u64, (LinkFault, BTreeSet<Link>)>,
 }
 
-impl Impositions {
-    pub(crate) fn impose(&mut self, force: Force, links: BTreeSet<Link>) {
+impl LinkFaults {
+    pub(crate) fn impose(&mut self, force: LinkFault, links: BTreeSet<Link>) {
         self.by_fault.insert(force.fault, (force, links));
     }
 
@@ -210,8 +219,8 @@ impl Impositions {
     }
 
     /// All that is done to each link, the strongest last.
-    pub(crate) fn in_force(&self) -> BTreeMap<Link, Vec<Force>> {
-        let mut forces: BTreeMap<Link, Vec<Force>> = BTreeMap::new();
+    pub(crate) fn in_force(&self) -> BTreeMap<Link, Vec<LinkFault>> {
+        let mut forces: BTreeMap<Link, Vec<LinkFault>> = BTreeMap::new();
         for (force, links) in self.by_fault.values() {
             for link in links {
                 forces.entry(*link).or_default().push(*force);
@@ -254,8 +263,8 @@ mod tests {
         pairs.iter().map(|&(from, to)| Link::between(from, to)).collect()
     }
 
-    fn force(fault: u64, interference: Interference) -> Force {
-        Force {
+    fn force(fault: u64, interference: Interference) -> LinkFault {
+        LinkFault {
             interference,
             fault,
             seed: fault,
@@ -264,48 +273,48 @@ mod tests {
 
     #[test]
     fn healing_one_of_two_overlapping_cuts_keeps_the_other() {
-        let mut impositions = Impositions::default();
-        impositions.impose(force(1, Interference::Stall), links(&[(0, 1), (1, 2)]));
-        impositions.impose(force(2, Interference::Stall), links(&[(1, 2), (2, 0)]));
-        assert_eq!(impositions.cut(), links(&[(0, 1), (1, 2), (2, 0)]));
-        let lifted = impositions.lift(1);
+        let mut faults = LinkFaults::default();
+        faults.impose(force(1, Interference::Stall), links(&[(0, 1), (1, 2)]));
+        faults.impose(force(2, Interference::Stall), links(&[(1, 2), (2, 0)]));
+        assert_eq!(faults.cut(), links(&[(0, 1), (1, 2), (2, 0)]));
+        let lifted = faults.lift(1);
         assert_eq!(lifted.links, links(&[(0, 1), (1, 2)]));
         assert_eq!(lifted.opened, links(&[(0, 1)]));
-        assert_eq!(impositions.cut(), links(&[(1, 2), (2, 0)]));
-        assert_eq!(impositions.lift(1).links, links(&[]));
-        let lifted = impositions.lift_all();
+        assert_eq!(faults.cut(), links(&[(1, 2), (2, 0)]));
+        assert_eq!(faults.lift(1).links, links(&[]));
+        let lifted = faults.lift_all();
         assert_eq!(lifted.links, links(&[(1, 2), (2, 0)]));
         assert_eq!(lifted.opened, lifted.links);
-        assert!(impositions.in_force().is_empty());
+        assert!(faults.in_force().is_empty());
     }
 
     #[test]
     fn connections_need_no_help_after_what_did_not_lose_everything() {
-        let mut impositions = Impositions::default();
-        impositions.impose(force(1, Interference::delay(Duration::ZERO)), links(&[(0, 1)]));
-        impositions.impose(force(2, Interference::Hold), links(&[(0, 1), (1, 0)]));
-        assert_eq!(impositions.lift(1).opened, links(&[]));
-        assert_eq!(impositions.lift_all().opened, links(&[]));
+        let mut faults = LinkFaults::default();
+        faults.impose(force(1, Interference::delay(Duration::ZERO)), links(&[(0, 1)]));
+        faults.impose(force(2, Interference::Hold), links(&[(0, 1), (1, 0)]));
+        assert_eq!(faults.lift(1).opened, links(&[]));
+        assert_eq!(faults.lift_all().opened, links(&[]));
     }
 
     #[test]
     fn the_strongest_interference_comes_last_and_a_delay_is_no_cut() {
-        let mut impositions = Impositions::default();
+        let mut faults = LinkFaults::default();
         let delay = Interference::delay(Duration::from_millis(5));
-        impositions.impose(force(1, Interference::Reset), links(&[(0, 1)]));
-        impositions.impose(force(2, Interference::Hold), links(&[(0, 1)]));
-        impositions.impose(force(3, delay), links(&[(0, 1), (1, 0)]));
-        let on = |impositions: &Impositions| -> Vec<Interference> {
-            let forces = &impositions.in_force()[&Link::between(0, 1)];
+        faults.impose(force(1, Interference::Reset), links(&[(0, 1)]));
+        faults.impose(force(2, Interference::Hold), links(&[(0, 1)]));
+        faults.impose(force(3, delay), links(&[(0, 1), (1, 0)]));
+        let on = |faults: &LinkFaults| -> Vec<Interference> {
+            let forces = &faults.in_force()[&Link::between(0, 1)];
             forces.iter().map(|force| force.interference).collect()
         };
-        assert_eq!(on(&impositions), [delay, Interference::Hold, Interference::Reset]);
-        assert_eq!(impositions.cut(), links(&[(0, 1)]));
-        impositions.lift(1);
-        assert_eq!(on(&impositions), [delay, Interference::Hold]);
-        impositions.lift(2);
-        assert_eq!(on(&impositions), [delay]);
-        assert!(impositions.cut().is_empty());
+        assert_eq!(on(&faults), [delay, Interference::Hold, Interference::Reset]);
+        assert_eq!(faults.cut(), links(&[(0, 1)]));
+        faults.lift(1);
+        assert_eq!(on(&faults), [delay, Interference::Hold]);
+        faults.lift(2);
+        assert_eq!(on(&faults), [delay]);
+        assert!(faults.cut().is_empty());
     }
 
     #[test]

@@ -1,23 +1,22 @@
 //! How nodes reach each other and their clients, and how they are cut off.
 
-mod echo;
-mod evidence;
-mod filter;
+mod iptables;
 mod link;
-pub(crate) mod netlink;
+mod link_probe;
 mod netns;
-mod prober;
 mod proxy;
 pub(crate) mod switch;
-pub(crate) mod tcp;
+pub(crate) mod tcp_recovery;
+mod traffic_probe;
+mod udp_prober;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-pub(crate) use evidence::{Evidence, Period};
-pub(crate) use link::Force;
+pub(crate) use iptables::Iptables;
+pub(crate) use link::LinkFault;
 pub use link::{Endpoint, Interference, Jitter, Link, Share};
-pub(crate) use netns::{NODES_MAX, Netns};
+pub(crate) use netns::{NODES_MAX, Netns, NetnsBackend, NetnsSetup};
 pub(crate) use proxy::Proxy;
 
 /// Which of a node's two ports.
@@ -34,7 +33,11 @@ pub enum PortRole {
 pub(crate) enum Network {
     Netns(Netns),
     Proxy(Proxy),
+    /// Not ours: each node is reached directly at its address, and no link can be changed.
+    Attached(Vec<SocketAddr>),
 }
+
+const NOT_OURS: &str = "Partita did not build this network";
 
 /// Ports are free to choose where every node has its own address.
 fn fixed_port(role: PortRole) -> u16 {
@@ -49,12 +52,13 @@ impl Network {
         match self {
             Network::Netns(_) => (netns::address(Endpoint::Node(node)), fixed_port(role)).into(),
             Network::Proxy(proxy) => proxy.listen(node, role),
+            Network::Attached(addresses) => addresses[node],
         }
     }
 
     pub(crate) fn dial(&self, node: usize, role: PortRole) -> SocketAddr {
         match self {
-            Network::Netns(_) => self.listen(node, role),
+            Network::Netns(_) | Network::Attached(_) => self.listen(node, role),
             Network::Proxy(proxy) => proxy.front(node, role),
         }
     }
@@ -62,7 +66,7 @@ impl Network {
     pub(crate) fn control_source(&self) -> Option<IpAddr> {
         match self {
             Network::Netns(_) => Some(netns::control_source()),
-            Network::Proxy(_) => None,
+            Network::Proxy(_) | Network::Attached(_) => None,
         }
     }
 
@@ -73,14 +77,16 @@ impl Network {
                 "recovery of tcp".into(),
                 "the forwarder keeps connections open: held bytes are delivered when a link is healed".into(),
             )]),
+            Network::Attached(_) => BTreeMap::new(),
         }
     }
 
     /// Begins to interfere; returns once it is in force.
-    pub(crate) async fn impose(&self, force: Force, links: BTreeSet<Link>) -> Result<(), String> {
+    pub(crate) async fn impose(&self, force: LinkFault, links: BTreeSet<Link>) -> Result<(), String> {
         match self {
             Network::Netns(netns) => netns.impose(force, links).await,
             Network::Proxy(proxy) => proxy.impose(force, links),
+            Network::Attached(_) => Err(NOT_OURS.into()),
         }
     }
 
@@ -89,6 +95,7 @@ impl Network {
         match self {
             Network::Netns(netns) => netns.lift(fault).await,
             Network::Proxy(proxy) => Ok(proxy.lift(fault)),
+            Network::Attached(_) => Ok(BTreeSet::new()),
         }
     }
 
@@ -97,6 +104,7 @@ impl Network {
         match self {
             Network::Netns(netns) => netns.lift_all(),
             Network::Proxy(proxy) => Ok(proxy.lift_all()),
+            Network::Attached(_) => Ok(BTreeSet::new()),
         }
     }
 
@@ -105,6 +113,7 @@ impl Network {
         match self {
             Network::Netns(netns) => netns.cut(),
             Network::Proxy(proxy) => proxy.cut(),
+            Network::Attached(_) => BTreeSet::new(),
         }
     }
 }

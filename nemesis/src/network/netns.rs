@@ -14,18 +14,19 @@ use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::link::{Endpoint, Force, Impositions, Lifted, Link, all_links};
-use super::prober::{End, PORT, Prober, open_end};
-use super::switch::{Switch, Tally};
-use super::tcp::{Recovery, reset_connections, write_setting};
-use super::{filter, netlink};
-use crate::host::Room;
-use crate::lab::{Cutter, Lab, Tools};
+use super::iptables::{self, Iptables};
+use super::link::{Endpoint, Lifted, Link, LinkFault, LinkFaults, all_links};
+use super::switch::{Counters, Switch};
+use super::tcp_recovery::{Recovery, TcpChoice, reset_connections, write_setting};
+use super::udp_prober::{End, PORT, Prober, open_end};
+use crate::namespaces::NetnsThread;
+use crate::netlink;
 
 /// More nodes than anyone wants. All namespaces share the kernel's table of neighbours, which by default has room for
 /// 1024: with more nodes, each of which knows all others, the host's own would be lost from it.
@@ -34,7 +35,7 @@ pub(crate) const NODES_MAX: usize = 30;
 pub(super) const CLIENTS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 254);
 pub(super) const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 253);
 /// How long one waits for an answer to a knock.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The links of which a probe says something. Those that are slow, or lose some of what they carry, may show either.
 #[derive(Debug, PartialEq, Eq)]
@@ -45,22 +46,38 @@ pub(crate) struct Expected {
     pub(crate) open: BTreeSet<Link>,
 }
 
+/// What cuts the links of a network of namespaces.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum NetnsBackend {
+    Filters(Iptables),
+    Switch,
+}
+
+/// How to build a network of namespaces.
+#[derive(Clone, Debug)]
+pub(crate) struct NetnsSetup {
+    pub(crate) backend: NetnsBackend,
+    /// iproute2's `ss`, which can reset connections.
+    pub(crate) ss: Option<std::path::PathBuf>,
+    pub(crate) tcp: TcpChoice,
+}
+
 /// What joins the namespaces and can part them.
 #[derive(Debug)]
-enum Means {
+enum Fabric {
     /// A bridge, and a packet filter at each end.
-    Filters(Tools),
+    Filters(Iptables),
     /// A switch of our own, in the room of the hub.
-    Switch { switch: Switch, _hub: Room },
+    Switch { switch: Switch, _hub: NetnsThread },
 }
 
 #[derive(Debug)]
 pub(crate) struct Netns {
-    means: Means,
-    rooms: Vec<Arc<Room>>,
+    means: Fabric,
+    netns_threads: Vec<Arc<NetnsThread>>,
     /// A room in the controller's own namespace.
-    hall: Room,
-    impositions: Arc<Mutex<Impositions>>,
+    controller: NetnsThread,
+    faults: Arc<Mutex<LinkFaults>>,
     prober: Arc<Mutex<Prober>>,
     recovery: Recovery,
 }
@@ -94,47 +111,56 @@ pub(crate) fn control_source() -> IpAddr {
 
 impl Netns {
     /// Joins the rooms, each of which has a network namespace of its own, to a network.
-    pub(crate) async fn build(lab: &Lab, cutter: &Cutter, rooms: Vec<Arc<Room>>) -> Result<Netns, String> {
+    pub(crate) async fn build(
+        setup: &NetnsSetup,
+        netns_threads: Vec<Arc<NetnsThread>>,
+    ) -> Result<Netns, String> {
         let open = |name, own_network| {
-            Room::open(name, own_network).map_err(|error| format!("make the {name}: {error}"))
+            NetnsThread::open(name, own_network).map_err(|error| format!("make the {name}: {error}"))
         };
-        let hall = open("hall", false)?;
-        let recovery = Recovery::choose(lab.tcp(), lab.ss().cloned());
+        let controller = open("hall", false)?;
+        let recovery = Recovery::choose(setup.tcp, setup.ss.clone());
         // The pairs of interfaces have to be there before the nodes' ends can be set up.
-        let cables = cables(&rooms, &hall);
-        let means = match cutter {
-            Cutter::Filters(tools) => {
-                answer(hall.start(move || lay_bridge(&cables).map_err(in_words("lay the bridge")))).await?;
-                Means::Filters(tools.clone())
+        let cables = cables(&netns_threads, &controller);
+        let means = match &setup.backend {
+            NetnsBackend::Filters(tools) => {
+                answer(controller.start(move || lay_bridge(&cables).map_err(in_words("lay the bridge"))))
+                    .await?;
+                Fabric::Filters(tools.clone())
             }
-            Cutter::Switch => {
+            NetnsBackend::Switch => {
                 let hub = open("hub", true)?;
                 let laid = hub.start(move || lay_hub(&cables).map_err(in_words("lay the hub")));
                 let switch = answer(laid).await?;
-                Means::Switch { switch, _hub: hub }
+                Fabric::Switch { switch, _hub: hub }
             }
         };
-        let ends = (0..rooms.len()).map(Endpoint::Node).chain([Endpoint::Clients]);
-        let furnished: Vec<_> = ends
+        let ends = (0..netns_threads.len())
+            .map(Endpoint::Node)
+            .chain([Endpoint::Clients]);
+        let configured: Vec<_> = ends
             .map(|end| {
-                let room = room_of(&rooms, &hall, end);
-                let filters = match cutter {
-                    Cutter::Filters(tools) => Some((tools.clone(), room.lock_file())),
-                    Cutter::Switch => None,
+                let netns_thread = thread_of(&netns_threads, &controller, end);
+                let filters = match &setup.backend {
+                    NetnsBackend::Filters(tools) => Some((tools.clone(), netns_thread.lock_file())),
+                    NetnsBackend::Switch => None,
                 };
                 let recovery = recovery.clone();
-                (end, room.start(move || furnish(end, filters, &recovery)))
+                (
+                    end,
+                    netns_thread.start(move || configure(end, filters, &recovery)),
+                )
             })
             .collect();
         let mut ends = BTreeMap::new();
-        for (end, opened) in furnished {
+        for (end, opened) in configured {
             ends.insert(end, answer(opened).await?);
         }
         Ok(Netns {
             means,
-            rooms,
-            hall,
-            impositions: Arc::default(),
+            netns_threads,
+            controller,
+            faults: Arc::default(),
             prober: Arc::new(Mutex::new(Prober::new(ends))),
             recovery,
         })
@@ -142,8 +168,8 @@ impl Netns {
 
     pub(crate) fn facts(&self) -> BTreeMap<String, String> {
         let cut_by = match &self.means {
-            Means::Filters(tools) => ("packet filter".into(), tools.restore.display().to_string()),
-            Means::Switch { switch, .. } => {
+            Fabric::Filters(tools) => ("packet filter".into(), tools.restore.display().to_string()),
+            Fabric::Switch { switch, .. } => {
                 let others = match switch.obstacle() {
                     None => "links without a fault are left to the kernel".to_owned(),
                     Some(obstacle) => {
@@ -161,19 +187,19 @@ impl Netns {
     }
 
     /// Begins to interfere with links. Returns once it is in force.
-    pub(crate) async fn impose(&self, force: Force, links: BTreeSet<Link>) -> Result<(), String> {
-        if let Means::Filters(_) = self.means
-            && let Some(obstacle) = filter::obstacle(force.interference)
+    pub(crate) async fn impose(&self, force: LinkFault, links: BTreeSet<Link>) -> Result<(), String> {
+        if let Fabric::Filters(_) = self.means
+            && let Some(obstacle) = iptables::obstacle(force.interference)
         {
             return Err(obstacle);
         }
-        self.table().impose(force, links.clone());
+        self.faults.lock().impose(force, links.clone());
         self.enforce(&links).await
     }
 
     /// Undoes what the fault did, and nothing else.
     pub(crate) async fn lift(&self, fault: u64) -> Result<BTreeSet<Link>, String> {
-        let Lifted { links, opened } = self.table().lift(fault);
+        let Lifted { links, opened } = self.faults.lock().lift(fault);
         self.enforce(&links).await?;
         self.revive(&opened).await?;
         Ok(links)
@@ -182,39 +208,39 @@ impl Netns {
     /// Undoes everything, blocking the calling thread. Every end is visited, whatever the table says and whatever
     /// goes wrong at another; the error is the first.
     pub(crate) fn lift_all(&self) -> Result<BTreeSet<Link>, String> {
-        let Lifted { links, opened } = self.table().lift_all();
+        let Lifted { links, opened } = self.faults.lock().lift_all();
         let mut result = Ok(());
         match &self.means {
-            Means::Switch { switch, .. } => result = set_switch(switch, &self.table()),
-            Means::Filters(tools) => {
-                let ends = (0..self.rooms.len())
+            Fabric::Switch { switch, .. } => result = set_switch(switch, &self.faults.lock()),
+            Fabric::Filters(tools) => {
+                let ends = (0..self.netns_threads.len())
                     .map(Endpoint::Node)
                     .chain([Endpoint::Clients]);
                 for end in ends {
-                    result = result.and(self.room(end).run(self.enforcement(tools, end)));
+                    result = result.and(self.netns_thread(end).run(self.enforcement(tools, end)));
                 }
             }
         }
         for (end, revival) in self.revivals(&opened) {
-            result = result.and(self.room(end).run(revival));
+            result = result.and(self.netns_thread(end).run(revival));
         }
         result.map(|()| links)
     }
 
     pub(crate) fn cut(&self) -> BTreeSet<Link> {
-        self.table().cut()
+        self.faults.lock().cut()
     }
 
     /// All that is done to links just now.
-    pub(crate) fn in_force(&self) -> BTreeMap<Link, Vec<Force>> {
-        self.table().in_force()
+    pub(crate) fn in_force(&self) -> BTreeMap<Link, Vec<LinkFault>> {
+        self.faults.lock().in_force()
     }
 
     /// What is to be seen of links just now.
     pub(crate) fn expected(&self) -> Expected {
-        let table = self.table();
+        let table = self.faults.lock();
         let in_force = table.in_force();
-        let mut open = all_links(self.rooms.len());
+        let mut open = all_links(self.netns_threads.len());
         open.retain(|link| !in_force.contains_key(link));
         Expected {
             cut: table.cut(),
@@ -225,25 +251,20 @@ impl Netns {
     /// Which links carry datagrams just now. It waits a while for these.
     pub(crate) async fn carried(&self, awaited: BTreeSet<Link>) -> Result<BTreeSet<Link>, String> {
         let prober = self.prober();
-        let probe = move || {
-            prober
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .carried(&awaited)
-        };
+        let probe = move || prober.lock().carried(&awaited);
         tokio::task::spawn_blocking(probe)
             .await
             .map_err(|error| error.to_string())
     }
 
     /// Begins a connection over a link; whether it is refused. Nothing but the link refuses it.
-    pub(crate) fn start_knock(&self, link: Link) -> oneshot::Receiver<bool> {
+    pub(crate) fn start_connect(&self, link: Link) -> oneshot::Receiver<bool> {
         let door = SocketAddr::new(address(link.to).into(), PORT);
         let knock = move || {
-            let answer = TcpStream::connect_timeout(&door, PATIENCE);
+            let answer = TcpStream::connect_timeout(&door, TIMEOUT);
             answer.is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
         };
-        self.room(link.from).start(knock)
+        self.netns_thread(link.from).start(knock)
     }
 
     pub(crate) fn prober(&self) -> Arc<Mutex<Prober>> {
@@ -251,36 +272,32 @@ impl Netns {
     }
 
     /// What the switch has counted on these links, if it is one.
-    pub(crate) fn tally(&self, links: &BTreeSet<Link>) -> Option<Tally> {
+    pub(crate) fn tally(&self, links: &BTreeSet<Link>) -> Option<Counters> {
         match &self.means {
-            Means::Switch { switch, .. } => Some(switch.tallies(links).into_values().sum()),
-            Means::Filters(_) => None,
+            Fabric::Switch { switch, .. } => Some(switch.tallies(links).into_values().sum()),
+            Fabric::Filters(_) => None,
         }
     }
 
     /// Whether the switch leaves all these links to the kernel, which counts nothing.
     pub(crate) fn leaves(&self, links: &BTreeSet<Link>) -> bool {
-        matches!(&self.means, Means::Switch { switch, .. } if switch.leaves(links))
+        matches!(&self.means, Fabric::Switch { switch, .. } if switch.leaves(links))
     }
 
-    fn table(&self) -> std::sync::MutexGuard<'_, Impositions> {
-        self.impositions.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn room(&self, end: Endpoint) -> &Room {
-        room_of(&self.rooms, &self.hall, end)
+    fn netns_thread(&self, end: Endpoint) -> &NetnsThread {
+        thread_of(&self.netns_threads, &self.controller, end)
     }
 
     /// Has what the table says be in force on these links: all at once, or, with filters, end by end.
     async fn enforce(&self, links: &BTreeSet<Link>) -> Result<(), String> {
         let tools = match &self.means {
-            Means::Switch { switch, .. } => return set_switch(switch, &self.table()),
-            Means::Filters(tools) => tools,
+            Fabric::Switch { switch, .. } => return set_switch(switch, &self.faults.lock()),
+            Fabric::Filters(tools) => tools,
         };
         let ends: BTreeSet<Endpoint> = links.iter().map(|link| link.to).collect();
         let begun: Vec<_> = ends
             .into_iter()
-            .map(|end| self.room(end).start(self.enforcement(tools, end)))
+            .map(|end| self.netns_thread(end).start(self.enforcement(tools, end)))
             .collect();
         let mut result = Ok(());
         for enforced in begun {
@@ -293,20 +310,17 @@ impl Netns {
     /// the filter always ends up as the table last said.
     fn enforcement(
         &self,
-        tools: &Tools,
+        tools: &Iptables,
         end: Endpoint,
     ) -> impl FnOnce() -> Result<(), String> + Send + use<> + 'static {
-        let (tools, impositions, lock) = (
+        let (tools, faults, lock) = (
             tools.clone(),
-            Arc::clone(&self.impositions),
-            self.room(end).lock_file(),
+            Arc::clone(&self.faults),
+            self.netns_thread(end).lock_file(),
         );
         move || {
-            let in_force = impositions
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .in_force();
-            tools.restore(&lock, &filter::rules(end, &in_force))
+            let in_force = faults.lock().in_force();
+            tools.restore(&lock, &iptables::rules(end, &in_force))
         }
     }
 
@@ -314,7 +328,7 @@ impl Netns {
     async fn revive(&self, links: &BTreeSet<Link>) -> Result<(), String> {
         let revivals = self.revivals(links).into_iter();
         let begun: Vec<_> = revivals
-            .map(|(end, revival)| self.room(end).start(revival))
+            .map(|(end, revival)| self.netns_thread(end).start(revival))
             .collect();
         for revived in begun {
             answer(revived).await?;
@@ -346,10 +360,14 @@ impl Netns {
     }
 }
 
-fn room_of<'a>(rooms: &'a [Arc<Room>], hall: &'a Room, end: Endpoint) -> &'a Room {
+fn thread_of<'a>(
+    netns_threads: &'a [Arc<NetnsThread>],
+    controller: &'a NetnsThread,
+    end: Endpoint,
+) -> &'a NetnsThread {
     match end {
-        Endpoint::Node(index) => &rooms[index],
-        Endpoint::Clients => hall,
+        Endpoint::Node(index) => &netns_threads[index],
+        Endpoint::Clients => controller,
     }
 }
 
@@ -364,7 +382,7 @@ fn in_words(doing: &'static str) -> impl Fn(io::Error) -> String {
 }
 
 /// The table stays locked meanwhile, so the switch always ends up as the table last said.
-fn set_switch(switch: &Switch, table: &Impositions) -> Result<(), String> {
+fn set_switch(switch: &Switch, table: &LinkFaults) -> Result<(), String> {
     let set = switch.set(table.in_force());
     set.map_err(in_words("take links from the kernel"))
 }
@@ -377,16 +395,19 @@ struct Cable {
 }
 
 /// One for each node, and one for the controller.
-fn cables(rooms: &[Arc<Room>], hall: &Room) -> Vec<Cable> {
-    let of_nodes = rooms.iter().enumerate().map(|(index, room)| Cable {
-        end: Endpoint::Node(index),
-        interface: format!("v{index}"),
-        namespace: room.namespace().clone(),
-    });
+fn cables(netns_threads: &[Arc<NetnsThread>], controller: &NetnsThread) -> Vec<Cable> {
+    let of_nodes = netns_threads
+        .iter()
+        .enumerate()
+        .map(|(index, netns_thread)| Cable {
+            end: Endpoint::Node(index),
+            interface: format!("v{index}"),
+            namespace: netns_thread.namespace().clone(),
+        });
     let of_clients = Cable {
         end: Endpoint::Clients,
         interface: "vc".into(),
-        namespace: hall.namespace().clone(),
+        namespace: controller.namespace().clone(),
     };
     of_nodes.chain([of_clients]).collect()
 }
@@ -424,9 +445,9 @@ fn lay_hub(cables: &[Cable]) -> io::Result<Switch> {
 }
 
 /// Sets up one end, in its own room.
-fn furnish(
+fn configure(
     end: Endpoint,
-    filters: Option<(Tools, std::path::PathBuf)>,
+    filters: Option<(Iptables, std::path::PathBuf)>,
     recovery: &Recovery,
 ) -> Result<End, String> {
     let address = address(end);
@@ -448,7 +469,7 @@ fn furnish(
     }
     recovery.set_up()?;
     if let Some((tools, lock)) = filters {
-        filter::install(&tools, &lock)?;
+        iptables::install(&tools, &lock)?;
     }
     open_end(address).map_err(|error| format!("open a socket at {address}: {error}"))
 }

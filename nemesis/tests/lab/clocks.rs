@@ -7,17 +7,17 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use partita_history::FaultOutcome;
 use partita_nemesis::CommandSpec;
 use partita_nemesis::fault;
-use partita_nemesis::lab::Lab;
-use partita_nemesis::schedule::clean_bill;
+use partita_nemesis::sandbox::Sandbox;
+use partita_nemesis::schedule::verify_healed;
 
-use crate::stage::{NODES, Stage, Talk};
+use crate::fixture::{NODES, Stage, Talk};
 
 const PATIENCE: Duration = Duration::from_secs(10);
 const LOOKS: usize = 10;
 const SECOND: i128 = 1_000_000_000;
 
-pub(crate) async fn play(lab: &Lab, run_dir: &Path) {
-    let stage = &Stage::set_with_clocks(lab, run_dir).await;
+pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
+    let stage = &Stage::set_with_clocks(sandbox, run_dir).await;
     if let Some(why) = fault::find("clock-jump").unwrap().impossible() {
         println!("clocks can't be bent: {why}");
         return;
@@ -34,7 +34,7 @@ pub(crate) async fn play(lab: &Lab, run_dir: &Path) {
         own_code() == host,
         "the controller's own code for reading the clock has changed"
     );
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     let left = stage.cluster().stop_all(Duration::from_secs(2)).await;
     assert!(left.is_empty(), "{left:?}");
     assert!(stage.cluster().unexpected_exits().is_empty());
@@ -137,7 +137,7 @@ async fn other_boots(stage: &Stage) {
         assert_eq!(injected.outcome, FaultOutcome::Took);
         assert!(boot_ahead(stage, 1).await.abs() >= 50, "{}", injected.evidence);
         assert!(boot_ahead(stage, 0).await.abs() < 10);
-        assert!(clean_bill(cluster).await.is_err());
+        assert!(verify_healed(cluster).await.is_err());
         // Whoever starts it again starts it so.
         let kill = stage.inject("kill", "n2", id + 10, 1).await;
         stage.heal(kill).await;
@@ -155,7 +155,7 @@ async fn other_boots(stage: &Stage) {
     for node in 0..NODES {
         stage.wait_until_it_answers(node).await;
     }
-    clean_bill(cluster).await.unwrap();
+    verify_healed(cluster).await.unwrap();
 }
 
 /// The code by which this very process reads the clock.
@@ -194,7 +194,7 @@ async fn each_shape(stage: &Stage) {
                     );
                 }
             }
-            assert!(clean_bill(stage.cluster()).await.unwrap_err()[0].contains("clocks"));
+            assert!(verify_healed(stage.cluster()).await.unwrap_err()[0].contains("clocks"));
             stage.heal(injected).await;
             for (node, before) in before.iter().enumerate() {
                 assert!(
@@ -202,7 +202,7 @@ async fn each_shape(stage: &Stage) {
                     "node {node} is healed"
                 );
             }
-            clean_bill(stage.cluster()).await.unwrap();
+            verify_healed(stage.cluster()).await.unwrap();
         }
     }
 }
@@ -218,9 +218,9 @@ async fn on_top_of_one_another(stage: &Stage) {
     }
     stage.heal(skew).await;
     stage.heal(jump).await;
-    assert!(clean_bill(stage.cluster()).await.is_err(), "some are left");
+    assert!(verify_healed(stage.cluster()).await.is_err(), "some are left");
     stage.heal(strobe).await;
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     for (node, before) in before.iter().enumerate() {
         assert!(!Watch::look(stage, node).await.has_moved(before));
     }
@@ -236,13 +236,13 @@ async fn across_a_restart(stage: &Stage) {
         wait_until_moved(stage, node, before).await;
     }
     stage.heal(jump).await;
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     // Who is down when its fault is healed has nothing of it when it starts.
     let jump = stage.inject("clock-jump", "all", 3, 5).await;
     let kill = stage.inject("kill", "one", 4, 5).await;
     stage.heal(jump).await;
     stage.heal(kill).await;
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     for (node, before) in before.iter().enumerate() {
         assert!(!Watch::look(stage, node).await.has_moved(before));
     }
@@ -273,7 +273,7 @@ async fn while_paused(stage: &Stage) {
     for (node, before) in before.iter().enumerate() {
         assert!(!Watch::look(stage, node).await.has_moved(before));
     }
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
 }
 
 /// A library reaches only programs that let it in, and what it can't reach is not said to be hit.
@@ -330,7 +330,7 @@ async fn healed_in_haste(stage: &Stage) {
     assert_eq!(done.len(), NODES, "{done:?}");
     assert!(done[0] == "put the clocks of n1 right", "{done:?}");
     assert!(stage.cluster().final_heal().unwrap().is_empty());
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     for (node, before) in before.iter().enumerate() {
         assert!(!Watch::look(stage, node).await.has_moved(before));
     }

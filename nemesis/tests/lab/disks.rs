@@ -5,22 +5,21 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use partita_history::FaultOutcome;
-use partita_nemesis::disk;
 use partita_nemesis::fault::Injected;
-use partita_nemesis::lab::Lab;
-use partita_nemesis::schedule::clean_bill;
+use partita_nemesis::sandbox::Sandbox;
+use partita_nemesis::schedule::verify_healed;
 
-use crate::stage::{NODES, Stage, Talk};
-use crate::twins;
+use crate::differential_disk;
+use crate::fixture::{NODES, Stage, Talk};
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
-pub(crate) async fn play(lab: &Lab, run_dir: &Path) {
-    if let Some(obstacle) = disk::obstacle(lab) {
+pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
+    if let Some(obstacle) = sandbox.why_no_disk_faults() {
         println!("  no disks: {obstacle}");
         return;
     }
-    let stage = Stage::set_on_disks(lab, run_dir).await;
+    let stage = Stage::set_on_disks(sandbox, run_dir).await;
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap();
     let mounted = mounts.lines().filter(|line| line.starts_with("partita ")).count();
     if mounted == 0 {
@@ -37,7 +36,7 @@ pub(crate) async fn play(lab: &Lab, run_dir: &Path) {
         bit_rot(&stage).await;
         same_as_a_plain_folder(&stage, run_dir).await;
     }
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     let left = stage.cluster().stop_all(Duration::from_secs(2)).await;
     assert!(left.is_empty(), "{left:?}");
     drop(stage);
@@ -46,8 +45,8 @@ pub(crate) async fn play(lab: &Lab, run_dir: &Path) {
 }
 
 /// Stays in the middle of faults of disks until it is killed.
-pub(crate) async fn stay_in_fault(lab: &Lab, run_dir: &Path) {
-    let stage = Stage::set_on_disks(lab, run_dir).await;
+pub(crate) async fn stay_in_fault(sandbox: &Sandbox, run_dir: &Path) {
+    let stage = Stage::set_on_disks(sandbox, run_dir).await;
     for node in 0..NODES {
         ask(&stage, node, "write log 100000 x").await;
     }
@@ -155,7 +154,7 @@ async fn only_what_runs_loses_power(stage: &Stage) {
         "another fault keeps it down"
     );
     stage.heal(kill).await;
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
 }
 
 /// Nobody heals them but the last healing: neither a disk that is about to lose its power, nor one that has lost it.
@@ -168,7 +167,7 @@ async fn faults_that_are_broken_off(stage: &Stage) {
             _ = stage.inject("torn-writes", "n3", id, id) => panic!("it waits for a write"),
             () = tokio::task::yield_now() => {}
         }
-        let amiss = clean_bill(cluster).await.unwrap_err();
+        let amiss = verify_healed(cluster).await.unwrap_err();
         assert!(
             amiss.len() == 1 && amiss[0].contains("n3 has no power"),
             "{amiss:?}"
@@ -192,7 +191,7 @@ async fn faults_that_are_broken_off(stage: &Stage) {
         }
         cluster.final_heal().unwrap();
         stage.wait_until_it_answers(2).await;
-        clean_bill(cluster).await.unwrap();
+        verify_healed(cluster).await.unwrap();
         assert_eq!(ask(stage, 2, "write kept 700 y").await, "done");
         assert_eq!(ask(stage, 2, "sync kept").await, "done");
     }
@@ -277,7 +276,7 @@ async fn slow_fsyncs(stage: &Stage) {
             .await
             .is_err()
     );
-    assert!(clean_bill(stage.cluster()).await.unwrap_err()[0].contains("troubled"));
+    assert!(verify_healed(stage.cluster()).await.unwrap_err()[0].contains("troubled"));
     stage.heal(injected).await;
     assert_eq!(syncing.await, "done");
     tokio::task::spawn_blocking(|| writes.into_iter().for_each(|write| write.join().unwrap()))
@@ -326,7 +325,7 @@ async fn syncs_only(stage: &Stage) {
 async fn an_end_is_excused(stage: &Stage, node: usize) {
     let pid = stage.cluster().status(node).pid().unwrap();
     ask(stage, node, "exit").await;
-    assert!(stage.cluster().gone(node, pid, PATIENCE).await.is_some());
+    assert!(stage.cluster().wait_for_exit(node, pid, PATIENCE).await.is_some());
     assert!(stage.cluster().unexpected_exits().is_empty());
     assert_eq!(stage.cluster().excused_exits().len(), 1);
 }
@@ -405,13 +404,14 @@ async fn same_as_a_plain_folder(stage: &Stage, run_dir: &Path) {
             std::fs::create_dir(folder).unwrap();
         }
         for seed in 0..4 {
-            twins::play(&mounted, &plain, seed);
+            differential_disk::play(&mounted, &plain, seed);
         }
-        twins::locks_and_flags(&mounted);
+        differential_disk::locks_and_flags(&mounted);
         // In a user namespace there may be no other user.
         let users = std::fs::read_to_string("/proc/self/uid_map").unwrap();
         if users.split_whitespace().last() != Some("1") {
-            let [told, expected] = [&mounted, &plain].map(|folder| twins::of_another_user(folder));
+            let [told, expected] =
+                [&mounted, &plain].map(|folder| differential_disk::of_another_user(folder));
             assert_eq!(told, expected);
         }
         std::fs::remove_dir_all(&mounted).unwrap();

@@ -6,19 +6,19 @@ use std::time::{Duration, Instant};
 
 use partita_history::FaultOutcome;
 use partita_nemesis::fault::{self, Injected, Status};
-use partita_nemesis::lab::{Lab, NetworkKind};
-use partita_nemesis::schedule::clean_bill;
+use partita_nemesis::sandbox::{NetworkKind, Sandbox};
+use partita_nemesis::schedule::verify_healed;
 use partita_nemesis::{Interference, Link};
 
+use crate::fixture::{NODES, Stage, Talk};
 use crate::scenes;
-use crate::stage::{NODES, Stage, Talk};
 
 const PATIENCE: Duration = Duration::from_secs(10);
 const TRAFFIC: [&str; 7] = ["delay", "loss", "duplicate", "reorder", "corrupt", "rate", "hold"];
 
 /// All that can be done to what crosses links.
-pub(crate) async fn spoil(lab: &Lab, run_dir: &Path) {
-    let mut stage = Stage::set(lab, run_dir).await;
+pub(crate) async fn spoil(sandbox: &Sandbox, run_dir: &Path) {
+    let mut stage = Stage::set(sandbox, run_dir).await;
     for (id, name) in (1_000..).step_by(10).zip(TRAFFIC) {
         let fault = fault::find(name).unwrap();
         if !fault.networks().contains(&stage.cluster().kind()) {
@@ -47,8 +47,8 @@ pub(crate) async fn spoil(lab: &Lab, run_dir: &Path) {
 }
 
 /// All that can cut links.
-pub(crate) async fn cut(lab: &Lab, run_dir: &Path) {
-    let mut stage = Stage::set(lab, run_dir).await;
+pub(crate) async fn cut(sandbox: &Sandbox, run_dir: &Path) {
+    let mut stage = Stage::set(sandbox, run_dir).await;
     scenes::partitions(&mut stage).await;
     uneasy_cuts(&stage).await;
     refusals(&stage).await;
@@ -59,15 +59,15 @@ pub(crate) async fn cut(lab: &Lab, run_dir: &Path) {
 }
 
 pub(crate) async fn end(stage: &Stage) {
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     let left = stage.cluster().stop_all(Duration::from_secs(2)).await;
     assert!(left.is_empty(), "{left:?}");
     assert!(stage.cluster().unexpected_exits().is_empty());
 }
 
 /// With `--tcp default` nothing is set.
-pub(crate) async fn tcp_default(lab: &Lab, run_dir: &Path) {
-    let stage = Stage::set(lab, run_dir).await;
+pub(crate) async fn tcp_default(sandbox: &Sandbox, run_dir: &Path) {
+    let stage = Stage::set(sandbox, run_dir).await;
     let cluster = stage.cluster();
     assert!(cluster.facts()["recovery of tcp"].contains("by default"));
     let namespace = format!("--net=/proc/{}/ns/net", cluster.status(0).pid().unwrap());

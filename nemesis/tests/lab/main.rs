@@ -2,30 +2,30 @@
 //! suite; with them it is one of the processes that the suite needs.
 #![expect(clippy::print_stdout, reason = "what a test sees belongs on its output")]
 
-mod actor;
 mod clocks;
+mod differential_disk;
 mod disks;
+mod fixture;
 mod links;
-mod node;
 mod processes;
 mod scenes;
 mod settings;
-mod stage;
+mod subprocess;
 mod suite;
-mod twins;
+mod test_node;
 mod upgrades;
 
 use std::path::Path;
 
 use partita_nemesis::fault;
-use partita_nemesis::lab::{self, NetworkChoice, SearchPath, TcpChoice, Wishes};
+use partita_nemesis::sandbox::{self, NetworkChoice, SandboxOptions, SearchPath, TcpChoice};
 
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
     match args.first().map(String::as_str) {
         Some("doctor") => doctor(),
-        Some("node") => node::main(&args[1..]),
-        Some(actor::WITHOUT_TRACING) => actor::without_tracing(&args[1..]),
+        Some("node") => test_node::main(&args[1..]),
+        Some(subprocess::WITHOUT_TRACING) => subprocess::without_tracing(&args[1..]),
         Some("scene") => scene(&args[1], &args[2], Path::new(&args[3])),
         _ => suite::run(&args),
     }
@@ -33,7 +33,7 @@ fn main() {
 
 /// One finding a line, and one fault; exit code 1 if anything is lacking.
 fn doctor() {
-    let findings = lab::probe(&search_path());
+    let findings = sandbox::probe(&search_path());
     for finding in &findings {
         println!(
             "{}: {} {} {}",
@@ -58,21 +58,21 @@ fn search_path() -> SearchPath {
 
 /// `scene <name> <network> <run directory>`, in a process of its own, because a lab is entered only once.
 fn scene(name: &str, network: &str, run_dir: &Path) {
-    let wishes = Wishes {
+    let options = SandboxOptions {
         tcp: match name {
             "tcp-default" => TcpChoice::Default,
             _ => TcpChoice::Prompt,
         },
-        ..Wishes::from(network.parse::<NetworkChoice>().expect("a network"))
+        ..SandboxOptions::from(network.parse::<NetworkChoice>().expect("a network"))
     };
-    let lab = match lab::enter_with(wishes, &search_path()) {
-        Ok(lab) => lab,
+    let sandbox = match sandbox::enter_with(options, &search_path()) {
+        Ok(sandbox) => sandbox,
         Err(error) => {
             println!("{error}");
             std::process::exit(254);
         }
     };
-    println!("  {}: {}", lab.kind(), lab.why());
+    println!("  {}: {}", sandbox.kind(), sandbox.why());
     if name == "exit" {
         std::process::exit(7);
     }
@@ -83,22 +83,22 @@ fn scene(name: &str, network: &str, run_dir: &Path) {
     let runtime = runtime.expect("a runtime");
     runtime.block_on(async {
         match name {
-            "play" => scenes::play(&lab, run_dir).await,
-            "spoil-links" => links::spoil(&lab, run_dir).await,
-            "cut-links" => links::cut(&lab, run_dir).await,
-            "tcp-default" => links::tcp_default(&lab, run_dir).await,
-            "clocks" => clocks::play(&lab, run_dir).await,
-            "processes" => processes::play(&lab, run_dir).await,
-            "freeze" => processes::freeze(&lab, run_dir).await,
-            "stay-frozen" => processes::stay_frozen(&lab, run_dir).await,
-            "stay-in-fault" => scenes::stay_in_fault(&lab, run_dir).await,
-            "set-links" => settings::links(&lab, run_dir).await,
-            "set-processes" => settings::processes(&lab, run_dir).await,
-            "set-clocks" => settings::clocks(&lab, run_dir).await,
-            "set-disks" => settings::disks(&lab, run_dir).await,
-            "disks" => disks::play(&lab, run_dir).await,
-            "stay-in-disk-fault" => disks::stay_in_fault(&lab, run_dir).await,
-            "old-kernel" => scenes::old_kernel(&lab, run_dir).await,
+            "play" => scenes::play(&sandbox, run_dir).await,
+            "spoil-links" => links::spoil(&sandbox, run_dir).await,
+            "cut-links" => links::cut(&sandbox, run_dir).await,
+            "tcp-default" => links::tcp_default(&sandbox, run_dir).await,
+            "clocks" => clocks::play(&sandbox, run_dir).await,
+            "processes" => processes::play(&sandbox, run_dir).await,
+            "freeze" => processes::freeze(&sandbox, run_dir).await,
+            "stay-frozen" => processes::stay_frozen(&sandbox, run_dir).await,
+            "stay-in-fault" => scenes::stay_in_fault(&sandbox, run_dir).await,
+            "set-links" => settings::links(&sandbox, run_dir).await,
+            "set-processes" => settings::processes(&sandbox, run_dir).await,
+            "set-clocks" => settings::clocks(&sandbox, run_dir).await,
+            "set-disks" => settings::disks(&sandbox, run_dir).await,
+            "disks" => disks::play(&sandbox, run_dir).await,
+            "stay-in-disk-fault" => disks::stay_in_fault(&sandbox, run_dir).await,
+            "old-kernel" => scenes::old_kernel(&sandbox, run_dir).await,
             "wait" => std::future::pending().await,
             "handle" => handle_signals().await,
             _ => panic!("no scene {name}"),

@@ -8,17 +8,17 @@ use partita_generator::faults::{PlannedFault, When};
 use partita_history::FaultOutcome;
 use partita_nemesis::ProcessState;
 use partita_nemesis::fault::{self, Injected};
-use partita_nemesis::lab::Lab;
-use partita_nemesis::schedule::{self, clean_bill};
+use partita_nemesis::sandbox::Sandbox;
+use partita_nemesis::schedule::{self, verify_healed};
 
-use crate::scenes::{conductor, planned};
-use crate::stage::{NODES, Stage, Talk};
+use crate::fixture::{NODES, Stage, Talk};
+use crate::scenes::{nemesis, planned};
 use crate::upgrades;
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
-pub(crate) async fn play(lab: &Lab, run_dir: &Path) {
-    let mut stage = Stage::set(lab, run_dir).await;
+pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
+    let mut stage = Stage::set(sandbox, run_dir).await;
     called_off(&stage).await;
     stops(&stage).await;
     named_and_again(&stage).await;
@@ -34,7 +34,7 @@ pub(crate) async fn play(lab: &Lab, run_dir: &Path) {
     excused_by_an_operator(&stage).await;
     upgrades::for_good(&mut stage).await;
     assert!(stage.cluster().unexpected_exits().is_empty());
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     let left = stage.cluster().stop_all(Duration::from_secs(2)).await;
     assert!(left.is_empty(), "{left:?}");
 }
@@ -64,7 +64,7 @@ pub(crate) async fn took(stage: &Stage, name: &str, shape: &str, id: u64) -> Inj
 /// A fault that is called off while it waits is told with its shape, though nobody was hit.
 async fn called_off(stage: &Stage) {
     println!("  a fault that is called off");
-    let (conductor, events) = conductor(stage);
+    let (nemesis, events) = nemesis(stage);
     let never = Some(When::Log("this line never comes".into()));
     let schedule = [PlannedFault {
         when: never,
@@ -77,7 +77,7 @@ async fn called_off(stage: &Stage) {
         }
         stop.send_replace(true);
     };
-    let (result, ()) = tokio::join!(schedule::run(&conductor, &schedule, stopped), stopping);
+    let (result, ()) = tokio::join!(schedule::run(&nemesis, &schedule, stopped), stopping);
     result.unwrap();
     let (_, value) = events.lock().unwrap().pop().unwrap();
     assert_eq!(
@@ -100,7 +100,7 @@ async fn stops(stage: &Stage) {
     }
     stage.heal(injected).await;
     assert_eq!(pids(stage).iter().filter(|pid| !before.contains(pid)).count(), 2);
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
 }
 
 async fn named_and_again(stage: &Stage) {
@@ -141,7 +141,7 @@ async fn each_starts_its_own(stage: &Stage) {
         assert_eq!(stage.cluster().status(1).pid(), None, "{fault}");
     }
     stage.heal(stop).await;
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
 }
 
 async fn rolling_restarts(stage: &Stage) {
@@ -153,7 +153,7 @@ async fn rolling_restarts(stage: &Stage) {
         assert_eq!(changed.count(), restarted);
         stage.heal(injected).await;
     }
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
 }
 
 async fn restart_storms(stage: &Stage) {
@@ -215,7 +215,7 @@ async fn squeezes(stage: &Stage) {
     assert_eq!(states(pid, true).len(), 2);
     stage.heal(injected).await;
     assert_eq!(states(pid, false), BTreeSet::from([false]));
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
 }
 
 async fn descriptors(stage: &Stage) {
@@ -261,7 +261,7 @@ async fn memory(stage: &Stage) {
     assert!(talk.ask("ping", PATIENCE).await.is_some());
     let injected = took(stage, "memory", "n3", 61).await;
     assert_eq!(talk.ask("write f 100000000 x", PATIENCE).await, None);
-    assert!(cluster.gone(2, pid, PATIENCE).await.is_some());
+    assert!(cluster.wait_for_exit(2, pid, PATIENCE).await.is_some());
     assert!(matches!(cluster.status(2), ProcessState::Exited(_)));
     stage.heal(injected).await;
     let excused = cluster.excused_exits();
@@ -269,19 +269,19 @@ async fn memory(stage: &Stage) {
         excused.len() == 1 && excused[0].contains("no more memory"),
         "{excused:?}"
     );
-    clean_bill(cluster).await.unwrap();
+    verify_healed(cluster).await.unwrap();
 }
 
 /// Freezes alone.
-pub(crate) async fn freeze(lab: &Lab, run_dir: &Path) {
-    let stage = Stage::set(lab, run_dir).await;
+pub(crate) async fn freeze(sandbox: &Sandbox, run_dir: &Path) {
+    let stage = Stage::set(sandbox, run_dir).await;
     freezes(&stage).await;
     assert!(stage.cluster().unexpected_exits().is_empty());
 }
 
 /// Stays in the middle of a freeze until it is killed.
-pub(crate) async fn stay_frozen(lab: &Lab, run_dir: &Path) {
-    let stage = Stage::set(lab, run_dir).await;
+pub(crate) async fn stay_frozen(sandbox: &Sandbox, run_dir: &Path) {
+    let stage = Stage::set(sandbox, run_dir).await;
     let _freeze = took(&stage, "freeze", "minority", 1).await;
     println!("in fault");
     std::future::pending::<()>().await;
@@ -304,7 +304,7 @@ async fn freezes(stage: &Stage) {
             let hit = injected.nodes.contains(&cluster.name(node).to_owned());
             assert_eq!(stage.answers(node).await, !hit);
         }
-        assert!(clean_bill(cluster).await.is_err());
+        assert!(verify_healed(cluster).await.is_err());
         stage.heal(injected).await;
         for node in 0..NODES {
             stage.wait_until_it_answers(node).await;
@@ -323,7 +323,7 @@ async fn freezes(stage: &Stage) {
     // It is undone also where nobody undoes it.
     drop(took(stage, "freeze", "n2", 85).await);
     stage.wait_until_it_answers(1).await;
-    clean_bill(cluster).await.unwrap();
+    verify_healed(cluster).await.unwrap();
 }
 
 async fn without_an_operator(stage: &Stage) {
@@ -344,7 +344,7 @@ async fn excused_by_an_operator(stage: &Stage) {
         // Not through the cluster, which would know that it was killed.
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGKILL).unwrap();
         assert!(matches!(
-            cluster.gone(0, pid, PATIENCE).await,
+            cluster.wait_for_exit(0, pid, PATIENCE).await,
             Some(ProcessState::Exited(_))
         ));
         assert!(cluster.restart(0).unwrap().is_some());

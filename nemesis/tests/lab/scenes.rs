@@ -10,15 +10,15 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
 use partita_nemesis::fault::{self, BoxFuture, Observer, Status};
-use partita_nemesis::lab::{Lab, NetworkKind, SearchPath};
-use partita_nemesis::schedule::{self, Conductor, clean_bill};
+use partita_nemesis::sandbox::{NetworkKind, Sandbox, SearchPath};
+use partita_nemesis::schedule::{self, Nemesis, verify_healed};
 use partita_nemesis::{Interference, Link, ProcessState};
 
+use crate::fixture::{NODES, Stage, Talk};
 use crate::links;
-use crate::stage::{NODES, Stage, Talk};
 
-pub(crate) async fn play(lab: &Lab, run_dir: &Path) {
-    let mut stage = Stage::set(lab, run_dir).await;
+pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
+    let mut stage = Stage::set(sandbox, run_dir).await;
     partitions(&mut stage).await;
     links::uneasy_cuts(&stage).await;
     links::refusals(&stage).await;
@@ -38,8 +38,8 @@ pub(crate) async fn play(lab: &Lab, run_dir: &Path) {
 }
 
 /// Stays in the middle of six faults until it is killed.
-pub(crate) async fn stay_in_fault(lab: &Lab, run_dir: &Path) {
-    let stage = Stage::set(lab, run_dir).await;
+pub(crate) async fn stay_in_fault(sandbox: &Sandbox, run_dir: &Path) {
+    let stage = Stage::set(sandbox, run_dir).await;
     let _partition = stage.inject("partition", "halves", 1, 1).await;
     let _skew = stage.inject("clock-skew", "all", 4, 4).await;
     let _pause = stage.inject("pause", "one", 2, 2).await;
@@ -174,12 +174,12 @@ pub(crate) async fn overlapping_cuts(stage: &mut Stage) {
         .await;
     assert_eq!(cluster.lift(1).await.unwrap(), first);
     stage.expect_heard(&mut connections, &said, &second).await;
-    assert!(clean_bill(&cluster).await.unwrap_err()[0].contains("n3>n4"));
+    assert!(verify_healed(&cluster).await.unwrap_err()[0].contains("n3>n4"));
     assert_eq!(cluster.final_heal().unwrap(), ["opened 2 links"]);
     stage
         .expect_heard(&mut connections, &said, &BTreeSet::new())
         .await;
-    clean_bill(&cluster).await.unwrap();
+    verify_healed(&cluster).await.unwrap();
 }
 
 /// Connections that break, and delays, which only a forwarder can make.
@@ -267,7 +267,7 @@ async fn kills(stage: &Stage) {
         }
     }
     assert!(cluster.unexpected_exits().is_empty());
-    clean_bill(cluster).await.unwrap();
+    verify_healed(cluster).await.unwrap();
 }
 
 async fn pauses(stage: &Stage) {
@@ -281,13 +281,13 @@ async fn pauses(stage: &Stage) {
             assert_eq!(stage.answers(node).await, !hit);
             assert_eq!(matches!(cluster.status(node), ProcessState::Paused { .. }), hit);
         }
-        assert!(clean_bill(cluster).await.is_err());
+        assert!(verify_healed(cluster).await.is_err());
         stage.heal(injected).await;
         for node in 0..NODES {
             assert!(stage.answers(node).await);
         }
     }
-    clean_bill(cluster).await.unwrap();
+    verify_healed(cluster).await.unwrap();
 }
 
 async fn faults_on_top_of_faults(stage: &Stage) {
@@ -310,7 +310,7 @@ async fn faults_on_top_of_faults(stage: &Stage) {
     assert_eq!(nothing.outcome, FaultOutcome::Skipped);
     assert!(cluster.restart(0).unwrap().is_some());
     stage.heal(kill).await;
-    clean_bill(cluster).await.unwrap();
+    verify_healed(cluster).await.unwrap();
 }
 
 async fn unexpected_exits(stage: &Stage) {
@@ -318,13 +318,18 @@ async fn unexpected_exits(stage: &Stage) {
     let cluster = stage.cluster();
     let pid = cluster.status(1).pid().unwrap();
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGTERM).unwrap();
-    assert!(cluster.gone(1, pid, Duration::from_secs(2)).await.is_some());
+    assert!(
+        cluster
+            .wait_for_exit(1, pid, Duration::from_secs(2))
+            .await
+            .is_some()
+    );
     let exits = cluster.unexpected_exits();
     assert_eq!(
         (exits.len(), exits[0].node.as_str(), exits[0].exit.signal()),
         (1, "n2", Some(15))
     );
-    assert!(clean_bill(cluster).await.unwrap_err()[0].contains("n2 does not run"));
+    assert!(verify_healed(cluster).await.unwrap_err()[0].contains("n2 does not run"));
     let healed = cluster.final_heal().unwrap();
     assert!(
         healed.len() == 1 && healed[0].starts_with("restarted n2"),
@@ -337,7 +342,7 @@ async fn unexpected_exits(stage: &Stage) {
         "{}",
         cluster.log_tail(1, 100)
     );
-    clean_bill(cluster).await.unwrap();
+    verify_healed(cluster).await.unwrap();
 }
 
 pub(crate) fn planned(id: u64, at_ms: u64, for_ms: u64, fault: &str, shape: &str) -> PlannedFault {
@@ -356,21 +361,21 @@ pub(crate) fn planned(id: u64, at_ms: u64, for_ms: u64, fault: &str, shape: &str
 
 pub(crate) type Events = Arc<Mutex<Vec<(String, FaultValue)>>>;
 
-pub(crate) fn conductor(stage: &Stage) -> (Conductor, Events) {
+pub(crate) fn nemesis(stage: &Stage) -> (Nemesis, Events) {
     let events = Events::default();
     let told = Arc::clone(&events);
     let begun = Instant::now();
-    let conductor = Conductor {
+    let nemesis = Nemesis {
         context: stage.context.clone(),
         sink: Arc::new(move |name, value| told.lock().unwrap().push((name.to_owned(), value))),
         clock: Arc::new(move || u64::try_from(begun.elapsed().as_nanos()).unwrap()),
     };
-    (conductor, events)
+    (nemesis, events)
 }
 
 async fn schedules(stage: &Stage) {
     println!("  schedules");
-    let (conductor, events) = conductor(stage);
+    let (nemesis, events) = nemesis(stage);
     let schedule = [
         planned(0, 0, 800, "partition", "halves"),
         planned(1, 200, 700, "pause", "one"),
@@ -395,9 +400,9 @@ async fn schedules(stage: &Stage) {
         }
         stop.send_replace(true);
     };
-    let (result, ()) = tokio::join!(schedule::run(&conductor, &schedule, stopped), stopping);
+    let (result, ()) = tokio::join!(schedule::run(&nemesis, &schedule, stopped), stopping);
     result.unwrap();
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     let events = std::mem::take(&mut *events.lock().unwrap());
     for (name, value) in events.iter() {
         println!(
@@ -434,7 +439,7 @@ async fn schedules(stage: &Stage) {
     let unknown = [planned(0, 0, 1, "flood", "all")];
     let (_stop, stopped) = tokio::sync::watch::channel(false);
     assert!(
-        schedule::run(&conductor, &unknown, stopped)
+        schedule::run(&nemesis, &unknown, stopped)
             .await
             .unwrap_err()
             .to_string()
@@ -444,7 +449,7 @@ async fn schedules(stage: &Stage) {
 
 async fn dropped_schedule(stage: &Stage) {
     println!("  a schedule that is dropped");
-    let (conductor, events) = conductor(stage);
+    let (nemesis, events) = nemesis(stage);
     let schedule = [
         planned(0, 0, 60_000, "partition", "halves"),
         planned(1, 0, 60_000, "pause", "one"),
@@ -464,11 +469,11 @@ async fn dropped_schedule(stage: &Stage) {
         }
     };
     tokio::select! {
-        ended = schedule::run(&conductor, &schedule, stopped) => panic!("it ended by itself: {ended:?}"),
+        ended = schedule::run(&nemesis, &schedule, stopped) => panic!("it ended by itself: {ended:?}"),
         () = all_injected => {}
     }
     let begun = Instant::now();
-    while let Err(amiss) = clean_bill(stage.cluster()).await {
+    while let Err(amiss) = verify_healed(stage.cluster()).await {
         assert!(begun.elapsed() < Duration::from_secs(5), "{amiss:?}");
     }
     for node in 0..NODES {
@@ -496,16 +501,16 @@ impl Observer for Trap {
 
 async fn panicking_schedule(stage: &Stage) {
     println!("  a schedule with a fault that panics");
-    let (mut conductor, _) = conductor(stage);
-    conductor.context.observer = Arc::new(Trap(AtomicBool::new(false)));
+    let (mut nemesis, _) = nemesis(stage);
+    nemesis.context.observer = Arc::new(Trap(AtomicBool::new(false)));
     let schedule = [
         planned(0, 0, 60_000, "pause", "all"),
         planned(1, 300, 60_000, "kill", "one"),
     ];
     let (_stop, stopped) = tokio::sync::watch::channel(false);
-    let error = schedule::run(&conductor, &schedule, stopped).await.unwrap_err();
+    let error = schedule::run(&nemesis, &schedule, stopped).await.unwrap_err();
     assert!(error.to_string().contains("panicked"), "{error}");
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
 }
 
 /// A rule that is not ours is found by the probe, and gone with the next healing if it is in our chain.
@@ -536,15 +541,15 @@ async fn rules_of_others(stage: &Stage) {
         .status();
     assert!(done.unwrap().success());
     assert_eq!(
-        clean_bill(cluster).await.unwrap_err(),
+        verify_healed(cluster).await.unwrap_err(),
         ["29 of 30 links carried probe datagrams"]
     );
     assert!(cluster.final_heal().unwrap().is_empty());
-    clean_bill(cluster).await.unwrap();
+    verify_healed(cluster).await.unwrap();
 }
 
 /// As on a kernel before 6.15: without a bound on TCP's back-off, connections are reset when a link is healed.
-pub(crate) async fn old_kernel(lab: &Lab, run_dir: &Path) {
+pub(crate) async fn old_kernel(sandbox: &Sandbox, run_dir: &Path) {
     use nix::mount::{MsFlags, mount};
     let none = None::<&str>;
     // Only this lab sees that.
@@ -556,7 +561,7 @@ pub(crate) async fn old_kernel(lab: &Lab, run_dir: &Path) {
         none,
     )
     .unwrap();
-    let stage = Stage::set(lab, run_dir).await;
+    let stage = Stage::set(sandbox, run_dir).await;
     let cluster = stage.cluster();
     assert!(cluster.facts()["recovery of tcp"].contains("reset"));
     let mut talk = Talk::with(cluster.control_address(0), cluster.control_source())

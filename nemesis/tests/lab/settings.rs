@@ -5,14 +5,13 @@ use std::time::{Duration, Instant};
 
 use partita_generator::settings::Value;
 use partita_history::FaultOutcome;
-use partita_nemesis::disk;
 use partita_nemesis::fault::{self, Injected};
-use partita_nemesis::lab::Lab;
+use partita_nemesis::sandbox::Sandbox;
 
 use crate::clocks::Watch;
 use crate::disks::{ask, beneath, under_load};
+use crate::fixture::{NODES, Stage};
 use crate::links::{echo, end};
-use crate::stage::{NODES, Stage};
 
 fn text(text: &str) -> Value {
     Value::Text(text.into())
@@ -33,8 +32,8 @@ async fn inject(
     injected
 }
 
-pub(crate) async fn links(lab: &Lab, run_dir: &Path) {
-    let stage = &Stage::set(lab, run_dir).await;
+pub(crate) async fn links(sandbox: &Sandbox, run_dir: &Path) {
+    let stage = &Stage::set(sandbox, run_dir).await;
     let percent = |percent| [("percent", Value::Whole(percent))];
     // Whatever the seed would draw.
     for id in 1..4 {
@@ -92,8 +91,8 @@ pub(crate) async fn links(lab: &Lab, run_dir: &Path) {
 }
 
 /// How often a node is seen to stand still is for the fault's own probe to count.
-pub(crate) async fn processes(lab: &Lab, run_dir: &Path) {
-    let stage = &Stage::set(lab, run_dir).await;
+pub(crate) async fn processes(sandbox: &Sandbox, run_dir: &Path) {
+    let stage = &Stage::set(sandbox, run_dir).await;
     for (id, percent) in [(1, 5), (2, 60)] {
         let settings = [("percent", Value::Whole(percent))];
         let what = format!("n1: {percent} % of the time left");
@@ -103,8 +102,8 @@ pub(crate) async fn processes(lab: &Lab, run_dir: &Path) {
     end(stage).await;
 }
 
-pub(crate) async fn clocks(lab: &Lab, run_dir: &Path) {
-    let stage = &Stage::set_with_clocks(lab, run_dir).await;
+pub(crate) async fn clocks(sandbox: &Sandbox, run_dir: &Path) {
+    let stage = &Stage::set_with_clocks(sandbox, run_dir).await;
     if let Some(why) = fault::find("clock-jump").unwrap().impossible() {
         println!("not here: {why}");
         return;
@@ -186,12 +185,12 @@ async fn inject_under_load(
     under_load(stage, injecting, &LOAD).await
 }
 
-pub(crate) async fn disks(lab: &Lab, run_dir: &Path) {
-    if let Some(obstacle) = disk::obstacle(lab) {
+pub(crate) async fn disks(sandbox: &Sandbox, run_dir: &Path) {
+    if let Some(obstacle) = sandbox.why_no_disk_faults() {
         println!("not here: {obstacle}");
         return;
     }
-    let stage = &Stage::set_on_disks(lab, run_dir).await;
+    let stage = &Stage::set_on_disks(sandbox, run_dir).await;
     let has_mounts = std::fs::read_to_string("/proc/self/mounts")
         .unwrap()
         .contains("partita ");
@@ -272,7 +271,7 @@ async fn refusals_of_some_calls(stage: &Stage) {
     for (id, on) in (10..).zip(["read", "write", "fsync", "all"]) {
         // Read before, so that the kernel would have it at hand.
         let cluster = stage.cluster();
-        let mut talk = crate::stage::Talk::with(cluster.control_address(0), cluster.control_source())
+        let mut talk = crate::fixture::Talk::with(cluster.control_address(0), cluster.control_source())
             .await
             .unwrap();
         let patience = Duration::from_secs(10);

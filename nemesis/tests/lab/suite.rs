@@ -14,9 +14,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use partita_nemesis::clean;
-use partita_nemesis::lab::{NetworkChoice, SearchPath};
+use partita_nemesis::sandbox::{NetworkChoice, SearchPath};
 
-use crate::actor::{Theatre, Who, eventually, is_root, known, marked, namespaces_of, still_there, tree};
+use crate::subprocess::{Theatre, Who, eventually, is_root, known, marked, namespaces_of, still_there, tree};
 
 /// `Err` is a reason to skip.
 type Test = fn() -> Result<(), String>;

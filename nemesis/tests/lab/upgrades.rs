@@ -8,10 +8,10 @@ use std::time::Duration;
 use partita_history::FaultOutcome;
 use partita_nemesis::CommandSpec;
 use partita_nemesis::fault::{Administrator, BoxFuture, Changed};
-use partita_nemesis::schedule::clean_bill;
+use partita_nemesis::schedule::verify_healed;
 
+use crate::fixture::{NODES, Stage};
 use crate::processes::{pids, took};
-use crate::stage::{NODES, Stage};
 
 /// What the nodes run.
 fn programs(stage: &Stage) -> BTreeSet<PathBuf> {
@@ -51,12 +51,12 @@ pub(crate) async fn there_and_back(stage: &Stage, run_dir: &Path) {
     stage.heal(injected).await;
     // It is undone also where nobody undoes it.
     drop(took(stage, "upgrade", "n1", 74).await);
-    let amiss = clean_bill(cluster).await.unwrap_err();
+    let amiss = verify_healed(cluster).await.unwrap_err();
     assert_eq!(amiss, ["n1 is started with its other program"]);
     cluster.final_heal().unwrap();
     stage.wait_until_it_answers(0).await;
     assert_eq!(run(), BTreeSet::from([own]));
-    clean_bill(cluster).await.unwrap();
+    verify_healed(cluster).await.unwrap();
 }
 
 /// The operator of a target that bears little. It has no other calls.
@@ -129,7 +129,7 @@ pub(crate) async fn for_good(stage: &mut Stage) {
         healed.evidence,
         "the nodes can't go back to their own program: its files are newer now; so all keep the other one"
     );
-    clean_bill(stage.cluster()).await.unwrap();
+    verify_healed(stage.cluster()).await.unwrap();
     assert!(stage.cluster().final_heal().unwrap().is_empty());
     assert_eq!(pids(stage), before, "nobody starts them again for it");
     let again = stage.inject("upgrade", "all", 102, 1).await;

@@ -8,6 +8,8 @@ use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde::{Deserialize, Serialize};
 
+#[expect(deprecated, reason = "the old paths stay")]
+pub use crate::deprecated::{hits_all, hits_leader, schedule};
 use crate::random;
 use crate::settings::Settings;
 
@@ -36,6 +38,9 @@ impl FaultKind {
         starts.min().unwrap_or(0)
     }
 }
+
+/// Given the names of a fault and of one of its shapes, says whether that hits the leader.
+pub type HitsLeader<'a> = &'a dyn Fn(&str, &str) -> bool;
 
 /// What a fault waits for when its time has come.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,9 +135,9 @@ pub(crate) const SEED_SPARE_BITS: u32 = 12;
 /// Every combination of fault and shape is used once before any is used again, fault by fault in turn, so that
 /// a short run sees as many different ones as it can; and of a fault's shapes every other one is named after the leader
 /// while there are such, because most bugs show when a leader is hit. Faults of the same name never overlap.
-pub fn schedule(seed: u64, kinds: &[FaultKind], load_ms: u64) -> Vec<PlannedFault> {
+pub fn draw(seed: u64, kinds: &[FaultKind], load_ms: u64, hits_leader: HitsLeader<'_>) -> Vec<PlannedFault> {
     let mut rng = random(seed, "faults");
-    let mut rounds = Rounds::new(kinds);
+    let mut rounds = Rounds::new(kinds, hits_leader);
     let mut planned: Vec<PlannedFault> = Vec::new();
     let mut at_ms = FIRST_MS;
     while let Some((kind, shape)) = rounds.next(&mut rng) {
@@ -168,14 +173,16 @@ pub fn schedule(seed: u64, kinds: &[FaultKind], load_ms: u64) -> Vec<PlannedFaul
 /// Deals out faults in turn, and each one's shapes in turn, in shuffled order.
 pub(crate) struct Rounds<'a> {
     kinds: &'a [FaultKind],
+    hits_leader: HitsLeader<'a>,
     faults: Vec<usize>,
     shapes: Vec<Vec<String>>,
 }
 
 impl<'a> Rounds<'a> {
-    pub(crate) fn new(kinds: &'a [FaultKind]) -> Self {
+    pub(crate) fn new(kinds: &'a [FaultKind], hits_leader: HitsLeader<'a>) -> Self {
         Rounds {
             kinds,
+            hits_leader,
             faults: Vec::new(),
             shapes: vec![Vec::new(); kinds.len()],
         }
@@ -198,24 +205,15 @@ impl<'a> Rounds<'a> {
         if self.shapes[kind].is_empty() {
             self.shapes[kind].clone_from(&self.kinds[kind].shapes);
             self.shapes[kind].shuffle(rng);
-            leaders_first(&mut self.shapes[kind]);
+            let fault = &self.kinds[kind].name;
+            leaders_first(&mut self.shapes[kind], |shape| (self.hits_leader)(fault, shape));
         }
         self.shapes[kind].pop()
     }
 }
 
-/// Whether a fault of this shape hits the leader, whoever that is: its name says so.
-pub fn hits_leader(shape: &str) -> bool {
-    shape.contains("leader")
-}
-
-/// Whether a fault of this shape hits everything that it can hit.
-pub fn hits_all(shape: &str) -> bool {
-    shape == "all"
-}
-
 /// Has every other shape be one that hits the leader, beginning with the last, until there are no more.
-fn leaders_first(shapes: &mut Vec<String>) {
+fn leaders_first(shapes: &mut Vec<String>, hits_leader: impl Fn(&str) -> bool) {
     let (mut leaders, mut others): (Vec<String>, Vec<String>) =
         shapes.drain(..).partition(|shape| hits_leader(shape));
     while !(leaders.is_empty() && others.is_empty()) {
@@ -230,6 +228,25 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+
+    fn schedule(seed: u64, kinds: &[FaultKind], load_ms: u64) -> Vec<PlannedFault> {
+        draw(seed, kinds, load_ms, &|_, shape| shape.contains("leader"))
+    }
+
+    #[test]
+    fn a_shape_that_hits_the_leader_comes_first_whatever_its_name() {
+        let kinds = [FaultKind {
+            name: "kill".into(),
+            shapes: ["a", "b", "primary", "leaderless"].map(str::to_owned).to_vec(),
+            lengths_ms: vec![100..=200],
+        }];
+        for seed in 0..20 {
+            let planned = draw(seed, &kinds, 10_000, &|fault, shape| {
+                (fault, shape) == ("kill", "primary")
+            });
+            assert_eq!(planned[0].shape, "primary");
+        }
+    }
 
     fn kinds() -> Vec<FaultKind> {
         let kind = |name: &str, shapes: &[&str]| FaultKind {

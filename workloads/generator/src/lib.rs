@@ -6,6 +6,7 @@
 //!   recorded, replayed and shrunk.
 //! - [`tracks`]: schedules that somebody has thought out.
 
+mod deprecated;
 pub mod faults;
 pub mod operations;
 pub mod pace;

@@ -9,7 +9,9 @@ use std::ops::RangeInclusive;
 
 use rand::RngExt;
 
-use crate::faults::{FaultKind, PlannedFault, Rounds, SEED_SPARE_BITS, When};
+#[expect(deprecated, reason = "the old path stays")]
+pub use crate::deprecated::schedule_tracks as schedule;
+use crate::faults::{FaultKind, HitsLeader, PlannedFault, Rounds, SEED_SPARE_BITS, When};
 use crate::random;
 use crate::settings::Settings;
 
@@ -61,11 +63,11 @@ pub struct NoTime {
 /// # Errors
 /// When a track has no time for a fault that must come: in a mix that goes on every so often one must, whichever; else
 /// all that are not spare.
-pub fn schedule(seed: u64, tracks: &[Track]) -> Result<Vec<PlannedFault>, NoTime> {
+pub fn draw(seed: u64, tracks: &[Track], hits_leader: HitsLeader<'_>) -> Result<Vec<PlannedFault>, NoTime> {
     let mut planned = Vec::new();
     for (number, track) in tracks.iter().enumerate() {
         // What is changed on one track leaves the others as they were.
-        let (drawn, come) = track.draw(seed, number);
+        let (drawn, come) = track.draw(seed, number, hits_leader);
         let missing = if track.order == Order::Mix && track.every_ms.is_some() {
             None
         } else {
@@ -86,9 +88,9 @@ pub fn schedule(seed: u64, tracks: &[Track]) -> Result<Vec<PlannedFault>, NoTime
 
 impl Track {
     /// The faults of this track, and which of its kinds have come.
-    fn draw(&self, seed: u64, number: usize) -> (Vec<PlannedFault>, Vec<bool>) {
+    fn draw(&self, seed: u64, number: usize, hits_leader: HitsLeader<'_>) -> (Vec<PlannedFault>, Vec<bool>) {
         let mut rng = random(seed, &format!("track {number}"));
-        let mut rounds = Rounds::new(&self.kinds);
+        let mut rounds = Rounds::new(&self.kinds, hits_leader);
         let mut planned = Vec::new();
         let mut come = vec![false; self.kinds.len()];
         let mut at_ms = self.at_ms;
@@ -173,6 +175,10 @@ impl Track {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn schedule(seed: u64, tracks: &[Track]) -> Result<Vec<PlannedFault>, NoTime> {
+        draw(seed, tracks, &|_, shape| shape.contains("leader"))
+    }
     use crate::settings::Value;
 
     fn kind(name: &str, shapes: &[&str]) -> FaultKind {

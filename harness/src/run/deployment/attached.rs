@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use partita_nemesis::Cluster;
-use partita_nemesis::lab::Lab;
+use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Target};
 
 use super::{Deployment, Launcher};
@@ -28,7 +28,7 @@ impl Deployment for Attached {
     fn connect<'a>(
         &self,
         plan: &'a Plan,
-        lab: &'a Lab,
+        lab: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
         let nodes: Vec<_> = plan

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use partita_nemesis::Cluster;
-use partita_nemesis::lab::Lab;
+use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Target};
 
 use super::operator::Launcher;
@@ -27,7 +27,7 @@ pub(crate) trait Deployment {
     fn connect<'a>(
         &self,
         plan: &'a Plan,
-        lab: &'a Lab,
+        lab: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>>;
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use partita_nemesis::Cluster;
-use partita_nemesis::lab::Lab;
+use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Start, Target};
 
 use super::{Deployment, Launcher};
@@ -28,7 +28,7 @@ impl Deployment for Started {
     fn connect<'a>(
         &self,
         plan: &'a Plan,
-        lab: &'a Lab,
+        lab: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
         Box::pin(async move { Ok(Cluster::start_network(lab, &plan.nodes, directory).await?) })

@@ -11,7 +11,7 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::pace::Pace;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
 use partita_nemesis::fault::Observer as _;
-use partita_nemesis::schedule::{self, Conductor, ScheduleError};
+use partita_nemesis::schedule::{self, ScheduleError};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
@@ -31,7 +31,7 @@ const LEADER: &str = "leader";
 pub(super) struct FaultDriver<'a> {
     run: &'a RunContext<'a>,
     live: &'a LiveCluster,
-    conductor: Conductor,
+    conductor: schedule::Nemesis,
     /// None if the times in the plan hold.
     pacer: Option<Pacer>,
     /// Each carries out faults from a position of the schedule on.
@@ -53,7 +53,7 @@ impl<'a> FaultDriver<'a> {
     pub(super) fn start(
         run: &'a RunContext<'a>,
         live: &'a LiveCluster,
-        conductor: Conductor,
+        conductor: schedule::Nemesis,
     ) -> FaultDriver<'a> {
         let plan = run.plan;
         let limits = Limits {
@@ -185,7 +185,7 @@ impl<'a> FaultDriver<'a> {
             ..plan.faults[position].clone()
         };
         let (record, injections) = (Arc::clone(&self.conductor.sink), self.injections.0.clone());
-        let conductor = Conductor {
+        let conductor = schedule::Nemesis {
             sink: Arc::new(move |name, value| {
                 if value.phase == FaultPhase::Injected && value.outcome != Some(FaultOutcome::Skipped) {
                     // Nobody listens once the load has ended.
@@ -198,7 +198,7 @@ impl<'a> FaultDriver<'a> {
         self.spawn(position, conductor, vec![fault]);
     }
 
-    fn spawn(&mut self, position: usize, conductor: Conductor, faults: Vec<PlannedFault>) {
+    fn spawn(&mut self, position: usize, conductor: schedule::Nemesis, faults: Vec<PlannedFault>) {
         let (stop, stopped) = watch::channel(false);
         self.stops.insert(position, stop);
         self.tasks

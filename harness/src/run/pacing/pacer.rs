@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use partita_checker::run::OutageTracker;
-use partita_generator::faults::{PlannedFault, hits_leader};
+use partita_generator::faults::PlannedFault;
+use partita_nemesis::fault::hits_leader;
 
 /// The election that drawn times are meant for.
 const DRAWN_ELECTION: u64 = 1_000;
@@ -397,7 +398,7 @@ impl Pacer {
                 && begun.state != State::Injecting
                 && !begun.is_held
         };
-        let needs_majority = hits_leader(&next.shape) && self.wants_election(position);
+        let needs_majority = hits_leader(&next.fault, &next.shape) && self.wants_election(position);
         !needs_majority && in_force.next().is_some_and(overlaps) && in_force.all(overlaps)
     }
 

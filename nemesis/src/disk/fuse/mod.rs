@@ -14,7 +14,7 @@ use nix::errno::Errno;
 pub(crate) use reply::{
     Attributes, DirectoryEntry, Reply, directory, file_system, handle, position, written,
 };
-pub(crate) use request::{Changes, Operation, Request};
+pub(crate) use request::{Changes, Operation, Request, UNSUPPORTED_CALLS};
 
 /// The version that we speak: that of Linux 5.4. Older kernels take it, if they know the long answer to INIT.
 const VERSION: (u32, u32) = (7, 31);

@@ -5,6 +5,13 @@ use std::os::unix::ffi::OsStrExt as _;
 
 use nix::sys::time::TimeSpec;
 
+const TMPFILE: &str = "O_TMPFILE";
+const CHATTR: &str = "ioctl (as of chattr)";
+const REMOVEXATTR: &str = "removexattr";
+const SETXATTR: &str = "setxattr";
+/// The calls that are refused and reported.
+pub(crate) const UNSUPPORTED_CALLS: [&str; 4] = [TMPFILE, CHATTR, REMOVEXATTR, SETXATTR];
+
 /// One request.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Request<'a> {
@@ -214,8 +221,8 @@ impl<'a> Operation<'a> {
                 }
             }
             // Not those that read them: the kernel does so by itself, and so does `ls`.
-            21 => Operation::Unsupported("setxattr"),
-            24 => Operation::Unsupported("removexattr"),
+            21 => Operation::Unsupported(SETXATTR),
+            24 => Operation::Unsupported(REMOVEXATTR),
             26 => {
                 let [major, minor, max_readahead, flags] = fields.u32s()?;
                 Operation::Init(Kernel {
@@ -246,7 +253,7 @@ impl<'a> Operation<'a> {
                 let [_, _, _, command] = fields.u32s()?;
                 // Many programs ask of every file whether it is a terminal, and ext4 refuses that, too.
                 match command.to_le_bytes()[1] {
-                    b'f' | b'X' => Operation::Unsupported("ioctl (as of chattr)"),
+                    b'f' | b'X' => Operation::Unsupported(CHATTR),
                     _ => Operation::Other,
                 }
             }
@@ -270,7 +277,7 @@ impl<'a> Operation<'a> {
                     whence: fields.u32()?.cast_signed(),
                 }
             }
-            51 => Operation::Unsupported("O_TMPFILE"),
+            51 => Operation::Unsupported(TMPFILE),
             _ => Operation::Other,
         })
     }

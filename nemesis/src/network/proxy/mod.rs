@@ -4,35 +4,36 @@
 //! connection is relayed to the port that the node really listens on, through a gate for each direction and
 //! pair of ends.
 
-mod dialler;
-mod gate;
-mod port;
+mod link_gate;
 mod relay;
+mod reserved_port;
+mod socket_owner;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 
-pub(crate) use gate::Traffic;
-use gate::{Gate, Passage};
-use port::ReservedPort;
+pub(crate) use link_gate::Traffic;
+use link_gate::{GateMode, LinkGate};
+use reserved_port::ReservedPort;
 
 use super::PortRole;
-use super::link::{Endpoint, Force, Impositions, Link, all_links};
-use crate::descriptors;
-use crate::host::Process;
+use super::link::{Endpoint, Link, LinkFault, LinkFaults, all_links};
+use crate::fd_limit;
+use crate::node::Node;
 
-type Gates = BTreeMap<Link, Gate>;
+type Gates = BTreeMap<Link, LinkGate>;
 
 #[derive(Debug)]
 pub(crate) struct Proxy {
     gates: Arc<Gates>,
-    impositions: Mutex<Impositions>,
+    faults: Mutex<LinkFaults>,
     /// By node: where it listens, for peers and for clients.
     listen: Vec<[SocketAddr; 2]>,
     /// By node: what is dialled instead.
@@ -50,7 +51,7 @@ struct Front {
     role: PortRole,
     target: SocketAddr,
     gates: Arc<Gates>,
-    processes: Arc<Vec<Arc<Process>>>,
+    processes: Arc<Vec<Arc<dyn Node>>>,
 }
 
 fn loopback(port: u16) -> SocketAddr {
@@ -59,24 +60,24 @@ fn loopback(port: u16) -> SocketAddr {
 
 impl Proxy {
     /// Opens the fronts. They are served by the runtime that this is called in.
-    pub(crate) async fn build(processes: Vec<Arc<Process>>) -> io::Result<Proxy> {
+    pub(crate) async fn build(processes: Vec<Arc<dyn Node>>) -> io::Result<Proxy> {
         // Two for each connection, and connections that are held pile up.
-        descriptors::allow_many();
+        fd_limit::allow_many();
         let nodes = processes.len();
         let gates: Arc<Gates> = Arc::new(
             all_links(nodes)
                 .into_iter()
-                .map(|link| (link, Gate::open()))
+                .map(|link| (link, LinkGate::open()))
                 .collect(),
         );
         let processes = Arc::new(processes);
         let mut proxy = Proxy {
             gates: Arc::clone(&gates),
-            impositions: Mutex::default(),
+            faults: Mutex::default(),
             listen: Vec::new(),
             fronts: Vec::new(),
             tasks: Vec::new(),
-            reserved: port::reserve(2 * nodes)?,
+            reserved: reserved_port::reserve(2 * nodes)?,
         };
         for node in 0..nodes {
             let listen = [2 * node, 2 * node + 1].map(|port| loopback(proxy.reserved[port].number));
@@ -102,19 +103,6 @@ impl Proxy {
         Ok(proxy)
     }
 
-    /// Nodes that are dialled where they are, with nothing in between that could interfere.
-    pub(crate) fn without_fronts(addresses: &[SocketAddr]) -> Proxy {
-        let both: Vec<_> = addresses.iter().map(|&address| [address; 2]).collect();
-        Proxy {
-            gates: Arc::default(),
-            impositions: Mutex::default(),
-            listen: both.clone(),
-            fronts: both,
-            tasks: Vec::new(),
-            reserved: Vec::new(),
-        }
-    }
-
     pub(crate) fn listen(&self, node: usize, role: PortRole) -> SocketAddr {
         self.listen[node][role as usize]
     }
@@ -123,11 +111,11 @@ impl Proxy {
         self.fronts[node][role as usize]
     }
 
-    pub(crate) fn impose(&self, force: Force, links: BTreeSet<Link>) -> Result<(), String> {
-        if let Some(obstacle) = gate::obstacle(force.interference) {
+    pub(crate) fn impose(&self, force: LinkFault, links: BTreeSet<Link>) -> Result<(), String> {
+        if let Some(obstacle) = link_gate::obstacle(force.interference) {
             return Err(obstacle);
         }
-        let mut table = self.table();
+        let mut table = self.faults.lock();
         table.impose(force, links);
         self.enforce(&table);
         Ok(())
@@ -135,21 +123,21 @@ impl Proxy {
 
     /// Undoes what the fault did, and nothing else.
     pub(crate) fn lift(&self, fault: u64) -> BTreeSet<Link> {
-        let mut table = self.table();
+        let mut table = self.faults.lock();
         let links = table.lift(fault).links;
         self.enforce(&table);
         links
     }
 
     pub(crate) fn lift_all(&self) -> BTreeSet<Link> {
-        let mut table = self.table();
+        let mut table = self.faults.lock();
         let links = table.lift_all().links;
         self.enforce(&table);
         links
     }
 
     pub(crate) fn cut(&self) -> BTreeSet<Link> {
-        self.table().cut()
+        self.faults.lock().cut()
     }
 
     pub(crate) fn traffic(&self, links: &BTreeSet<Link>) -> BTreeMap<Link, Traffic> {
@@ -159,16 +147,12 @@ impl Proxy {
             .collect()
     }
 
-    fn table(&self) -> std::sync::MutexGuard<'_, Impositions> {
-        self.impositions.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn enforce(&self, table: &Impositions) {
+    fn enforce(&self, table: &LinkFaults) {
         let in_force = table.in_force();
         for (link, gate) in &*self.gates {
             let forces = in_force.get(link).map_or(&[][..], Vec::as_slice);
             let seed = forces.first().map_or(0, |force| force.seed);
-            gate.set(Passage::under(forces), seed);
+            gate.set(GateMode::under(forces), seed);
         }
     }
 }
@@ -216,7 +200,7 @@ impl Front {
         if let Some((there, back)) = gates {
             relay::relay(stream, self.target, there, back).await;
         } else if from == Some(to) {
-            let (there, back) = (Gate::open(), Gate::open());
+            let (there, back) = (LinkGate::open(), LinkGate::open());
             relay::relay(stream, self.target, &there, &back).await;
         }
     }
@@ -228,7 +212,7 @@ impl Front {
             let leaders = pids
                 .filter_map(|(node, process)| Some((node, process.state().pid()?)))
                 .collect();
-            dialler::who(dialler, front, &leaders)
+            socket_owner::who(dialler, front, &leaders)
         };
         // Whoever is not (yet) known to be a node is not let in among them; a node dials again.
         tokio::task::spawn_blocking(search)

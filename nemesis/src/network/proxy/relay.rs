@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 use tokio::{select, try_join};
 
-use super::gate::Gate;
+use super::link_gate::LinkGate;
 
 /// Bytes read at once.
 const CHUNK: usize = 16 * 1024;
@@ -23,7 +23,7 @@ const CHUNKS: usize = 16;
 type Chunk = (Instant, Vec<u8>);
 
 /// Carries a connection until both sides have ended it or a gate breaks it.
-pub(super) async fn relay(dialler: TcpStream, target: SocketAddr, there: &Gate, back: &Gate) {
+pub(super) async fn relay(dialler: TcpStream, target: SocketAddr, there: &LinkGate, back: &LinkGate) {
     there.count_connection();
     back.count_connection();
     let _ = dialler.set_nodelay(true);
@@ -43,7 +43,7 @@ fn broken() -> io::Error {
     io::ErrorKind::ConnectionReset.into()
 }
 
-async fn carry(dialler: &TcpStream, target: SocketAddr, there: &Gate, back: &Gate) -> io::Result<()> {
+async fn carry(dialler: &TcpStream, target: SocketAddr, there: &LinkGate, back: &LinkGate) -> io::Result<()> {
     let (sender, chunks) = mpsc::channel(CHUNKS);
     let given_up = sender.clone();
     let connected = AtomicBool::new(false);
@@ -97,7 +97,7 @@ async fn carry(dialler: &TcpStream, target: SocketAddr, there: &Gate, back: &Gat
 }
 
 /// Reads until the end of the stream.
-async fn read(from: &TcpStream, gate: &Gate, chunks: &mpsc::Sender<Chunk>) -> io::Result<()> {
+async fn read(from: &TcpStream, gate: &LinkGate, chunks: &mpsc::Sender<Chunk>) -> io::Result<()> {
     loop {
         // A place for the chunk first, so that what can't be kept is not read.
         let Ok(place) = chunks.reserve().await else {
@@ -118,7 +118,7 @@ async fn read(from: &TcpStream, gate: &Gate, chunks: &mpsc::Sender<Chunk>) -> io
 }
 
 /// Writes what was read, then passes on the end of the stream.
-async fn write(to: &TcpStream, gate: &Gate, mut chunks: mpsc::Receiver<Chunk>) -> io::Result<()> {
+async fn write(to: &TcpStream, gate: &LinkGate, mut chunks: mpsc::Receiver<Chunk>) -> io::Result<()> {
     let mut state = gate.watch();
     while let Some((due, bytes)) = chunks.recv().await {
         if due > Instant::now() {
@@ -163,13 +163,13 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::network::link::{Force, Interference};
-    use crate::network::proxy::gate::Passage;
+    use crate::network::link::{Interference, LinkFault};
+    use crate::network::proxy::link_gate::GateMode;
 
     #[tokio::test]
     async fn what_waits_at_a_slow_link_goes_on_when_it_is_healed() {
         let slow = |interference| {
-            Passage::under(&[Force {
+            GateMode::under(&[LinkFault {
                 interference,
                 fault: 1,
                 seed: 1,
@@ -183,7 +183,7 @@ mod tests {
         let target = server.local_addr().unwrap();
         let mut client = TcpStream::connect(front.local_addr().unwrap()).await.unwrap();
         let (dialler, _) = front.accept().await.unwrap();
-        let (there, back) = (Gate::open(), Gate::open());
+        let (there, back) = (LinkGate::open(), LinkGate::open());
         let talk = async {
             let (mut server, _) = server.accept().await.unwrap();
             // An hour each, were it not healed.
@@ -197,7 +197,7 @@ mod tests {
                 while there.traffic().slowed < before + 4_000 {
                     tokio::task::yield_now().await;
                 }
-                there.set(Passage::default(), 1);
+                there.set(GateMode::default(), 1);
                 let mut read = [0; 4_000];
                 server.read_exact(&mut read).await.unwrap();
                 assert_eq!(read, [7; 4_000]);

@@ -7,9 +7,9 @@ use std::time::Duration;
 use partita_generator::{Random, random};
 use rand::RngExt;
 
+use super::counters::Counters;
 use super::frame::{self, Refusal};
-use super::tally::Tally;
-use crate::network::link::{Endpoint, Force, Interference, Link};
+use crate::network::link::{Endpoint, Interference, Link, LinkFault};
 
 /// Time since the switch began.
 pub(super) type Time = Duration;
@@ -23,7 +23,7 @@ const KEPT_MAX: usize = 256 << 20;
 
 /// What is to be done with a frame that has arrived.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum Action {
     /// It goes on at once.
     PassOn,
     /// It is kept, to go on later, or dropped.
@@ -53,41 +53,41 @@ struct Lane {
     /// When the last frame that keeps to the order goes on.
     last_due: Time,
     held: VecDeque<Vec<u8>>,
-    tally: Tally,
+    tally: Counters,
 }
 
 /// What one fault does to one link.
 #[derive(Debug)]
 struct Condition {
-    force: Force,
+    force: LinkFault,
     rng: Random,
     /// When a link of limited rate has sent all that came before.
     free_at: Time,
 }
 
 /// What the conditions of a link decided of a frame.
-struct Journey {
+struct Delivery {
     due: Time,
     copies: usize,
-    spoilt: Option<u32>,
+    corruption: Option<u32>,
     /// How long it is held up while others overtake it.
     held_up: Duration,
 }
 
 impl Core {
     /// A frame that would go over this link.
-    pub(super) fn arrive(&mut self, now: Time, link: Link, frame: &[u8]) -> Fate {
+    pub(super) fn arrive(&mut self, now: Time, link: Link, frame: &[u8]) -> Action {
         let lane = self.lanes.entry(link).or_default();
         lane.tally.arrived += 1;
         if lane.conditions.is_empty() && lane.waiting == 0 {
             lane.tally.forward(frame.len());
-            return Fate::PassOn;
+            return Action::PassOn;
         }
         match lane.strongest() {
             Some(Interference::Reset) => return lane.refuse(frame),
             Some(Interference::Stall) => {
                 lane.tally.cut += 1;
-                return Fate::Taken;
+                return Action::Taken;
             }
             Some(Interference::Hold) => {
                 if self.kept + frame.len() > KEPT_MAX {
@@ -97,25 +97,25 @@ impl Core {
                     lane.tally.held += 1;
                     lane.held.push_back(frame.to_vec());
                 }
-                return Fate::Taken;
+                return Action::Taken;
             }
             _ => {}
         }
         let Some(journey) = lane.travel(now, frame.len()) else {
-            return Fate::Taken;
+            return Action::Taken;
         };
-        if journey.due <= now && journey.copies == 1 && journey.spoilt.is_none() && lane.waiting == 0 {
+        if journey.due <= now && journey.copies == 1 && journey.corruption.is_none() && lane.waiting == 0 {
             lane.tally.forward(frame.len());
-            return Fate::PassOn;
+            return Action::PassOn;
         }
         for _ in 0..journey.copies {
             let mut copy = frame.to_vec();
-            if let Some(choice) = journey.spoilt {
-                frame::spoil(&mut copy, choice);
+            if let Some(choice) = journey.corruption {
+                frame::corrupt(&mut copy, choice);
             }
             self.enqueue(journey.due, link, copy);
         }
-        Fate::Taken
+        Action::Taken
     }
 
     /// The next frame that is to go on by now, and where to.
@@ -136,7 +136,7 @@ impl Core {
     }
 
     /// From now on this is in force and nothing else: on all links at once.
-    pub(super) fn set(&mut self, now: Time, mut in_force: BTreeMap<Link, Vec<Force>>) {
+    pub(super) fn set(&mut self, now: Time, mut in_force: BTreeMap<Link, Vec<LinkFault>>) {
         for (link, lane) in &mut self.lanes {
             lane.set(*link, now, in_force.remove(link).unwrap_or_default());
         }
@@ -166,7 +166,7 @@ impl Core {
         busy.map(|(link, _)| *link).collect()
     }
 
-    pub(super) fn tally(&self, link: Link) -> Tally {
+    pub(super) fn tally(&self, link: Link) -> Counters {
         self.lanes.get(&link).map(|lane| lane.tally).unwrap_or_default()
     }
 
@@ -267,10 +267,10 @@ impl Lane {
         })
     }
 
-    fn set(&mut self, link: Link, now: Time, mut forces: Vec<Force>) {
+    fn set(&mut self, link: Link, now: Time, mut forces: Vec<LinkFault>) {
         forces.reverse();
         let mut before = std::mem::take(&mut self.conditions);
-        let mut condition = |force: Force| {
+        let mut condition = |force: LinkFault| {
             let same = before.iter().position(|condition| condition.force == force);
             same.map_or_else(
                 || Condition {
@@ -287,26 +287,26 @@ impl Lane {
         }
     }
 
-    fn refuse(&mut self, frame: &[u8]) -> Fate {
+    fn refuse(&mut self, frame: &[u8]) -> Action {
         match frame::refuse(frame) {
             Refusal::Answered(reset) => {
                 self.tally.refused += 1;
-                Fate::SendBack(reset)
+                Action::SendBack(reset)
             }
             Refusal::Silent => {
                 self.tally.cut += 1;
-                Fate::Taken
+                Action::Taken
             }
-            Refusal::Passes => Fate::PassOn,
+            Refusal::Passes => Action::PassOn,
         }
     }
 
     /// What becomes of a frame that nothing stops for good; `None` if it is lost.
-    fn travel(&mut self, now: Time, length: usize) -> Option<Journey> {
-        let mut journey = Journey {
+    fn travel(&mut self, now: Time, length: usize) -> Option<Delivery> {
+        let mut journey = Delivery {
             due: now,
             copies: 1,
-            spoilt: None,
+            corruption: None,
             held_up: Duration::ZERO,
         };
         let tally = &mut self.tally;
@@ -318,7 +318,7 @@ impl Lane {
                 }
                 Interference::Corrupt(share) if share.draw(rng) => {
                     tally.corrupted += 1;
-                    journey.spoilt = Some(rng.random());
+                    journey.corruption = Some(rng.random());
                 }
                 Interference::Duplicate(share) if share.draw(rng) => {
                     tally.duplicated += 1;

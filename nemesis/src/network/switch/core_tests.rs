@@ -13,10 +13,10 @@ fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-fn forces(seed: u64, interferences: &[Interference]) -> BTreeMap<Link, Vec<Force>> {
-    let mut forces: Vec<Force> = (0..)
+fn forces(seed: u64, interferences: &[Interference]) -> BTreeMap<Link, Vec<LinkFault>> {
+    let mut forces: Vec<LinkFault> = (0..)
         .zip(interferences)
-        .map(|(fault, &interference)| Force {
+        .map(|(fault, &interference)| LinkFault {
             interference,
             fault,
             seed,
@@ -54,7 +54,7 @@ fn arrivals(core: &mut Core, count: u32) -> Vec<(u32, u64)> {
             arrived.push((number_of(&frame), time));
         }
         if let Some(number) = u32::try_from(time).ok().filter(|number| *number < count)
-            && core.arrive(now, LINK, &numbered(number)) == Fate::PassOn
+            && core.arrive(now, LINK, &numbered(number)) == Action::PassOn
         {
             arrived.push((number, time));
         }
@@ -152,9 +152,11 @@ fn shares_are_kept() {
 fn corruption_spoils_the_header_and_leaves_the_rest() {
     let mut core = under(&[Interference::Corrupt(Share::percent(100))]);
     let frame = numbered(3);
-    assert_eq!(core.arrive(ms(0), LINK, &frame), Fate::Taken);
-    let (_, spoilt) = core.take_due(ms(0)).unwrap();
-    let differing: Vec<usize> = (0..frame.len()).filter(|&at| frame[at] != spoilt[at]).collect();
+    assert_eq!(core.arrive(ms(0), LINK, &frame), Action::Taken);
+    let (_, corruption) = core.take_due(ms(0)).unwrap();
+    let differing: Vec<usize> = (0..frame.len())
+        .filter(|&at| frame[at] != corruption[at])
+        .collect();
     assert!(
         matches!(differing[..], [at] if (24..44).contains(&at)),
         "{differing:?}"
@@ -184,19 +186,19 @@ fn what_is_held_arrives_in_order_once_released_and_what_is_cut_does_not() {
     for (interference, arriving) in [(Interference::Hold, 10), (Interference::Stall, 0)] {
         let mut core = under(&[Interference::delay(ms(5))]);
         for number in 0..5 {
-            assert_eq!(core.arrive(ms(0), LINK, &numbered(number)), Fate::Taken);
+            assert_eq!(core.arrive(ms(0), LINK, &numbered(number)), Action::Taken);
         }
         // These five are under way.
         core.set(ms(1), forces(7, &[interference]));
         for number in 5..10 {
-            assert_eq!(core.arrive(ms(2), LINK, &numbered(number)), Fate::Taken);
+            assert_eq!(core.arrive(ms(2), LINK, &numbered(number)), Action::Taken);
         }
         assert_eq!(core.take_due(ms(1_000)), None, "{interference:?}");
         core.set(ms(1_000), BTreeMap::new());
         let arrived = arrivals(&mut core, 0);
         let numbers: Vec<u32> = arrived.iter().map(|(number, _)| *number).collect();
         assert_eq!(numbers, (0..arriving).collect::<Vec<_>>(), "{interference:?}");
-        assert_eq!(core.arrive(ms(21_000), LINK, &numbered(10)), Fate::PassOn);
+        assert_eq!(core.arrive(ms(21_000), LINK, &numbered(10)), Action::PassOn);
     }
 }
 
@@ -209,7 +211,7 @@ fn a_delay_that_ends_lets_all_go_on_at_once_in_order() {
     core.set(ms(100), BTreeMap::new());
     assert_eq!(
         core.arrive(ms(100), LINK, &numbered(10)),
-        Fate::Taken,
+        Action::Taken,
         "not before the others"
     );
     let mut arrived = Vec::new();
@@ -224,18 +226,18 @@ fn a_refusing_link_answers_and_the_other_way_is_open() {
     let mut core = under(&[Interference::Reset]);
     assert!(matches!(
         core.arrive(ms(0), LINK, &numbered(0)),
-        Fate::SendBack(_)
+        Action::SendBack(_)
     ));
     assert_eq!(
         core.arrive(ms(0), LINK, &tcp_frame(4)),
-        Fate::PassOn,
+        Action::PassOn,
         "a reset gets through"
     );
     let back = Link {
         from: LINK.to,
         to: LINK.from,
     };
-    assert_eq!(core.arrive(ms(0), back, &numbered(0)), Fate::PassOn);
+    assert_eq!(core.arrive(ms(0), back, &numbered(0)), Action::PassOn);
     assert_eq!(core.tally(LINK).refused, 1);
 }
 
@@ -266,7 +268,7 @@ fn whatever_happens_every_frame_is_accounted_for() {
                     let chosen: Vec<_> = choices.into_iter().filter(|_| rng.random_ratio(1, 4)).collect();
                     core.set(now, forces(seed, &chosen));
                 }
-                _ => passed += u64::from(core.arrive(now, LINK, &numbered(0)) == Fate::PassOn),
+                _ => passed += u64::from(core.arrive(now, LINK, &numbered(0)) == Action::PassOn),
             }
             while core.take_due(now).is_some() {
                 passed += 1;
@@ -295,18 +297,18 @@ fn whatever_happens_every_frame_is_accounted_for() {
 fn a_link_is_busy_until_all_that_waited_has_gone_on() {
     let mut core = under(&[Interference::delay(ms(10))]);
     assert_eq!(core.busy(), BTreeSet::from([LINK]), "although nothing came yet");
-    assert_eq!(core.arrive(ms(1), LINK, &numbered(0)), Fate::Taken);
+    assert_eq!(core.arrive(ms(1), LINK, &numbered(0)), Action::Taken);
     core.set(ms(2), BTreeMap::new());
     assert_eq!(core.busy(), BTreeSet::from([LINK]));
     assert!(core.take_due(ms(2)).is_some());
     assert_eq!(core.busy(), BTreeSet::new());
 
     let mut core = under(&[Interference::Hold]);
-    assert_eq!(core.arrive(ms(1), LINK, &numbered(0)), Fate::Taken);
+    assert_eq!(core.arrive(ms(1), LINK, &numbered(0)), Action::Taken);
     core.set(ms(2), BTreeMap::new());
     assert_eq!(core.busy(), BTreeSet::from([LINK]));
     assert!(core.take_due(ms(2)).is_some());
     assert_eq!(core.busy(), BTreeSet::new());
-    assert_eq!(core.arrive(ms(3), LINK, &numbered(1)), Fate::PassOn);
+    assert_eq!(core.arrive(ms(3), LINK, &numbered(1)), Action::PassOn);
     assert_eq!(core.busy(), BTreeSet::new(), "what passes makes nobody busy");
 }

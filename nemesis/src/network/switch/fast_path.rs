@@ -7,9 +7,9 @@ use std::io;
 use std::net::Ipv4Addr;
 
 use super::socket::Port;
+use crate::netlink::Netlink;
+use crate::netlink::redirect::Redirect;
 use crate::network::link::{Endpoint, Link};
-use crate::network::netlink::Netlink;
-use crate::network::netlink::redirect::Redirect;
 use crate::network::netns::{CONTROL, address};
 
 /// Control's redirects have numbers above those of the links.

@@ -24,7 +24,7 @@ const ACK: u8 = 16;
 
 /// Where a frame comes from and goes to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum FrameKind {
     /// A question after a hardware address, or the answer.
     Arp { to: Ipv4Addr },
     /// An IPv4 packet.
@@ -36,13 +36,13 @@ fn bytes<const N: usize>(frame: &[u8], at: usize) -> Option<[u8; N]> {
 }
 
 /// What it is; `None` for what has no place in this network.
-pub(super) fn kind(frame: &[u8]) -> Option<Kind> {
+pub(super) fn kind(frame: &[u8]) -> Option<FrameKind> {
     match bytes::<2>(frame, IP - 2)? {
-        ETHERTYPE_IPV4 => Some(Kind::Ip {
+        ETHERTYPE_IPV4 => Some(FrameKind::Ip {
             from: bytes::<4>(frame, IP + 12)?.into(),
             to: bytes::<4>(frame, IP + 16)?.into(),
         }),
-        ETHERTYPE_ARP => Some(Kind::Arp {
+        ETHERTYPE_ARP => Some(FrameKind::Arp {
             to: bytes::<4>(frame, IP + 24)?.into(),
         }),
         _ => None,
@@ -51,12 +51,12 @@ pub(super) fn kind(frame: &[u8]) -> Option<Kind> {
 
 /// The bytes of the IP header that can be spoilt without the packet being taken for another kind of packet
 /// before its checksum is looked at: its number, its time to live, the checksum itself.
-const SPOILABLE: [usize; 5] = [4, 5, 8, 10, 11];
+const CORRUPTIBLE: [usize; 5] = [4, 5, 8, 10, 11];
 
 /// Flips a bit of the IP header. Of all checksums that is the one which is always computed between virtual
 /// cards, so it is what makes sure that the packet is dropped and never delivered spoilt.
-pub(super) fn spoil(frame: &mut [u8], choice: u32) {
-    let at = IP + SPOILABLE[choice as usize / 8 % SPOILABLE.len()];
+pub(super) fn corrupt(frame: &mut [u8], choice: u32) {
+    let at = IP + CORRUPTIBLE[choice as usize / 8 % CORRUPTIBLE.len()];
     if let Some(byte) = frame.get_mut(at) {
         *byte ^= 1 << (choice % 8);
     }
@@ -158,7 +158,7 @@ pub(super) mod tests {
         let kind_of = kind(&frame);
         assert_eq!(
             kind_of,
-            Some(Kind::Ip {
+            Some(FrameKind::Ip {
                 from: Ipv4Addr::new(10, 77, 0, 1),
                 to: Ipv4Addr::new(10, 77, 0, 2)
             })
@@ -167,7 +167,7 @@ pub(super) mod tests {
             let stump = &frame[..length];
             // It must not panic, whatever it says.
             let (_, _) = (kind(stump), refuse(stump));
-            spoil(&mut stump.to_vec(), 39);
+            corrupt(&mut stump.to_vec(), 39);
         }
         assert_eq!(kind(&frame[..IP + 19]), None);
     }
@@ -179,7 +179,7 @@ pub(super) mod tests {
         };
         assert_eq!(
             kind(&reset),
-            Some(Kind::Ip {
+            Some(FrameKind::Ip {
                 from: Ipv4Addr::new(10, 77, 0, 2),
                 to: Ipv4Addr::new(10, 77, 0, 1)
             })
@@ -209,9 +209,9 @@ pub(super) mod tests {
         let sum = checksum(&whole[IP..IP + 20]);
         whole[IP + 10..IP + 12].copy_from_slice(&sum.to_be_bytes());
         for choice in 0..80 {
-            let mut spoilt = whole.clone();
-            spoil(&mut spoilt, choice);
-            assert_ne!(checksum(&spoilt[IP..IP + 20]), 0, "choice {choice}");
+            let mut corruption = whole.clone();
+            corrupt(&mut corruption, choice);
+            assert_ne!(checksum(&corruption[IP..IP + 20]), 0, "choice {choice}");
         }
     }
 }

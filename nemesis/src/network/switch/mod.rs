@@ -10,17 +10,17 @@
 //! is done are left to the kernel, where it can ([`fast_path`]).
 
 mod core;
+mod counters;
 mod fast_path;
 mod frame;
 mod socket;
-mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -28,13 +28,14 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::prctl::set_timerslack;
 use nix::sys::time::TimeSpec;
+use parking_lot::Mutex;
 
-use self::core::{Core, Fate};
+use self::core::{Action, Core};
+pub(crate) use self::counters::Counters;
 use self::fast_path::FastPath;
-use self::frame::Kind;
+use self::frame::FrameKind;
 use self::socket::Port;
-pub(crate) use self::tally::Tally;
-use super::link::{Endpoint, Force, Link};
+use super::link::{Endpoint, Link, LinkFault};
 use super::netns::{end_of, is_control};
 
 /// So many frames of one port are served before the next port has its turn.
@@ -59,16 +60,6 @@ struct Shared {
     core: Mutex<Core>,
     began: Instant,
     ended: AtomicBool,
-}
-
-impl Shared {
-    fn fast_path(&self) -> MutexGuard<'_, Result<FastPath, String>> {
-        self.fast_path.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn core(&self) -> MutexGuard<'_, Core> {
-        self.core.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Switch {
@@ -109,14 +100,14 @@ impl Switch {
     ///
     /// # Errors
     /// If the kernel does not give links back; then what was in force still is, and nothing else.
-    pub(crate) fn set(&self, in_force: BTreeMap<Link, Vec<Force>>) -> io::Result<()> {
-        let mut fast_path = self.shared.fast_path();
+    pub(crate) fn set(&self, in_force: BTreeMap<Link, Vec<LinkFault>>) -> io::Result<()> {
+        let mut fast_path = self.shared.fast_path.lock();
         // All links have to be ours before anything is done to the first of them. Until then we pass on what they carry.
         let taken = match &mut *fast_path {
             Ok(fast_path) => fast_path.take(in_force.keys().copied()),
             Err(_) => Ok(()),
         };
-        let mut core = self.shared.core();
+        let mut core = self.shared.core.lock();
         match &taken {
             Ok(()) => core.set(self.shared.began.elapsed(), in_force),
             Err(_) => core.may_have_idled(),
@@ -129,20 +120,20 @@ impl Switch {
 
     /// Why the kernel passes nothing on by itself, if it does not.
     pub(crate) fn obstacle(&self) -> Option<String> {
-        self.shared.fast_path().as_ref().err().cloned()
+        self.shared.fast_path.lock().as_ref().err().cloned()
     }
 
     /// Whether the kernel serves all these links just now.
     pub(crate) fn leaves(&self, links: &BTreeSet<Link>) -> bool {
-        let fast_path = self.shared.fast_path();
+        let fast_path = self.shared.fast_path.lock();
         fast_path
             .as_ref()
             .is_ok_and(|fast_path| fast_path.taken().is_disjoint(links))
     }
 
     /// What the links have done so far, while they were ours.
-    pub(crate) fn tallies(&self, links: &BTreeSet<Link>) -> BTreeMap<Link, Tally> {
-        let core = self.shared.core();
+    pub(crate) fn tallies(&self, links: &BTreeSet<Link>) -> BTreeMap<Link, Counters> {
+        let core = self.shared.core.lock();
         links.iter().map(|link| (*link, core.tally(*link))).collect()
     }
 
@@ -192,7 +183,7 @@ impl Service {
     /// Sends what is due; how long until the next is.
     fn deliver_due(&self) -> Option<Duration> {
         loop {
-            let mut core = self.shared.core();
+            let mut core = self.shared.core.lock();
             let now = self.shared.began.elapsed();
             let Some((to, frame)) = core.take_due(now) else {
                 return core.next_due().map(|due| due.saturating_sub(now));
@@ -205,11 +196,11 @@ impl Service {
     fn give_back(&mut self) {
         let shared = Arc::clone(&self.shared);
         // If it is held, `set` is about to ring. While we hold it nobody makes an idle link busy.
-        let Ok(mut fast_path) = shared.fast_path.try_lock() else {
+        let Some(mut fast_path) = shared.fast_path.try_lock() else {
             return;
         };
         let Ok(fast_path) = &mut *fast_path else { return };
-        let mut core = shared.core();
+        let mut core = shared.core.lock();
         if !core.take_idled() {
             return;
         }
@@ -261,12 +252,12 @@ impl Service {
 
     fn forward(&self, from: Endpoint, frame: &[u8]) {
         match frame::kind(frame) {
-            Some(Kind::Arp { to }) => {
+            Some(FrameKind::Arp { to }) => {
                 if let Some(to) = end_of(to) {
                     self.send(to, frame);
                 }
             }
-            Some(Kind::Ip {
+            Some(FrameKind::Ip {
                 from: source,
                 to: target,
             }) => {
@@ -274,11 +265,11 @@ impl Service {
                 if is_control(source) || is_control(target) {
                     return self.send(to, frame);
                 }
-                let mut core = self.shared.core();
+                let mut core = self.shared.core.lock();
                 match core.arrive(self.shared.began.elapsed(), Link { from, to }, frame) {
-                    Fate::PassOn => self.send(to, frame),
-                    Fate::SendBack(answer) => self.send(from, &answer),
-                    Fate::Taken => {}
+                    Action::PassOn => self.send(to, frame),
+                    Action::SendBack(answer) => self.send(from, &answer),
+                    Action::Taken => {}
                 }
             }
             None => {}

@@ -7,6 +7,7 @@ use std::io;
 use std::mem::size_of_val;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 
+use nix::errno::Errno;
 use nix::libc;
 use nix::net::if_::if_nametoindex;
 use nix::sys::socket::{
@@ -94,11 +95,7 @@ fn switch_on(socket: &OwnedFd, option: libc::c_int) -> io::Result<()> {
             length_of(&on),
         )
     };
-    if result == 0 {
-        Ok(())
-    } else {
-        Err(io::Error::last_os_error())
-    }
+    Ok(Errno::result(result).map(drop)?)
 }
 
 /// From here on the socket gets the frames of this protocol.
@@ -121,9 +118,5 @@ fn attach(socket: &OwnedFd, interface: i32, protocol: libc::c_int) -> io::Result
             length_of(&address),
         )
     };
-    if result == 0 {
-        Ok(())
-    } else {
-        Err(io::Error::last_os_error())
-    }
+    Ok(Errno::result(result).map(drop)?)
 }

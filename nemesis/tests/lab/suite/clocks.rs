@@ -1,7 +1,7 @@
 //! Clocks that are bent.
 
 use super::{KERNEL, PLAY, need_root};
-use crate::actor::{Theatre, Who, is_root};
+use crate::subprocess::{Theatre, Who, is_root};
 
 pub(super) fn as_root() -> Result<(), String> {
     let theatre = Theatre::open();

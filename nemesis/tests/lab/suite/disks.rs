@@ -5,7 +5,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 use super::{KERNEL, PLAY, need_cage, need_netns, need_root, need_user_namespaces};
-use crate::actor::{Theatre, Who, eventually, is_root, marked, namespaces_of, still_there, tree};
+use crate::subprocess::{Theatre, Who, eventually, is_root, marked, namespaces_of, still_there, tree};
 
 pub(super) fn as_root() -> Result<(), String> {
     need_root()?;

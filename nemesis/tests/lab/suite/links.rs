@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{PLAY, need_netns, need_root, need_tools, need_user_namespaces};
-use crate::actor::{Theatre, Who};
+use crate::subprocess::{Theatre, Who};
 
 /// What is done to links takes its time: there is much of it.
 const LONG_PLAY: Duration = Duration::from_secs(400);

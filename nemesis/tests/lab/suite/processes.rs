@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 use partita_nemesis::clean;
 
 use super::{KERNEL, PLAY, need_netns, need_root};
-use crate::actor::{Theatre, Who, eventually, is_root, marked};
+use crate::subprocess::{Theatre, Who, eventually, is_root, marked};
 
 pub(super) fn as_root() -> Result<(), String> {
     need_root()?;

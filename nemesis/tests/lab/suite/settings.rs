@@ -1,7 +1,7 @@
 //! Faults as strong as they are asked for.
 
 use super::{KERNEL, PLAY, need_netns, need_root};
-use crate::actor::{Theatre, Who};
+use crate::subprocess::{Theatre, Who};
 
 pub(super) fn links() -> Result<(), String> {
     need_netns()?;

@@ -106,7 +106,7 @@ fn run(plan: &Plan, system: System, limits: Limits) -> Ran {
             match step {
                 Step::Inject(position) => {
                     let fault = &plan.faults[position];
-                    let deposed = hits_leader(&fault.shape).then(|| term.to_string());
+                    let deposed = hits_leader(&fault.fault, &fault.shape).then(|| term.to_string());
                     if deposed.is_some() {
                         (elected_at, term) = (now + system.election, term + 1);
                     }

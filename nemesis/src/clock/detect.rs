@@ -1,0 +1,158 @@
+//! By which means this machine lets us bend clocks, found out by doing it to a process that does nothing.
+
+use std::fmt;
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::OnceLock;
+
+use nix::errno::Errno;
+
+use super::distortion::Distortion;
+use super::{ClockError, ClockKind, Epoch, Wanted, arch, faketime, shows};
+use crate::namespaces::{CONTAINER, Unsupported};
+
+/// How clocks are bent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Mechanism {
+    /// In the memory of processes, whatever they are.
+    Vdso,
+    /// By this library, which programs are begun with.
+    Preload(PathBuf),
+}
+
+impl fmt::Display for Mechanism {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Mechanism::Vdso => "code of ours in the vDSO (ptrace)",
+            Mechanism::Preload(_) => {
+                "libfaketime: the wall clock alone, in steps of 10 ms, of programs that load it (no static ones), read clocks \
+                 by it (none in Go) and bear it (Debian's redis-server does not)"
+            }
+        })
+    }
+}
+
+/// The better means that there is, or what stands in the way of both. Found out once, on the calling thread.
+pub(crate) fn mechanism() -> Result<Mechanism, &'static Unsupported> {
+    static FOUND: OnceLock<Result<Mechanism, Unsupported>> = OnceLock::new();
+    let found = FOUND.get_or_init(|| {
+        let Some(Unsupported { why, remedy }) = obstacle() else {
+            return Ok(Mechanism::Vdso);
+        };
+        let lacks = |lack: String, remedy| Unsupported {
+            why: format!("{why}, and {lack}"),
+            remedy,
+        };
+        let Some(library) = faketime::library() else {
+            let remedy = format!("{remedy}; or, for wall clocks only, apt-get install libfaketime");
+            return Err(lacks("libfaketime is not installed".into(), remedy));
+        };
+        match faketime::attempt(&library) {
+            Ok(()) => Ok(Mechanism::Preload(library)),
+            Err(error) => Err(lacks(
+                format!("libfaketime does not work ({error})"),
+                remedy.clone(),
+            )),
+        }
+    });
+    match found {
+        Ok(mechanism) => Ok(mechanism.clone()),
+        Err(unsupported) => Err(unsupported),
+    }
+}
+
+/// What stands in the way of bending them in memory, if anything does.
+pub(super) fn obstacle() -> Option<&'static Unsupported> {
+    static OBSTACLE: OnceLock<Option<Unsupported>> = OnceLock::new();
+    OBSTACLE.get_or_init(|| attempt().err()).as_ref()
+}
+
+fn attempt() -> Result<(), Unsupported> {
+    let sleeper = Command::new("sleep")
+        .arg("60")
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn();
+    let mut sleeper = sleeper.map_err(|error| Unsupported {
+        why: format!("no process can be started to try it on (sleep: {error})"),
+        remedy: "apt-get install coreutils".into(),
+    })?;
+    let tried = on(&sleeper);
+    // It may have ended meanwhile, which is as well.
+    let _ = sleeper.kill();
+    let _ = sleeper.wait();
+    tried.map_err(|error| explain(&error))
+}
+
+/// Puts a clock ahead by a minute, reads it, and puts it back.
+fn on(sleeper: &Child) -> Result<(), ClockError> {
+    const MINUTE: i64 = 60_000_000_000;
+    let pid = sleeper.id().cast_signed();
+    let ahead = Distortion {
+        step: MINUTE,
+        ..Distortion::NONE
+    };
+    let reads = |least: i64| -> Result<bool, ClockError> {
+        let ahead = arch::read(pid, ClockKind::Wall.number())? - shows(ClockKind::Wall.number())?;
+        Ok((ahead - least).abs() < MINUTE / 2)
+    };
+    let wanted = |wall| Wanted {
+        epoch: Epoch::now(),
+        boot_ahead: 0,
+        wall,
+        monotonic: Distortion::NONE,
+        at_once: true,
+    };
+    arch::patch(pid, &wanted(ahead))?;
+    let patched = reads(MINUTE)?;
+    arch::patch(pid, &wanted(Distortion::NONE))?;
+    if patched && reads(0)? && arch::patched(pid)?.is_none() {
+        Ok(())
+    } else {
+        Err(ClockError::Other("it had no effect".into()))
+    }
+}
+
+fn explain(error: &ClockError) -> Unsupported {
+    let refused = matches!(
+        error,
+        ClockError::Refused(Errno::EPERM | Errno::EACCES | Errno::ENOSYS)
+    ) || matches!(error, ClockError::Memory(_));
+    let remedy = if !refused {
+        "leave clock faults out".to_owned()
+    } else if scope().is_some_and(|scope| scope >= 2) {
+        "sudo sysctl -w kernel.yama.ptrace_scope=1".to_owned()
+    } else {
+        format!("run as root (sudo); {CONTAINER}")
+    };
+    Unsupported {
+        why: format!("a process's clock can't be bent ({error})"),
+        remedy,
+    }
+}
+
+/// How far the kernel restricts tracing, where it does (Documentation/admin-guide/LSM/Yama.rst).
+fn scope() -> Option<u32> {
+    fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope")
+        .ok()?
+        .trim()
+        .parse()
+        .ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_refused_is_explained() {
+        let unsupported = explain(&ClockError::Refused(Errno::EPERM));
+        assert!(
+            unsupported.why.contains("EPERM") && !unsupported.remedy.is_empty(),
+            "{unsupported:?}"
+        );
+        assert_eq!(explain(&ClockError::Gone).remedy, "leave clock faults out");
+    }
+}

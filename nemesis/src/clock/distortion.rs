@@ -1,0 +1,297 @@
+//! How far a clock is from the true one, as a function of time. Pure: no clock is read here.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// What one fault does to one clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ClockFault {
+    /// It is ahead by so many nanoseconds; behind if negative.
+    Jump(i64),
+    /// It gains so much of every second, in parts of [`UNIT`]; loses if negative.
+    Skew(i64),
+    /// It is ahead by `by` nanoseconds for half of every period, and right for the other half.
+    Strobe {
+        /// Behind if negative.
+        by: i64,
+        /// Half a period, in nanoseconds: a power of two, below 2^31.
+        half: i64,
+    },
+    /// It runs twice as fast for half of every period, and all but stands still for the other half.
+    Stutter {
+        /// Half a period, in nanoseconds: a power of two, below 2^31.
+        half: i64,
+    },
+}
+
+/// The one of rates: a clock that gains this much runs twice as fast.
+pub(crate) const UNIT: i64 = 1 << 20;
+/// No clock runs slower than this, in parts of [`UNIT`]: one that stands still ends in divisions by zero.
+const SLOWEST: i64 = UNIT / 16;
+
+/// How far a clock is bent. It is these very numbers that the code in the process reckons with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Distortion {
+    pub(super) step: i64,
+    pub(super) rate: i64,
+    pub(super) amplitude: i64,
+    pub(super) slope: i64,
+    pub(super) half: i64,
+    /// Where the clock would stand at the epoch if it had crept ever since: it is never behind that.
+    pub(super) floor: i64,
+}
+
+impl Default for Distortion {
+    fn default() -> Distortion {
+        Distortion::NONE
+    }
+}
+
+/// Behind all that a clock can show.
+const NO_FLOOR: i64 = i64::MIN / 2;
+
+impl Distortion {
+    /// A clock that is right.
+    pub(super) const NONE: Distortion = Distortion {
+        step: 0,
+        rate: 0,
+        amplitude: 0,
+        slope: 0,
+        half: 0,
+        floor: NO_FLOOR,
+    };
+
+    /// How far the clock is ahead, in nanoseconds, at this time since the epoch.
+    pub(super) fn offset(&self, at: i64) -> i64 {
+        let mut whole = self.step;
+        let mut part = 0;
+        if self.half > 0 {
+            let phase = at & (2 * self.half - 1);
+            if phase < self.half {
+                whole += self.amplitude;
+                part = phase * self.slope;
+            } else {
+                part = (2 * self.half - phase) * self.slope;
+            }
+        }
+        let patched = (i128::from(at) * i128::from(self.rate) + i128::from(part)) >> 20;
+        let patched = i64::try_from(patched).unwrap_or(i64::MAX);
+        whole.saturating_add(patched).max(self.creeping(at))
+    }
+
+    /// The least and the most that the clock is ahead between two times.
+    pub(super) fn range(&self, from: i64, to: i64) -> (i64, i64) {
+        let mut offsets = vec![self.offset(from), self.offset(to)];
+        if self.half > 0 {
+            // It turns or jumps at the ends of halves; after a few of these nothing new comes.
+            let ends = (from / self.half + 1..=to / self.half).map(|number| number * self.half);
+            let (first, last) = (ends.clone().take(4), ends.rev().take(4));
+            offsets.extend(
+                first
+                    .chain(last)
+                    .flat_map(|end| [self.offset(end - 1), self.offset(end)]),
+            );
+        }
+        let least = offsets.iter().copied().min().unwrap_or(0);
+        (least, offsets.into_iter().max().unwrap_or(0))
+    }
+
+    /// The same for a clock that never goes back, in a process that has been bent like `before` until this time since the
+    /// epoch; `None` if it was not. When the clock is to lose what it is ahead, it creeps until the true time, or what
+    /// faults want, has come up with it. Programs may take that of the monotonic clock for granted (POSIX,
+    /// `clock_getres`).
+    pub(super) fn steady(self, before: Option<&Distortion>, at: i64) -> Distortion {
+        let shown = before.map_or(0, |before| before.offset(at));
+        let offset = self.offset(at);
+        if offset >= shown {
+            self
+        } else if before.is_none() {
+            // A process that has only just begun knows no earlier time: it goes on from there at the pace of the others.
+            let step = self.step - offset;
+            Distortion { step, ..self }
+        } else {
+            let floor = shown + at - (at >> 3);
+            Distortion { floor, ..self }
+        }
+    }
+
+    /// When a clock that no fault bends will have come back to the true time.
+    pub(super) fn arrival(&self, now: i64) -> i64 {
+        // Creeping loses seven eighths of every second.
+        let ahead = self.offset(now).max(0);
+        let takes = ahead.saturating_mul(8) / 7 + i64::from(ahead > 0);
+        now.saturating_add(takes)
+    }
+
+    /// What creeping comes to: an eighth of the true pace.
+    fn creeping(&self, at: i64) -> i64 {
+        self.floor - at + (at >> 3)
+    }
+}
+
+/// All that faults want of one clock of a node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClockFaults {
+    /// By fault, with the time since the epoch when it began.
+    changes: BTreeMap<u64, (ClockFault, i64)>,
+    distortion: Distortion,
+}
+
+impl ClockFaults {
+    pub(super) fn distortion(&self) -> Distortion {
+        self.distortion
+    }
+
+    pub(super) fn begin(&mut self, fault: u64, change: ClockFault, now: i64) {
+        self.changes.insert(fault, (change, now));
+        self.turn(now);
+    }
+
+    pub(super) fn end(&mut self, fault: u64, now: i64) {
+        if self.changes.remove(&fault).is_some() {
+            self.turn(now);
+        }
+    }
+
+    /// Does no fault want anything of it?
+    pub(super) fn is_free(&self) -> bool {
+        self.changes.is_empty()
+    }
+
+    /// Follows what the faults want from now on.
+    fn turn(&mut self, now: i64) {
+        let mut distortion = Distortion::NONE;
+        let mut wanted = 0_i64;
+        for &(change, since) in self.changes.values() {
+            match change {
+                ClockFault::Jump(by) => wanted += by,
+                ClockFault::Skew(gain) => {
+                    let gained = (i128::from(gain) * i128::from(now - since)) >> 20;
+                    wanted += i64::try_from(gained).unwrap_or(0);
+                    distortion.rate += gain;
+                }
+                ClockFault::Strobe { by, half } => (distortion.amplitude, distortion.half) = (by, half),
+                ClockFault::Stutter { half } => (distortion.slope, distortion.half) = (UNIT, half),
+            }
+        }
+        distortion.rate = distortion.rate.max(SLOWEST - UNIT);
+        // What a stutter loses is the pace that skews leave, all but a sixteenth of it.
+        distortion.slope = (UNIT + distortion.rate) / 16 * 15 * i64::from(distortion.slope > 0);
+        let skewed = (i128::from(distortion.rate) * i128::from(now)) >> 20;
+        distortion.step = wanted - i64::try_from(skewed).unwrap_or(0);
+        self.distortion = distortion;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: i64 = 1_000_000_000;
+
+    #[test]
+    fn faults_add_up_and_each_takes_back_its_own() {
+        let mut faults = ClockFaults::default();
+        faults.begin(1, ClockFault::Jump(-3 * SECOND), SECOND);
+        faults.begin(2, ClockFault::Skew(UNIT / 2), 2 * SECOND);
+        assert_eq!(faults.distortion().offset(4 * SECOND), -2 * SECOND);
+        faults.end(1, 4 * SECOND);
+        assert_eq!(faults.distortion().offset(6 * SECOND), 2 * SECOND);
+        assert!(!faults.is_free());
+        faults.end(2, 6 * SECOND);
+        assert_eq!((faults.distortion(), faults.is_free()), (Distortion::NONE, true));
+    }
+
+    #[test]
+    fn a_steady_clock_creeps_back() {
+        let ahead = Distortion {
+            step: 7 * SECOND,
+            ..Distortion::NONE
+        };
+        let back = Distortion::NONE.steady(Some(&ahead), 2 * SECOND);
+        assert_eq!(back.offset(2 * SECOND), 7 * SECOND);
+        assert_eq!(back.arrival(2 * SECOND), 10 * SECOND + 1);
+        assert_eq!(back.offset(6 * SECOND), 7 * SECOND / 2);
+        assert_eq!(back.offset(10 * SECOND), 0);
+        // Whoever asks in between changes nothing.
+        assert_eq!(Distortion::NONE.steady(Some(&back), 5 * SECOND), back);
+        assert_eq!(
+            Distortion::NONE.steady(Some(&back), 10 * SECOND),
+            Distortion::NONE
+        );
+        // One that is behind comes forward at once.
+        let behind = Distortion {
+            step: -SECOND,
+            ..ahead
+        };
+        assert_eq!(Distortion::NONE.steady(Some(&behind), SECOND), Distortion::NONE);
+    }
+
+    #[test]
+    fn what_begins_while_clocks_are_behind_is_not_thrown_back() {
+        let mut faults = ClockFaults::default();
+        faults.begin(1, ClockFault::Skew(-UNIT * 4 / 5), 0);
+        let distortion = faults.distortion().steady(None, 10 * SECOND);
+        assert_eq!(distortion.offset(10 * SECOND), 0);
+        let lost = distortion.offset(20 * SECOND);
+        assert!((lost + 8 * SECOND).abs() < SECOND / 1_000, "{lost}");
+    }
+
+    #[test]
+    fn a_strobe_goes_to_and_fro() {
+        let mut faults = ClockFaults::default();
+        let half = 1 << 25;
+        faults.begin(1, ClockFault::Strobe { by: SECOND, half }, 5);
+        let offsets: Vec<_> = (0..4).map(|i| faults.distortion().offset(i * half + 7)).collect();
+        assert_eq!(offsets, [SECOND, 0, SECOND, 0]);
+        let range = |from, to| faults.distortion().range(from, to);
+        assert_eq!(range(7, half - 1), (SECOND, SECOND));
+        assert_eq!(
+            (range(7, half), range(7, 2 * half + 7)),
+            ((0, SECOND), (0, SECOND))
+        );
+        assert_eq!(range(half, 999 * half), (0, SECOND));
+    }
+
+    /// A process goes on with what it has until it is held, which is later than the change.
+    #[test]
+    fn a_steady_clock_never_goes_back_whatever_faults_do() {
+        let mut faults = ClockFaults::default();
+        let changes = [
+            ClockFault::Jump(2 * SECOND),
+            ClockFault::Skew(-UNIT * 4 / 5),
+            ClockFault::Stutter { half: 1 << 24 },
+            ClockFault::Skew(UNIT),
+        ];
+        let mut state = 7_u64;
+        let mut last = i64::MIN;
+        let mut at = 0;
+        let mut distortion = Distortion::NONE;
+        let mut shows = |distortion: &Distortion, from: i64, until: i64| {
+            let step = usize::try_from((until - from) / 500).unwrap();
+            for at in (from..=until).step_by(step.max(1)) {
+                let shown = at + distortion.offset(at);
+                assert!(shown >= last, "at {at}: {distortion:?}");
+                last = shown;
+            }
+        };
+        for _ in 0..2_000 {
+            // The constants of Knuth's MMIX.
+            state = state
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1_442_695_040_888_963_407);
+            let fault = state >> 60 & 3;
+            if state >> 40 & 1 == 0 {
+                faults.begin(fault, changes[fault as usize], at);
+            } else {
+                faults.end(fault, at);
+            }
+            let held = at + i64::try_from(state >> 20 & 0x1ff_ffff).unwrap();
+            shows(&distortion, at, held);
+            distortion = faults.distortion().steady(Some(&distortion), held);
+            at = held + i64::try_from(state >> 36 & 0xfff_ffff).unwrap();
+            shows(&distortion, held, at);
+        }
+    }
+}

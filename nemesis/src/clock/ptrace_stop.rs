@@ -1,0 +1,389 @@
+//! Holding threads of another process still, as a debugger does (ptrace(2)).
+//!
+//! The kernel ties a tracee to the *thread* that traces it: all that is done to one happens on one thread. When
+//! that ends, whatever it still held goes on.
+
+use std::collections::BTreeSet;
+use std::ptr;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::ptrace::{self, Event, Options};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
+use nix::unistd::Pid;
+
+use super::ClockError;
+use crate::procfs;
+
+/// How long threads may take to stop. One that waits for a disk does not stop before it has what it waits for.
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a thread may take for a single instruction. On a busy machine it has to wait for a processor; left alone, it
+/// would end its process by the trap that follows.
+const STEP: Duration = Duration::from_secs(30);
+/// For so long at a time the other threads of the process stand still for one that does not stop.
+const STANDSTILL: Duration = Duration::from_millis(20);
+/// For so long a stop is waited for without sleeping.
+const SPIN: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_micros(100);
+const REAP_EVERY: Duration = Duration::from_millis(2);
+
+/// How a thread that was stopped goes on.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Resume {
+    Freely,
+    /// Until it makes a system call or comes out of one.
+    ToSystemCall,
+}
+
+/// Why a tracee has stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stop {
+    /// We interrupted it. Here, and only here, the kernel has yet to decide whether to begin the system call again
+    /// that it was in.
+    Interrupted,
+    /// At the door of a system call.
+    SystemCall,
+    /// This signal is about to be delivered.
+    Signal(i32),
+    /// It has ended.
+    Ended,
+}
+
+/// Threads of a process that stand still until this is dropped.
+#[derive(Debug)]
+pub(super) struct StoppedThreads {
+    threads: BTreeSet<i32>,
+    since: Instant,
+    patient_until: Instant,
+}
+
+impl StoppedThreads {
+    fn none() -> StoppedThreads {
+        let now = Instant::now();
+        StoppedThreads {
+            threads: BTreeSet::new(),
+            since: now,
+            patient_until: now + TIMEOUT,
+        }
+    }
+
+    /// Holds every thread of a process, none of them within the vDSO.
+    pub(super) fn all(pid: i32) -> Result<StoppedThreads, ClockError> {
+        std::thread::scope(|scope| {
+            let (_over, is_over) = mpsc::channel::<()>();
+            let reaping = move || {
+                while is_over.recv_timeout(REAP_EVERY) == Err(RecvTimeoutError::Timeout) {
+                    reap(pid);
+                }
+            };
+            let reaper = std::thread::Builder::new().name("reaper".into());
+            let reaper = reaper.spawn_scoped(scope, reaping);
+            reaper.map_err(|error| ClockError::Other(format!("there is no thread to be had ({error})")))?;
+            let mut held = StoppedThreads::none();
+            held.hold(pid)?;
+            Ok(held)
+        })
+    }
+
+    fn hold(&mut self, pid: i32) -> Result<(), ClockError> {
+        let mut standing = BTreeSet::new();
+        // Those that were waited for apart. They are not let go again: each may be about to wait once more.
+        let mut caught = BTreeSet::new();
+        loop {
+            // A thread that was not yet held may have made another.
+            let new: Vec<i32> = procfs::threads(pid).difference(&standing).copied().collect();
+            if new.is_empty() {
+                return if standing.is_empty() {
+                    Err(ClockError::Gone)
+                } else {
+                    Ok(())
+                };
+            }
+            for &thread in &new {
+                self.seize(thread)?;
+            }
+            let soon = Instant::now() + STANDSTILL;
+            let mut late = Vec::new();
+            for thread in new {
+                match self.settle_outside(pid, thread, soon) {
+                    Ok(true) => drop(standing.insert(thread)),
+                    Ok(false) => {}
+                    Err(ClockError::Busy(_)) => late.push(thread),
+                    Err(error) => return Err(error),
+                }
+            }
+            if !late.is_empty() {
+                // The others are not to wait for a disk that they did not ask for anything.
+                for thread in standing.difference(&caught) {
+                    self.let_go(*thread);
+                }
+                standing.clone_from(&caught);
+            }
+            for thread in late {
+                if self.settle_outside(pid, thread, self.patient_until)? {
+                    caught.insert(thread);
+                    standing.insert(thread);
+                }
+            }
+        }
+    }
+
+    /// Waits until a thread stands, and has it come out of the vDSO. False if it has ended.
+    fn settle_outside(&mut self, pid: i32, thread: i32, until: Instant) -> Result<bool, ClockError> {
+        while self.settle(thread, until)? {
+            // A process that begins a program has none for a moment.
+            let Some(vdso) = procfs::vdso(pid).ok().flatten() else {
+                return Ok(true);
+            };
+            // Step by step: one that reads the clock all the time would be back before it could be interrupted.
+            loop {
+                if !ended_is(at(thread).map(|at| vdso.contains(&at)), false)? {
+                    return Ok(true);
+                }
+                ended_is(ptrace::step(Pid::from_raw(thread), None), ())?;
+                match self.next_stop(thread, Instant::now() + STEP, false)? {
+                    Stop::Signal(libc::SIGTRAP) => {}
+                    Stop::Signal(signal) => {
+                        self.go_on(thread, Resume::Freely, signal)?;
+                        let _ = ptrace::interrupt(Pid::from_raw(thread));
+                        break;
+                    }
+                    Stop::Interrupted | Stop::SystemCall | Stop::Ended => break,
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Holds one thread of a process, the first that lives.
+    pub(super) fn one(pid: i32) -> Result<(StoppedThreads, i32), ClockError> {
+        let mut held = StoppedThreads::none();
+        let threads = procfs::threads(pid);
+        let first = threads.get(&pid).or(threads.first());
+        let thread = *first.ok_or(ClockError::Gone)?;
+        held.seize(thread)?;
+        if held.settle(thread, held.patient_until)? {
+            Ok((held, thread))
+        } else {
+            Err(ClockError::Gone)
+        }
+    }
+
+    /// Lets a thread that stands go on for good.
+    fn let_go(&mut self, thread: i32) {
+        self.threads.remove(&thread);
+        // What has ended needs no letting go.
+        let _ = ptrace::detach(Pid::from_raw(thread), None);
+    }
+
+    /// For how long they have been held.
+    pub(super) fn elapsed(&self) -> Duration {
+        self.since.elapsed()
+    }
+
+    fn seize(&mut self, thread: i32) -> Result<(), ClockError> {
+        let pid = Pid::from_raw(thread);
+        match ptrace::seize(pid, Options::PTRACE_O_TRACESYSGOOD) {
+            Ok(()) => {
+                self.threads.insert(thread);
+                // It fails only if the thread has ended, which the wait that follows will tell.
+                let _ = ptrace::interrupt(pid);
+                Ok(())
+            }
+            // What is refused to a thread that has ended means nothing.
+            Err(_) if !procfs::is_alive(thread) => Ok(()),
+            Err(error) => Err(ClockError::Refused(error)),
+        }
+    }
+
+    /// Waits until a thread stands. False if it has ended.
+    fn settle(&mut self, thread: i32, until: Instant) -> Result<bool, ClockError> {
+        while self.threads.contains(&thread) {
+            match self.next_stop(thread, until, true)? {
+                Stop::Ended => {
+                    self.threads.remove(&thread);
+                }
+                Stop::Interrupted => return Ok(true),
+                // It gets its signal; the interruption comes after that.
+                Stop::Signal(signal) => self.go_on(thread, Resume::Freely, signal)?,
+                Stop::SystemCall => self.go_on(thread, Resume::Freely, 0)?,
+            }
+        }
+        Ok(false)
+    }
+
+    /// Lets a thread that stands go on, with a signal if it is not 0 and not the trap of a step of ours. That it has ended is
+    /// told by the next stop.
+    pub(super) fn go_on(&self, thread: i32, onward: Resume, signal: i32) -> Result<(), ClockError> {
+        let request = match onward {
+            Resume::Freely => libc::PTRACE_CONT,
+            Resume::ToSystemCall => libc::PTRACE_SYSCALL,
+        };
+        let is_ours = signal == libc::SIGTRAP && is_after_step(thread);
+        let signal = if is_ours { 0 } else { signal };
+        let signal = ptr::without_provenance_mut::<libc::c_void>(signal.unsigned_abs() as usize);
+        #[expect(
+            unsafe_code,
+            reason = "it touches no memory of ours; nix's own function knows no real-time signals"
+        )]
+        let result = unsafe { libc::ptrace(request, thread, ptr::null_mut::<libc::c_void>(), signal) };
+        ended_is(Errno::result(result).map(drop), ())
+    }
+
+    /// Waits for the thread's next stop, for as long as there is patience.
+    pub(super) fn stop(&self, thread: i32) -> Result<Stop, ClockError> {
+        self.next_stop(thread, self.patient_until, false)
+    }
+
+    /// The same for a thread that must not be let go as it is.
+    pub(super) fn stop_surely(&self, thread: i32) -> Result<Stop, ClockError> {
+        self.next_stop(thread, Instant::now() + STEP, true)
+    }
+
+    /// The same; it may be interrupted again and again, for a thread that begins a program forgets that it was.
+    fn next_stop(&self, thread: i32, until: Instant, interrupt: bool) -> Result<Stop, ClockError> {
+        let begun = Instant::now();
+        loop {
+            if let Some(stop) = stop_of(thread) {
+                return Ok(stop);
+            }
+            let now = Instant::now();
+            if now > until {
+                return Err(ClockError::Busy(TIMEOUT));
+            }
+            if now - begun < SPIN {
+                std::thread::yield_now();
+            } else {
+                std::thread::sleep(POLL_INTERVAL);
+                if interrupt {
+                    // It fails only if the thread stands or has ended.
+                    let _ = ptrace::interrupt(Pid::from_raw(thread));
+                }
+            }
+        }
+    }
+}
+
+impl Drop for StoppedThreads {
+    fn drop(&mut self) {
+        for &thread in &self.threads {
+            // What has ended needs no letting go; what does not stand yet is let go when this thread ends.
+            let _ = ptrace::detach(Pid::from_raw(thread), None);
+        }
+    }
+}
+
+/// A thread that has ended meanwhile is no failure.
+fn ended_is<T>(result: nix::Result<T>, instead: T) -> Result<T, ClockError> {
+    match result {
+        Err(Errno::ESRCH) => Ok(instead),
+        other => other.map_err(ClockError::Refused),
+    }
+}
+
+/// Whether a thread stands because it was to do a single instruction.
+fn is_after_step(thread: i32) -> bool {
+    ptrace::getsiginfo(Pid::from_raw(thread)).is_ok_and(|info| info.si_code == libc::TRAP_TRACE)
+}
+
+/// Where a thread that stands is about to go on.
+fn at(thread: i32) -> nix::Result<u64> {
+    ptrace::getregs(Pid::from_raw(thread)).map(|registers| registers.rip)
+}
+
+/// Takes note that threads of a process have ended which this process traces. When one thread begins another program, the
+/// kernel ends the others, waits until that is done, and lets nobody trace the process until then: we would wait for one
+/// another (ptrace(2), "execve(2) under ptrace").
+fn reap(pid: i32) {
+    for thread in procfs::ended_threads(pid) {
+        // The first belongs to those who started the process.
+        if thread != pid {
+            let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::__WALL;
+            let _ = waitid(Id::Pid(Pid::from_raw(thread)), flags);
+        }
+    }
+}
+
+/// Why a thread stands; `None` if it does not. Nothing is taken away by looking: that a node has ended is for
+/// those to learn who started it.
+fn stop_of(thread: i32) -> Option<Stop> {
+    let pid = Pid::from_raw(thread);
+    let flags = WaitPidFlag::WEXITED
+        | WaitPidFlag::WSTOPPED
+        | WaitPidFlag::WNOHANG
+        | WaitPidFlag::WNOWAIT
+        | WaitPidFlag::__WALL;
+    match waitid(Id::Pid(pid), flags) {
+        Ok(WaitStatus::PtraceEvent(_, _, event)) if event == Event::PTRACE_EVENT_STOP as i32 => {
+            Some(Stop::Interrupted)
+        }
+        Ok(WaitStatus::PtraceEvent(_, signal, _)) => Some(Stop::Signal(signal as i32)),
+        Ok(WaitStatus::PtraceSyscall(_)) => Some(Stop::SystemCall),
+        Ok(WaitStatus::Exited(..) | WaitStatus::Signaled(..)) | Err(Errno::ECHILD) => Some(Stop::Ended),
+        // A real-time signal, for which there is no name.
+        Err(Errno::EINVAL) => ptrace::getsiginfo(pid)
+            .ok()
+            .map(|info| Stop::Signal(info.si_signo)),
+        Ok(_) | Err(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::{Command, Stdio};
+
+    use super::super::detect::obstacle;
+    use super::super::read_clock;
+    use super::super::vdso::Image;
+    use super::*;
+
+    /// As when a node is frozen, or the machine is busy.
+    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
+    #[test]
+    fn a_reading_that_takes_too_long_ends_nobody() {
+        if let Some(unsupported) = obstacle() {
+            println!("*** SKIPPED: {}: {} ***", unsupported.why, unsupported.remedy);
+            return;
+        }
+        let mut child = Command::new("sleep").arg("1000").spawn().unwrap();
+        let pid = child.id().cast_signed();
+        let survives = |patience_us: u64| {
+            let Ok((mut held, thread)) = StoppedThreads::one(pid) else {
+                return false;
+            };
+            let mapped = procfs::vdso(pid).unwrap().unwrap();
+            held.patient_until = Instant::now() + Duration::from_micros(patience_us);
+            let read = read_clock::read(pid, &held, thread, &mapped, Image::own().unwrap(), 0);
+            matches!(read, Ok(_) | Err(ClockError::Busy(_)))
+        };
+        let survived = (0..2_000).map(|round| round % 50).all(survives);
+        let _ = child.kill();
+        child.wait().unwrap();
+        assert!(survived);
+    }
+
+    /// Whoever waits for the thread next takes the trap for a signal of its own.
+    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
+    #[test]
+    fn a_step_whose_trap_comes_late_ends_nobody() {
+        if let Some(unsupported) = obstacle() {
+            println!("*** SKIPPED: {}: {} ***", unsupported.why, unsupported.remedy);
+            return;
+        }
+        let mut spinning = Command::new("sh");
+        spinning.args(["-c", "while :; do :; done"]).stdin(Stdio::null());
+        let mut child = spinning.spawn().unwrap();
+        for _ in 0..20 {
+            let (mut held, thread) = StoppedThreads::one(child.id().cast_signed()).unwrap();
+            ptrace::step(Pid::from_raw(thread), None).unwrap();
+            assert!(held.settle(thread, Instant::now() + STEP).unwrap());
+        }
+        std::thread::sleep(Duration::from_millis(50));
+        let ended = child.try_wait().unwrap();
+        let _ = child.kill();
+        child.wait().unwrap();
+        assert_eq!(ended, None);
+    }
+}

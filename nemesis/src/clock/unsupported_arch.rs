@@ -1,0 +1,23 @@
+//! Machines whose code we do not speak.
+
+use super::distortion::Distortion;
+use super::{ClockError, Patched, Wanted};
+
+fn not_here<T>() -> Result<T, ClockError> {
+    let machine = std::env::consts::ARCH;
+    Err(ClockError::Other(format!(
+        "there is no code for {machine}, only for x86_64"
+    )))
+}
+
+pub(super) fn patch(_: i32, _: &Wanted) -> Result<Option<Patched>, ClockError> {
+    not_here()
+}
+
+pub(super) fn patched(_: i32) -> Result<Option<Distortion>, ClockError> {
+    Ok(None)
+}
+
+pub(super) fn read(_: i32, _: usize) -> Result<i64, ClockError> {
+    not_here()
+}

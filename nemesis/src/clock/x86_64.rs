@@ -1,0 +1,184 @@
+//! Bending and reading the clocks of one process (x86-64).
+
+use std::ops::Range;
+
+use super::distortion::Distortion;
+use super::ptrace_stop::StoppedThreads;
+use super::vdso::{Image, State};
+use super::{ClockError, Patched, Wanted, read_clock};
+use crate::procfs;
+
+/// Bends the clocks of a process, or gives it back its own if there is nothing to bend. `None` if there was nothing to
+/// do: it is as it should be, or has no vDSO.
+pub(super) fn patch(pid: i32, wanted: &Wanted) -> Result<Option<Patched>, ClockError> {
+    let image = image()?;
+    if (wanted.wall, wanted.monotonic) == (Distortion::NONE, Distortion::NONE) {
+        match mapped(pid)? {
+            // Between two looks it may have ended, or begun a program; then it is looked at again once it is held.
+            Some(mapped) if !matches!(image.state(pid, &mapped), Ok(State::Pristine)) => {}
+            _ => return Ok(None),
+        }
+    }
+    // Written while it is held: some kernels let nobody but a tracer write there (PROC_MEM_FORCE_PTRACE).
+    let held = StoppedThreads::all(pid)?;
+    let Some(mapped) = mapped(pid)? else {
+        return Ok(None);
+    };
+    let before = match image.state(pid, &mapped)? {
+        State::Pristine => None,
+        State::Patched(distortion) => Some(distortion),
+        State::Foreign => return Err(ClockError::Other("its vDSO is not the one that we know".into())),
+    };
+    // Only now: until it was held it has read its clock as that was before.
+    let now = wanted.epoch.elapsed();
+    let monotonic = match wanted.at_once {
+        true => wanted.monotonic,
+        false => wanted.monotonic.steady(before.as_ref(), now),
+    };
+    let distortions = (wanted.wall, monotonic);
+    if distortions == (Distortion::NONE, Distortion::NONE) {
+        image.restore(pid, &mapped)?;
+    } else {
+        image.put(
+            pid,
+            &mapped,
+            &wanted.epoch.seen_by(wanted.boot_ahead),
+            distortions,
+        )?;
+    }
+    Ok(Some(Patched {
+        standstill: held.elapsed(),
+        back_at: monotonic.arrival(now),
+    }))
+}
+
+/// How the monotonic clock of a process is bent; `None` if the process reads its clocks by the code that the kernel gave
+/// it.
+pub(super) fn patched(pid: i32) -> Result<Option<Distortion>, ClockError> {
+    let Some(mapped) = mapped(pid)? else {
+        return Ok(None);
+    };
+    Ok(match image()?.state(pid, &mapped)? {
+        State::Patched(distortion) => Some(distortion),
+        State::Pristine | State::Foreign => None,
+    })
+}
+
+/// What a process's clock of this number shows, in nanoseconds.
+pub(super) fn read(pid: i32, clock: usize) -> Result<i64, ClockError> {
+    let (held, thread) = StoppedThreads::one(pid)?;
+    // Looked up now that it is held: a process that only just started has none yet.
+    let mapped = mapped(pid)?.ok_or_else(|| ClockError::Other("it has no vDSO".into()))?;
+    read_clock::read(pid, &held, thread, &mapped, image()?, clock)
+}
+
+fn image() -> Result<&'static Image, ClockError> {
+    Image::own().map_err(|why| ClockError::Other(why.into()))
+}
+
+/// Where a process has its vDSO, if it has one.
+fn mapped(pid: i32) -> Result<Option<Range<u64>>, ClockError> {
+    match procfs::vdso(pid) {
+        Ok(mapped) => Ok(mapped),
+        Err(_) if !procfs::is_alive(pid) => Err(ClockError::Gone),
+        Err(error) => Err(error.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::{Child, Command};
+
+    use super::super::detect::obstacle;
+    use super::super::distortion::UNIT;
+    use super::super::{CLOCKS, ClockKind, Epoch, shows};
+    use super::*;
+
+    struct Sleeper(Child);
+
+    impl Drop for Sleeper {
+        fn drop(&mut self) {
+            let _ = self.0.kill();
+            let _ = self.0.wait();
+        }
+    }
+
+    /// The machine code against what it is to reckon, in a process that bears both.
+    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
+    #[test]
+    fn the_code_in_the_process_reckons_as_we_do() {
+        if let Some(unsupported) = obstacle() {
+            println!("*** SKIPPED: {}: {} ***", unsupported.why, unsupported.remedy);
+            return;
+        }
+        let mut sleeper = Sleeper(Command::new("sleep").arg("1000").spawn().unwrap());
+        let pid = sleeper.0.id().cast_signed();
+        let epoch = Epoch::now();
+        let patch = |pid, (wall, monotonic)| {
+            let wanted = Wanted {
+                epoch,
+                boot_ahead: 0,
+                wall,
+                monotonic,
+                at_once: true,
+            };
+            super::patch(pid, &wanted)
+        };
+        let jump = Distortion {
+            step: -5_000_000_000,
+            ..Distortion::NONE
+        };
+        let skew = Distortion {
+            step: 7,
+            rate: -UNIT * 4 / 5,
+            ..Distortion::NONE
+        };
+        let strobe = Distortion {
+            amplitude: 3_600_000_000_000,
+            half: 1 << 14,
+            ..Distortion::NONE
+        };
+        let stutter = Distortion {
+            rate: UNIT / 2,
+            slope: UNIT,
+            half: 1 << 26,
+            ..Distortion::NONE
+        };
+        let creep = Distortion {
+            floor: 40_000_000_000,
+            ..Distortion::NONE
+        };
+        for distortions in [(jump, skew), (strobe, stutter), (skew, creep), (creep, jump)] {
+            patch(pid, distortions).unwrap().expect("it has a vDSO");
+            assert_eq!(patched(pid).unwrap(), Some(distortions.1));
+            for clock in 0..CLOCKS {
+                let distortion = match ClockKind::of(clock) {
+                    Some(ClockKind::Wall) => distortions.0,
+                    Some(ClockKind::Monotonic) => distortions.1,
+                    None => continue,
+                };
+                for _ in 0..20 {
+                    let before = shows(clock).unwrap();
+                    let theirs = read(pid, clock).unwrap();
+                    let after = shows(clock).unwrap();
+                    let (least, most) = distortion.range(before - epoch.0[clock], after - epoch.0[clock]);
+                    assert!(
+                        theirs >= before + least && theirs <= after + most,
+                        "clock {clock}, {distortion:?}: {theirs} from {before} to {after}"
+                    );
+                }
+            }
+        }
+        let none = (Distortion::NONE, Distortion::NONE);
+        patch(pid, none).unwrap().expect("there was something to undo");
+        assert_eq!(patched(pid).unwrap(), None);
+        assert_eq!(patch(pid, none).unwrap(), None, "all is as it should be");
+        for clock in [0, 1] {
+            let (before, theirs, after) = (shows(clock), read(pid, clock), shows(clock));
+            assert!((before.unwrap()..=after.unwrap()).contains(&theirs.unwrap()));
+        }
+        assert_eq!(sleeper.0.try_wait().unwrap(), None, "it sleeps on");
+        drop(sleeper);
+        assert!(matches!(read(pid, 0), Err(ClockError::Gone)));
+    }
+}

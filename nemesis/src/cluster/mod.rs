@@ -1,0 +1,584 @@
+//! The nodes of a run, and the network between them.
+
+mod command_faults;
+mod corrupted_nodes;
+mod node_names;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use self::command_faults::InForce;
+use self::corrupted_nodes::CorruptedNodes;
+pub use self::node_names::check_names;
+use crate::namespaces::NetnsThread;
+use crate::network::{Endpoint, Interference, Link, LinkFault, Netns, Network, PortRole, Proxy};
+use crate::node::{AttachedNode, CommandSpec, LocalNode, Node, OsError, ProcessState, UnexpectedExit};
+use crate::sandbox::{NetworkKind, Sandbox};
+use crate::shape::CLIENTS;
+use crate::{clock, disk};
+
+/// Why a cluster can't be had, or does not do what it was told. A failure of the harness.
+#[derive(Debug, thiserror::Error)]
+pub enum ClusterError {
+    /// The names of the nodes can't be used.
+    #[error("{0}")]
+    Names(String),
+    /// The network can't be built or changed.
+    #[error("the network failed: {0}")]
+    Network(String),
+    /// A node's program can't be started.
+    #[error("can't start {node} ({program}): {source}")]
+    Start {
+        /// The node.
+        node: String,
+        /// Its program.
+        program: String,
+        /// What the system said.
+        source: io::Error,
+    },
+    /// A disk can't be put under a node.
+    #[error("can't mount the disk of {node}: {source}")]
+    Disk {
+        /// The node.
+        node: String,
+        /// What the system said.
+        source: io::Error,
+    },
+    /// A node's clock can't be had ready to be bent.
+    #[error("can't have the clock of {node} ready to be bent: {source}")]
+    Clock {
+        /// The node.
+        node: String,
+        /// What the system said.
+        source: io::Error,
+    },
+    /// The user's commands did not heal what they had injected.
+    #[error("not everything was healed, so do it by hand: {0}")]
+    NotHealed(String),
+    /// A thread or a socket can't be made.
+    #[error("{doing}: {source}")]
+    System {
+        /// What was being done.
+        doing: &'static str,
+        /// What the system said.
+        source: io::Error,
+    },
+}
+
+fn system(doing: &'static str) -> impl Fn(io::Error) -> ClusterError {
+    move |source| ClusterError::System { doing, source }
+}
+
+/// The nodes and the network of one run. Dropping it kills the processes that it started, and removes its network.
+///
+/// A node is identified by its index in the list that the cluster was made from.
+#[derive(Debug)]
+pub struct Cluster {
+    // Dropped first: it holds the threads of network namespaces, and sockets inside them.
+    network: Network,
+    nodes: Vec<Arc<dyn Node>>,
+    names: Vec<String>,
+    folders: Vec<PathBuf>,
+    kind: NetworkKind,
+    facts: BTreeMap<String, String>,
+    has_own_mounts: bool,
+    /// The faults that the user's commands injected.
+    commands: InForce,
+    pub(crate) corrupted: CorruptedNodes,
+    /// The nodes that the latest fault hit.
+    last_hit: Mutex<Option<Vec<usize>>>,
+    /// When each fault last began to interfere with links.
+    imposed: Mutex<BTreeMap<u64, Instant>>,
+}
+
+impl Cluster {
+    /// Builds the network of these nodes, without starting them. Logs go to `<run_dir>/nodes/<node>/node.log`.
+    ///
+    /// Names consist of lower-case letters, digits and `-`. Call it inside the runtime that will serve the proxy.
+    pub async fn start_network(
+        sandbox: &Sandbox,
+        nodes: &[String],
+        run_dir: &Path,
+    ) -> Result<Arc<Cluster>, ClusterError> {
+        let (names, folders, began) = (nodes, folders(nodes, run_dir)?, Instant::now());
+        let (mut nodes, mut threads) = (Vec::<Arc<dyn Node>>::new(), Vec::new());
+        for (name, folder) in names.iter().zip(&folders) {
+            let thread = NetnsThread::open(name, sandbox.netns().is_some());
+            let thread = Arc::new(thread.map_err(system("make a network namespace"))?);
+            nodes.push(Arc::new(LocalNode::new(
+                name,
+                folder,
+                sandbox.mark(),
+                Arc::clone(&thread),
+            )));
+            threads.push(thread);
+        }
+        let network = match sandbox.netns() {
+            Some(setup) => Network::Netns(
+                Netns::build(setup, threads)
+                    .await
+                    .map_err(ClusterError::Network)?,
+            ),
+            None => {
+                let proxy = Proxy::build(nodes.clone()).await;
+                Network::Proxy(proxy.map_err(system("open a port on loopback"))?)
+            }
+        };
+        let facts = network.facts();
+        let mut cluster = Cluster::new(sandbox, names.to_vec(), folders, nodes, network);
+        let built_in = format!("{} ms", began.elapsed().as_millis());
+        cluster.facts.extend(facts);
+        cluster.facts.insert("network built in".into(), built_in);
+        Ok(Arc::new(cluster))
+    }
+
+    /// The cluster whose nodes already run at these addresses. Nothing starts or stops them.
+    ///
+    /// # Errors
+    /// When the names can't be used.
+    pub fn attach(
+        sandbox: &Sandbox,
+        nodes: &[(String, SocketAddr)],
+        run_dir: &Path,
+    ) -> Result<Arc<Cluster>, ClusterError> {
+        let (names, addresses): (Vec<_>, Vec<_>) = nodes.iter().cloned().unzip();
+        let (folders, network) = (folders(&names, run_dir)?, Network::Attached(addresses));
+        let nodes = vec![Arc::new(AttachedNode) as Arc<dyn Node>; names.len()];
+        Ok(Arc::new(Cluster::new(sandbox, names, folders, nodes, network)))
+    }
+
+    pub(crate) fn new(
+        sandbox: &Sandbox,
+        names: Vec<String>,
+        folders: Vec<PathBuf>,
+        nodes: Vec<Arc<dyn Node>>,
+        network: Network,
+    ) -> Cluster {
+        Cluster {
+            network,
+            nodes,
+            names,
+            folders,
+            kind: sandbox.kind(),
+            facts: sandbox.facts(),
+            has_own_mounts: sandbox.has_own_mounts(),
+            commands: InForce::default(),
+            corrupted: CorruptedNodes::default(),
+            last_hit: Mutex::default(),
+            imposed: Mutex::default(),
+        }
+    }
+
+    /// The interface to a node.
+    pub(crate) fn node(&self, node: usize) -> &dyn Node {
+        &*self.nodes[node]
+    }
+
+    /// Makes requests that wait, to all these nodes at once. The answers are in the order of `nodes`.
+    pub(crate) async fn on_each<T: Send + 'static>(
+        &self,
+        nodes: &[usize],
+        request: impl FnOnce(usize, &dyn Node) -> T + Clone + Send + 'static,
+    ) -> Vec<T> {
+        let spawn = |&index: &usize| {
+            let (node, request) = (Arc::clone(&self.nodes[index]), request.clone());
+            tokio::task::spawn_blocking(move || request(index, &*node))
+        };
+        let mut answers = Vec::new();
+        for task in nodes.iter().map(spawn).collect::<Vec<_>>() {
+            answers.push(task.await.expect("a request does not panic"));
+        }
+        answers
+    }
+
+    /// Puts each node's data (the folder `data` in its [folder](Cluster::folder)) on a disk that can be made to fail. Call it
+    /// before the first node is started. Returns which faults the disks support here.
+    pub fn mount_disks(&self, options: disk::Options) -> Result<disk::DiskSupport, ClusterError> {
+        // If no backend works, the better one reports why.
+        let (support, _) = disk::detect(self.has_own_mounts);
+        let support = support.unwrap_or(disk::DiskSupport::Everything);
+        for (node, name) in self.nodes.iter().zip(&self.names) {
+            node.mount_disk(support, options)
+                .map_err(|source| ClusterError::Disk {
+                    node: name.clone(),
+                    source: source.into(),
+                })?;
+        }
+        Ok(support)
+    }
+
+    /// Makes everything that the nodes have written durable, as in a cluster that has run for a long time.
+    pub fn settle_disks(&self) {
+        self.nodes.iter().for_each(|node| node.settle_disk());
+    }
+
+    /// The system calls that a node has made and that the file system under its data lacks, such as `setxattr`.
+    pub fn refused_calls(&self, node: usize) -> Vec<&'static str> {
+        let refused = self.nodes[node].refused_calls();
+        let was_made = |call: &&str| refused.iter().any(|made| made == call);
+        disk::UNSUPPORTED_CALLS.into_iter().filter(was_made).collect()
+    }
+
+    /// Prepares the nodes for [clock faults](crate::fault::Fault::bends_clocks), on machines where the clocks of a running
+    /// program can't be changed. Call it before the first node is started. Returns how clocks are changed; `None` if they
+    /// can't be.
+    pub fn prepare_clocks(&self) -> Result<Option<String>, ClusterError> {
+        let Ok(mechanism) = clock::mechanism() else {
+            return Ok(None);
+        };
+        if let clock::Mechanism::Preload(library) = &mechanism {
+            if self.has_own_mounts {
+                let program = std::env::current_exe().unwrap_or_default();
+                clock::own_shared_memory(&[&program, self.folder(0)])
+                    .map_err(system("mount private shared memory"))?;
+            }
+            for (node, name) in self.nodes.iter().zip(&self.names) {
+                node.preload_clock(library.clone())
+                    .map_err(|source| ClusterError::Clock {
+                        node: name.clone(),
+                        source: source.into(),
+                    })?;
+            }
+        }
+        Ok(Some(mechanism.to_string()))
+    }
+
+    /// The path at which the controller reaches a node's data, bypassing faults of its disk.
+    pub fn data(&self, node: usize) -> PathBuf {
+        let plain = || self.folders[node].join(disk::DATA);
+        self.nodes[node].data_path().unwrap_or_else(plain)
+    }
+
+    /// The number of nodes.
+    pub fn len(&self) -> usize {
+        self.nodes.len()
+    }
+
+    /// Always false: a cluster has nodes.
+    pub fn is_empty(&self) -> bool {
+        self.nodes.is_empty()
+    }
+
+    /// A node's name.
+    pub fn name(&self, node: usize) -> &str {
+        &self.names[node]
+    }
+
+    pub(crate) fn names(&self) -> &[String] {
+        &self.names
+    }
+
+    /// The index of the node with this name.
+    pub fn find(&self, name: &str) -> Option<usize> {
+        self.names.iter().position(|known| known == name)
+    }
+
+    /// A node's folder in the run directory: its log, and whatever else it writes.
+    pub fn folder(&self, node: usize) -> &Path {
+        &self.folders[node]
+    }
+
+    /// What a node is to bind.
+    pub fn listen(&self, node: usize, role: PortRole) -> SocketAddr {
+        self.network.listen(node, role)
+    }
+
+    /// What other nodes are to dial to reach a node.
+    pub fn peer_address(&self, node: usize) -> SocketAddr {
+        self.network.dial(node, PortRole::Peer)
+    }
+
+    /// What clients are to dial to reach a node.
+    pub fn client_address(&self, node: usize) -> SocketAddr {
+        self.network.dial(node, PortRole::Client)
+    }
+
+    /// What the controller is to dial to ask how a node is (its client port). No fault cuts this, provided that
+    /// it is dialled from [`control_source`](Cluster::control_source).
+    pub fn control_address(&self, node: usize) -> SocketAddr {
+        self.network.listen(node, PortRole::Client)
+    }
+
+    /// The local address to dial [`control_address`](Cluster::control_address) from; `None` if it does not
+    /// matter.
+    pub fn control_source(&self) -> Option<IpAddr> {
+        self.network.control_source()
+    }
+
+    /// Settings of hosts and network that a report should name.
+    pub fn facts(&self) -> &BTreeMap<String, String> {
+        &self.facts
+    }
+
+    /// What the network is made of.
+    pub fn kind(&self) -> NetworkKind {
+        self.kind
+    }
+
+    /// Starts a node; does nothing if it runs. Returns its pid if it was started.
+    pub fn start(&self, node: usize, spec: CommandSpec) -> Result<Option<i32>, ClusterError> {
+        let program = spec.program.display().to_string();
+        let started = self.nodes[node].start(spec);
+        started.map_err(|source| self.start_error(node, program, source))
+    }
+
+    /// Starts a node with its last command; does nothing if it runs or never did. Returns its pid if it was started.
+    pub fn restart(&self, node: usize) -> Result<Option<i32>, ClusterError> {
+        let started = self.nodes[node].restart();
+        started.map_err(|source| self.start_error(node, "as before".into(), source))
+    }
+
+    fn start_error(&self, node: usize, program: String, source: OsError) -> ClusterError {
+        let (node, source) = (self.names[node].clone(), source.into());
+        ClusterError::Start {
+            node,
+            program,
+            source,
+        }
+    }
+
+    /// Sets the command for a node's later starts. A running process is not affected.
+    pub fn set_command(&self, node: usize, spec: CommandSpec) {
+        self.nodes[node].set_command(spec);
+    }
+
+    /// The state of a node's process.
+    pub fn status(&self, node: usize) -> ProcessState {
+        self.nodes[node].state()
+    }
+
+    /// Sends SIGKILL to a node and all its children. Returns its pid, if it ran.
+    pub fn kill(&self, node: usize) -> Option<i32> {
+        self.nodes[node].kill()
+    }
+
+    /// Sends SIGTERM, or the node's [own signal](CommandSpec::stop_signal), to a node and all its children. Returns its pid, if
+    /// it ran.
+    pub fn terminate(&self, node: usize) -> Option<i32> {
+        self.nodes[node].terminate()
+    }
+
+    /// Selects a node's [other program](CommandSpec::other) for later starts, or its own. A running process is not affected.
+    /// False if it has no other program.
+    pub fn use_other_program(&self, node: usize, other: bool) -> bool {
+        self.nodes[node].use_other_program(other)
+    }
+
+    /// Selects a node's [other program](CommandSpec::other) permanently: healing does not undo this.
+    pub fn keep_other_program(&self, node: usize) {
+        self.nodes[node].keep_other_program();
+    }
+
+    /// Whether a node keeps its other program permanently.
+    pub fn keeps_other_program(&self, node: usize) -> bool {
+        self.nodes[node].keeps_other_program()
+    }
+
+    /// The command of a node's next start; `None` if it never had one.
+    pub fn command(&self, node: usize) -> Option<CommandSpec> {
+        self.nodes[node].command()
+    }
+
+    /// Sends SIGSTOP to a node and all its children. Returns its pid, if it ran.
+    pub fn pause(&self, node: usize) -> Option<i32> {
+        self.nodes[node].pause()
+    }
+
+    /// Sends SIGCONT to a paused node and all its children. Returns its pid, if it was paused.
+    pub fn resume(&self, node: usize) -> Option<i32> {
+        self.nodes[node].resume()
+    }
+
+    /// Waits until a killed process and its children are gone. Returns how it ended; `None` on timeout.
+    pub async fn wait_for_exit(&self, node: usize, pid: i32, timeout: Duration) -> Option<ProcessState> {
+        let wait = move |_, node: &dyn Node| node.wait_for_exit(pid, timeout);
+        self.on_each(&[node], wait).await.pop().flatten()
+    }
+
+    /// The last lines of a node's log; empty if there is none.
+    pub fn log_tail(&self, node: usize, lines: usize) -> String {
+        self.nodes[node].log_tail(lines)
+    }
+
+    /// Every exit so far that neither a signal of ours nor a fault explains.
+    pub fn unexpected_exits(&self) -> Vec<UnexpectedExit> {
+        self.nodes
+            .iter()
+            .flat_map(|node| node.exits().unexpected)
+            .collect()
+    }
+
+    /// Declares that a node may exit, even after a restart, because of what its operator did. `None` withdraws that.
+    pub fn excuse(&self, node: usize, why: Option<&str>) {
+        /// In place of a fault's number; no schedule gets this far.
+        const OPERATOR: u64 = u64::MAX;
+        self.nodes[node].expect_exit(OPERATOR, why.map(str::to_owned));
+    }
+
+    /// Restarts the nodes that exited because of a fault. That can still happen shortly after everything was healed.
+    pub fn restart_excused(&self) -> Result<(), ClusterError> {
+        let mut down = (0..self.len()).filter(|&node| self.nodes[node].exits().is_down_as_expected);
+        down.try_for_each(|node| self.restart(node).map(drop))
+    }
+
+    /// Describes each exit that a fault explains.
+    pub fn excused_exits(&self) -> Vec<String> {
+        let of_node = |node: usize| {
+            let exits = self.nodes[node].exits().expected.into_iter();
+            exits.map(move |exit| format!("{} ({exit})", self.names[node]))
+        };
+        (0..self.len()).flat_map(of_node).collect()
+    }
+
+    /// Begins to interfere with links on behalf of a fault; returns once it is in force. Each fault is undone by
+    /// itself, whatever others do to the same links.
+    pub async fn impose(
+        &self,
+        fault: u64,
+        interference: Interference,
+        links: BTreeSet<Link>,
+    ) -> Result<(), ClusterError> {
+        self.impose_seeded(fault, fault, interference, links).await
+    }
+
+    /// The same; the seed decides which packets are hit, so that they are the same ones again.
+    pub async fn impose_seeded(
+        &self,
+        fault: u64,
+        seed: u64,
+        interference: Interference,
+        links: BTreeSet<Link>,
+    ) -> Result<(), ClusterError> {
+        let force = LinkFault {
+            interference,
+            fault,
+            seed,
+        };
+        self.imposed.lock().insert(fault, Instant::now());
+        self.network
+            .impose(force, links)
+            .await
+            .map_err(ClusterError::Network)
+    }
+
+    /// Undoes what one fault does to links, and nothing else. Returns the links.
+    pub async fn lift(&self, fault: u64) -> Result<BTreeSet<Link>, ClusterError> {
+        self.network.lift(fault).await.map_err(ClusterError::Network)
+    }
+
+    /// When a fault last began to interfere with links, if it ever did. It takes a moment from then.
+    pub(crate) fn imposed_at(&self, fault: u64) -> Option<Instant> {
+        self.imposed.lock().get(&fault).copied()
+    }
+
+    /// The links that nothing is meant to get through just now.
+    pub fn cut_links(&self) -> BTreeSet<Link> {
+        self.network.cut()
+    }
+
+    /// A link as reports name it: `n1>n2`.
+    pub fn link_name(&self, link: Link) -> String {
+        self.named(link).to_string()
+    }
+
+    /// A link with the names of its ends.
+    pub(crate) fn named(&self, link: Link) -> partita_history::DirectedLink {
+        let name = |end| match end {
+            Endpoint::Node(node) => self.name(node).to_owned(),
+            Endpoint::Clients => CLIENTS.to_owned(),
+        };
+        partita_history::DirectedLink {
+            from: name(link.from),
+            to: name(link.to),
+        }
+    }
+
+    /// The nodes that the latest fault hit.
+    pub(crate) fn last_hit(&self) -> Option<Vec<usize>> {
+        self.last_hit.lock().clone()
+    }
+
+    /// Records the nodes that a fault hit. A fault that hit only links does not count.
+    pub(crate) fn remember_hit(&self, nodes: &[usize]) {
+        if !nodes.is_empty() {
+            *self.last_hit.lock() = Some(nodes.to_vec());
+        }
+    }
+
+    pub(crate) fn network(&self) -> &Network {
+        &self.network
+    }
+
+    /// Opens every link, puts every clock right, continues every paused node, gives every disk its power and every
+    /// node its own program and our time since boot, and starts every node that is down. Blocks for some milliseconds.
+    /// Returns what there was to do, in words; whatever goes wrong, all else is done, and the error is the first.
+    pub fn final_heal(&self) -> Result<Vec<String>, ClusterError> {
+        let mut done = Vec::new();
+        let mut result = Ok(());
+        match self.network.lift_all() {
+            Ok(links) if links.is_empty() => {}
+            Ok(links) => done.push(format!("opened {} links", links.len())),
+            Err(error) => result = Err(ClusterError::Network(error)),
+        }
+        match self.heal_all_by_commands() {
+            Ok(healed) => done.extend(healed),
+            Err(error) => result = result.and(Err(error)),
+        }
+        for node in 0..self.len() {
+            result = result.and(self.heal_node(node, &mut done));
+        }
+        result.map(|()| done)
+    }
+
+    fn heal_node(&self, node: usize, done: &mut Vec<String>) -> Result<(), ClusterError> {
+        let (healed, not_gone) = self.nodes[node].heal_all();
+        done.extend(healed);
+        if let ProcessState::Killed(exit) | ProcessState::Exited(exit) = self.status(node)
+            && self.restart(node)?.is_some()
+        {
+            done.push(format!("restarted {} ({exit})", self.name(node)));
+        }
+        not_gone.map_or(Ok(()), |error| {
+            Err(system("stop a node to restart it unchanged")(error.into()))
+        })
+    }
+
+    /// Kills every node with all its children. Returns the names of those that were not gone in time.
+    pub async fn stop_all(&self, timeout: Duration) -> Vec<String> {
+        let killed: Vec<(usize, i32)> = (0..self.len())
+            .filter_map(|node| Some((node, self.kill(node)?)))
+            .collect();
+        let mut left = Vec::new();
+        for (node, pid) in killed {
+            if self.wait_for_exit(node, pid, timeout).await.is_none() {
+                left.push(self.name(node).to_owned());
+            }
+        }
+        left
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.heal_on_exit();
+        for node in 0..self.len() {
+            self.kill(node);
+        }
+    }
+}
+
+/// Checks the names of nodes, and returns their folders.
+fn folders(names: &[String], run_dir: &Path) -> Result<Vec<PathBuf>, ClusterError> {
+    check_names(names)?;
+    let run_dir = std::path::absolute(run_dir).map_err(system("find the run directory"))?;
+    Ok(names
+        .iter()
+        .map(|name| run_dir.join("nodes").join(name))
+        .collect())
+}

@@ -1,0 +1,182 @@
+//! A node's disk that can be made to fail, by the better of two means: a file system of ours, or, where none can be
+//! mounted, answers to those who sync.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde::{Deserialize, Serialize};
+
+use super::Options;
+use super::file_pattern::FilePattern;
+use super::fuse_disk::{self, FuseDisk};
+use super::io_faults::{Hits, IoFault, IoFaults};
+use super::power::PowerSwitch;
+use super::seccomp_disk::{self, SeccompDisk, SyncInterceptor};
+use crate::namespaces::{self, Unsupported};
+
+/// What disks can be made to do, the least first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum DiskSupport {
+    /// Syncs take long, or fail.
+    Syncs,
+    /// All that the faults of disks do.
+    Everything,
+}
+
+impl DiskSupport {
+    /// What does it, in words that follow "by".
+    pub fn means(self) -> &'static str {
+        match self {
+            DiskSupport::Syncs => "answers to fsync (seccomp)",
+            DiskSupport::Everything => "a file system of ours (FUSE)",
+        }
+    }
+}
+
+/// Which disk faults are possible here, and why no more are.
+pub(crate) fn detect(own_mounts: bool) -> (Option<DiskSupport>, Option<Unsupported>) {
+    let Some(mut no_fuse) = fuse_disk::why_unsupported(own_mounts) else {
+        return (Some(DiskSupport::Everything), None);
+    };
+    let Some(no_seccomp) = seccomp_disk::why_unsupported() else {
+        return (Some(DiskSupport::Syncs), Some(no_fuse));
+    };
+    no_fuse.why = format!("{}, and {no_seccomp}", no_fuse.why);
+    (None, Some(no_fuse))
+}
+
+/// Why faults that need this much support are not possible. This is tried in child processes, so call it before the sandbox is
+/// entered and before there are threads.
+pub(crate) fn impossible(need: DiskSupport) -> Option<String> {
+    let (support, why) = detect(namespaces::why_unsupported().is_none());
+    why.filter(|_| support < Some(need)).map(|why| why.to_string())
+}
+
+/// How faults of fsync are implemented here.
+pub(crate) fn mechanism() -> Option<String> {
+    let (support, _) = detect(namespaces::why_unsupported().is_none());
+    support.map(|support| support.means().to_owned())
+}
+
+/// See the module's text.
+#[derive(Debug)]
+pub(crate) enum Disk {
+    Fuse(FuseDisk),
+    Seccomp(SeccompDisk),
+}
+
+impl Disk {
+    /// Over or at a directory, with an attic beside it, which is removed in the end.
+    pub(crate) fn make(
+        support: DiskSupport,
+        over: &Path,
+        unlinked: &Path,
+        options: Options,
+    ) -> io::Result<Disk> {
+        match support {
+            DiskSupport::Everything => FuseDisk::mount(over, unlinked, options).map(Disk::Fuse),
+            DiskSupport::Syncs => SeccompDisk::new(over).map(Disk::Seccomp),
+        }
+    }
+
+    /// What it can be made to do.
+    pub(crate) fn support(&self) -> DiskSupport {
+        match self {
+            Disk::Fuse(_) => DiskSupport::Everything,
+            Disk::Seccomp(_) => DiskSupport::Syncs,
+        }
+    }
+
+    /// What only a file system can do.
+    pub(crate) fn mounted(&self) -> Option<&FuseDisk> {
+        match self {
+            Disk::Fuse(mounted) => Some(mounted),
+            Disk::Seccomp(_) => None,
+        }
+    }
+
+    /// The path of the directory beneath, for us; a mount itself may hold us up.
+    pub(crate) fn beneath(&self) -> PathBuf {
+        match self {
+            Disk::Fuse(mounted) => mounted.beneath(),
+            Disk::Seccomp(answered) => answered.folder.clone(),
+        }
+    }
+
+    fn gate(&self) -> &PowerSwitch {
+        match self {
+            Disk::Fuse(mounted) => mounted.gate(),
+            Disk::Seccomp(answered) => &answered.answers.gate,
+        }
+    }
+
+    fn io_faults(&self) -> &IoFaults {
+        match self {
+            Disk::Fuse(mounted) => mounted.io_faults(),
+            Disk::Seccomp(answered) => &answered.answers.io_faults,
+        }
+    }
+
+    /// Has a program that is about to be begun use it, where that takes more than its folder.
+    pub(crate) fn watch(&self, command: &mut Command) -> io::Result<Option<SyncInterceptor>> {
+        match self {
+            Disk::Fuse(_) => Ok(None),
+            Disk::Seccomp(answered) => answered.watch(command).map(Some),
+        }
+    }
+
+    /// Does it work, and will it go on doing so?
+    pub(crate) fn has_power(&self) -> bool {
+        self.mounted().is_none_or(FuseDisk::has_power)
+    }
+
+    /// Has the power not go in a write; says whether it would have.
+    fn disarm(&self) -> bool {
+        self.mounted().is_some_and(FuseDisk::disarm)
+    }
+
+    /// Lets go of who waits for an answer; they have been killed.
+    pub(crate) fn release(&self) {
+        self.disarm();
+        self.gate().release();
+    }
+
+    /// Gives it power, after undoing what is not durable and has not yet been undone.
+    pub(crate) fn power_on(&self) {
+        if let Some(mounted) = self.mounted() {
+            mounted.roll_back_the_rest();
+        }
+        self.gate().power_on();
+    }
+
+    /// Begins a fault's trouble, of these files only if there is a pattern.
+    pub(crate) fn begin(&self, fault: u64, io_fault: IoFault, files: Option<FilePattern>) {
+        self.io_faults().begin(fault, io_fault, files);
+        if let Some(mounted) = self.mounted().filter(|_| io_fault.wants_fresh_reads()) {
+            mounted.forget_pages();
+        }
+    }
+
+    /// Ends a fault's trouble, and gives back how often it was met; `None` if there is none.
+    pub(crate) fn end(&self, fault: u64) -> Option<Hits> {
+        let hits = self.io_faults().end(fault);
+        self.gate().tell();
+        hits
+    }
+
+    /// Ends all its faults, including a torn write that is armed. Returns how many there were.
+    pub(crate) fn end_all(&self) -> usize {
+        let ended = self.faults().into_iter().filter_map(|fault| self.end(fault));
+        ended.count() + usize::from(self.disarm())
+    }
+
+    pub(crate) fn hits(&self, fault: u64) -> Option<Hits> {
+        self.io_faults().hits(fault)
+    }
+
+    /// The faults that trouble it.
+    pub(crate) fn faults(&self) -> Vec<u64> {
+        self.io_faults().faults()
+    }
+}

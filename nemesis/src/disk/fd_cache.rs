@@ -1,0 +1,319 @@
+//! Where each file is that somebody knows of, so that only the few in use need a descriptor.
+//!
+//! The kernel remembers closed files for as long as it has memory, and the ways back do for half a minute: far more
+//! than a process may have open. So a file is known by a name that it bears, and is opened again by that name. For this
+//! to hold, every name changes here, and a file that loses the name it is known by gets one in the attic.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use nix::errno::Errno;
+use nix::fcntl::{OFlag, openat};
+use nix::sys::stat::Mode;
+use nix::unistd::{UnlinkatFlags, unlinkat};
+use parking_lot::Mutex;
+use rustix::fs::{RenameFlags, renameat_with};
+
+use super::undo_log::FileKey;
+
+/// How many descriptors one disk keeps. Those of five fit into the 1,024 that any process may have.
+pub(super) const OPEN_MAX: usize = 128;
+
+/// A name in a directory that is on the shelf.
+pub(super) type Name<'a> = (FileKey, &'a OsStr);
+
+/// See the module's text.
+#[derive(Debug)]
+pub(super) struct FdCache {
+    pub(super) root: FileKey,
+    pub(super) unlinked: FileKey,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    entries: BTreeMap<FileKey, Entry>,
+    /// Those that are open and may be closed, by when they were last used.
+    open: BTreeMap<u64, FileKey>,
+    uses: u64,
+    /// Orphans that nobody knows of any more. They are removed outside of the lock, as that may take long.
+    unwanted: Vec<(OsString, UnlinkatFlags)>,
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    /// Those who hold it, and the entries whose names are in it.
+    users: usize,
+    /// None for the root and the attic, which stay open.
+    name: Option<(FileKey, OsString)>,
+    /// Whether that name is only there for us, and how it is removed then.
+    orphan: Option<UnlinkatFlags>,
+    descriptor: Option<Arc<File>>,
+    /// Whether the descriptor reads and writes; otherwise it only names the file (`O_PATH`).
+    has_data: bool,
+    used: u64,
+}
+
+/// A path that leads to a file for as long as this descriptor of it is open.
+pub(super) fn proc_path(file: &File) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+fn key_of(file: &File) -> io::Result<FileKey> {
+    let metadata = file.metadata()?;
+    Ok((metadata.dev(), metadata.ino()))
+}
+
+impl FdCache {
+    /// For the files in two directories.
+    pub(super) fn new(root: &Path, unlinked: &Path) -> io::Result<FdCache> {
+        let mut state = State::default();
+        let mut keep = |path: &Path| -> io::Result<FileKey> {
+            let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
+            let opened: File = nix::fcntl::open(path, flags, Mode::empty())?.into();
+            let key = key_of(&opened)?;
+            let entry = Entry {
+                users: 1,
+                descriptor: Some(Arc::new(opened)),
+                ..Entry::default()
+            };
+            state.entries.insert(key, entry);
+            Ok(key)
+        };
+        Ok(FdCache {
+            root: keep(root)?,
+            unlinked: keep(unlinked)?,
+            state: Mutex::new(state),
+        })
+    }
+
+    /// Does something that may leave orphans unwanted, and removes them.
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.state.lock();
+        let done = change(&mut state);
+        let unwanted = std::mem::take(&mut state.unwanted);
+        if !unwanted.is_empty()
+            && let Ok(unlinked) = state.descriptor(self.unlinked)
+        {
+            drop(state);
+            for (name, flag) in unwanted {
+                // What stays goes with the attic.
+                let _ = unlinkat(&*unlinked, name.as_os_str(), flag);
+            }
+        }
+        done
+    }
+
+    /// Holds what bears this name, until it is [released](FdCache::release).
+    pub(super) fn hold(&self, name: Name<'_>) -> io::Result<FileKey> {
+        self.change(|state| {
+            let (key, found) = state.find(name)?;
+            let entry = state.entries.entry(key).or_default();
+            entry.users += 1;
+            let is_closed = entry.descriptor.is_none();
+            state.call(key, name);
+            if is_closed {
+                state.opened(key, found, false);
+            }
+            Ok(key)
+        })
+    }
+
+    /// Holds once more what is held.
+    pub(super) fn hold_again(&self, key: FileKey) {
+        self.state.lock().add_user(key);
+    }
+
+    pub(super) fn release(&self, key: FileKey) {
+        self.change(|state| state.release(key));
+    }
+
+    /// A descriptor that names it.
+    pub(super) fn descriptor(&self, key: FileKey) -> io::Result<Arc<File>> {
+        self.state.lock().descriptor(key)
+    }
+
+    /// A descriptor to read and write it by.
+    pub(super) fn data(&self, key: FileKey) -> io::Result<Arc<File>> {
+        let mut state = self.state.lock();
+        let file = state.descriptor(key)?;
+        if state.entries.get(&key).is_some_and(|entry| entry.has_data) {
+            return Ok(file);
+        }
+        let path = proc_path(&file);
+        let both = OpenOptions::new().read(true).write(true).open(&path);
+        // A file that may only be read is never written either.
+        let data = both.or_else(|_| File::open(&path))?;
+        Ok(state.opened(key, data, true))
+    }
+
+    /// Takes a descriptor to read and write it by.
+    pub(super) fn opened_as(&self, key: FileKey, data: File) {
+        self.state.lock().opened(key, data, true);
+    }
+
+    /// Where it is just now, below the root; `None` for what has lost its name.
+    pub(super) fn path(&self, mut key: FileKey) -> Option<PathBuf> {
+        let state = self.state.lock();
+        let mut names = Vec::new();
+        while key != self.root {
+            let (directory, name) = state.entries.get(&key)?.name.as_ref()?;
+            names.push(name);
+            key = *directory;
+        }
+        Some(names.into_iter().rev().collect())
+    }
+
+    /// Whether it has a name that is only there for us.
+    pub(super) fn is_orphan(&self, key: FileKey) -> bool {
+        let state = self.state.lock();
+        state
+            .entries
+            .get(&key)
+            .is_some_and(|entry| entry.orphan.is_some())
+    }
+
+    /// Renames. What is replaced thereby must have a second name, `aside`.
+    pub(super) fn rename(
+        &self,
+        from: Name<'_>,
+        to: Name<'_>,
+        flags: RenameFlags,
+        aside: Option<Name<'_>>,
+    ) -> io::Result<()> {
+        self.change(|state| {
+            state.rename(from, to, flags)?;
+            let exchanged = flags.contains(RenameFlags::EXCHANGE).then_some(from);
+            for name in [Some(to), exchanged, aside].into_iter().flatten() {
+                let (key, _) = state.find(name)?;
+                state.call(key, name);
+            }
+            Ok(())
+        })
+    }
+
+    /// Removes a name.
+    pub(super) fn remove(&self, name: Name<'_>, flag: UnlinkatFlags) -> io::Result<()> {
+        let directory = self.change(|state| -> io::Result<_> {
+            let (key, _) = state.find(name)?;
+            if !state.is_called(key, name) {
+                return state.descriptor(name.0).map(Some);
+            }
+            state.uses += 1;
+            let orphan = OsString::from(format!("orphan-{}", state.uses));
+            let orphan = (self.unlinked, orphan.as_os_str());
+            state.rename(name, orphan, RenameFlags::empty())?;
+            state.call(key, orphan);
+            if let Some(entry) = state.entries.get_mut(&key) {
+                entry.orphan = Some(flag);
+            }
+            Ok(None)
+        })?;
+        directory.map_or(Ok(()), |directory| Ok(unlinkat(&*directory, name.1, flag)?))
+    }
+}
+
+impl State {
+    /// What bears this name.
+    fn find(&mut self, (directory, name): Name<'_>) -> io::Result<(FileKey, File)> {
+        let flags = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+        let found: File = openat(&*self.descriptor(directory)?, name, flags, Mode::empty())?.into();
+        Ok((key_of(&found)?, found))
+    }
+
+    fn rename(&mut self, from: Name<'_>, to: Name<'_>, flags: RenameFlags) -> io::Result<()> {
+        let (source, target) = (self.descriptor(from.0)?, self.descriptor(to.0)?);
+        Ok(renameat_with(&*source, from.1, &*target, to.1, flags)?)
+    }
+
+    fn descriptor(&mut self, key: FileKey) -> io::Result<Arc<File>> {
+        let entry = self.entries.get(&key).ok_or(Errno::ESTALE)?;
+        if let Some(file) = entry.descriptor.clone() {
+            self.used(key);
+            return Ok(file);
+        }
+        let (directory, name) = entry.name.clone().ok_or(Errno::ESTALE)?;
+        match self.find((directory, &name))? {
+            (found, file) if found == key => Ok(self.opened(key, file, false)),
+            // Somebody has changed names beneath the mount.
+            _ => Err(Errno::ESTALE.into()),
+        }
+    }
+
+    /// Keeps a descriptor, in the place of the one that was not used for longest.
+    fn opened(&mut self, key: FileKey, file: File, has_data: bool) -> Arc<File> {
+        let file = Arc::new(file);
+        if let Some(entry) = self.entries.get_mut(&key) {
+            (entry.descriptor, entry.has_data) = (Some(Arc::clone(&file)), has_data);
+        }
+        self.used(key);
+        if self.open.len() > OPEN_MAX
+            && let Some((_, oldest)) = self.open.pop_first()
+            && let Some(entry) = self.entries.get_mut(&oldest)
+        {
+            entry.descriptor = None;
+        }
+        file
+    }
+
+    fn used(&mut self, key: FileKey) {
+        if let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.name.is_some()) {
+            self.uses += 1;
+            self.open.remove(&std::mem::replace(&mut entry.used, self.uses));
+            self.open.insert(self.uses, key);
+        }
+    }
+
+    fn is_called(&self, key: FileKey, name: Name<'_>) -> bool {
+        let known = self.entries.get(&key).and_then(|entry| entry.name.as_ref());
+        known.is_some_and(|known| known.0 == name.0 && known.1 == name.1)
+    }
+
+    /// Knows it by this name from now on, if anybody holds it.
+    fn call(&mut self, key: FileKey, name: Name<'_>) {
+        if self.is_called(key, name) {
+            return;
+        }
+        let Some(entry) = self.entries.get_mut(&key) else {
+            return;
+        };
+        let (old, orphan) = (
+            entry.name.replace((name.0, name.1.to_owned())),
+            entry.orphan.take(),
+        );
+        self.add_user(name.0);
+        if let Some((directory, old)) = old {
+            self.unwanted.extend(orphan.map(|flag| (old, flag)));
+            self.release(directory);
+        }
+    }
+
+    fn add_user(&mut self, key: FileKey) {
+        if let Some(entry) = self.entries.get_mut(&key) {
+            entry.users += 1;
+        }
+    }
+
+    fn release(&mut self, mut key: FileKey) {
+        while let Some(entry) = self.entries.get_mut(&key) {
+            entry.users -= 1;
+            if entry.users > 0 {
+                return;
+            }
+            let Entry {
+                name, orphan, used, ..
+            } = std::mem::take(entry);
+            self.entries.remove(&key);
+            self.open.remove(&used);
+            let Some((directory, name)) = name else { return };
+            self.unwanted.extend(orphan.map(|flag| (name, flag)));
+            key = directory;
+        }
+    }
+}

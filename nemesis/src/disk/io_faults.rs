@@ -1,0 +1,195 @@
+//! What a disk can be told to do badly, and how often it did.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+
+use nix::errno::Errno;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::file_pattern::FilePattern;
+use super::power::PowerSwitch;
+
+/// A kind of call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Call {
+    Read,
+    /// Of data.
+    Write,
+    /// Of a file or directory.
+    Sync,
+    /// Of anything else that needs room: a new name, blocks in advance.
+    Allocate,
+}
+
+/// Kinds of calls.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Calls {
+    pub(crate) read: bool,
+    pub(crate) write: bool,
+    pub(crate) sync: bool,
+    pub(crate) allocate: bool,
+}
+
+impl Calls {
+    fn has(self, call: Call) -> bool {
+        match call {
+            Call::Read => self.read,
+            Call::Write => self.write,
+            Call::Sync => self.sync,
+            Call::Allocate => self.allocate,
+        }
+    }
+}
+
+/// What a disk does badly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum IoFault {
+    /// Each fsync takes so much longer; for ever if `None`.
+    Slow(Option<Duration>),
+    /// These calls fail.
+    Refuse(Calls, IoError),
+}
+
+/// The error of a refused call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum IoError {
+    Io = nix::libc::EIO as isize,
+    NoSpace = nix::libc::ENOSPC as isize,
+}
+
+impl IoFault {
+    /// Is what the kernel has read before to be read anew, so that reads come to the disk at all? Where writes fail as
+    /// well, pages that wait to be written would be lost by that.
+    pub(super) fn wants_fresh_reads(self) -> bool {
+        matches!(self, IoFault::Refuse(calls, _) if calls.read && !calls.write)
+    }
+}
+
+/// How often a trouble was met.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Hits {
+    /// Calls refused, or held up.
+    pub(crate) calls: u64,
+    /// Calls that were held up and went on.
+    pub(crate) over: u64,
+    /// The longest that one of these took, with its delay.
+    pub(crate) longest: Duration,
+}
+
+/// The path of a file below the folder of the data; `None` for one that has no name there any more. Asked only where
+/// it matters, as it takes system calls.
+pub(super) type Path<'a> = &'a dyn Fn() -> Option<PathBuf>;
+
+/// A trouble, and how often it was met.
+#[derive(Debug)]
+struct ActiveFault {
+    io_fault: IoFault,
+    /// Of these files only.
+    files: Option<FilePattern>,
+    hits: Hits,
+}
+
+impl ActiveFault {
+    fn concerns(&self, path: Path<'_>) -> bool {
+        let Some(files) = &self.files else { return true };
+        path().is_some_and(|path| files.matches(&path))
+    }
+}
+
+/// The troubles of one disk, by the faults that make them.
+#[derive(Debug, Default)]
+pub(super) struct IoFaults {
+    /// Spares a healthy disk the lock.
+    any: AtomicBool,
+    by_fault: Mutex<BTreeMap<u64, ActiveFault>>,
+}
+
+impl IoFaults {
+    /// Begins a trouble, of these files only if there is a pattern.
+    pub(super) fn begin(&self, fault: u64, io_fault: IoFault, files: Option<FilePattern>) {
+        let met = ActiveFault {
+            io_fault,
+            files,
+            hits: Hits::default(),
+        };
+        self.by_fault.lock().insert(fault, met);
+        self.any.store(true, Relaxed);
+    }
+
+    /// Ends a trouble; gives back how often it was met. `None` if there is none of this fault.
+    pub(super) fn end(&self, fault: u64) -> Option<Hits> {
+        let mut by_fault = self.by_fault.lock();
+        let ended = by_fault.remove(&fault);
+        self.any.store(!by_fault.is_empty(), Relaxed);
+        ended.map(|met| met.hits)
+    }
+
+    pub(super) fn hits(&self, fault: u64) -> Option<Hits> {
+        self.by_fault.lock().get(&fault).map(|met| met.hits)
+    }
+
+    pub(super) fn faults(&self) -> Vec<u64> {
+        self.by_fault.lock().keys().copied().collect()
+    }
+
+    /// The error to answer this call with, of this file, if it is refused.
+    pub(super) fn refusal(&self, call: Call, path: Path<'_>) -> Option<Errno> {
+        if !self.any.load(Relaxed) {
+            return None;
+        }
+        let mut by_fault = self.by_fault.lock();
+        let refusal = |met: &mut ActiveFault| match met.io_fault {
+            IoFault::Refuse(calls, errno) if calls.has(call) && met.concerns(path) => {
+                met.hits.calls += 1;
+                Some(Errno::from_raw(errno as i32))
+            }
+            IoFault::Refuse(..) | IoFault::Slow(_) => None,
+        };
+        by_fault.values_mut().find_map(refusal)
+    }
+
+    /// Whether some fault holds up fsyncs.
+    pub(super) fn is_slow(&self) -> bool {
+        let is_slow = |met: &ActiveFault| matches!(met.io_fault, IoFault::Slow(_));
+        self.any.load(Relaxed) && self.by_fault.lock().values().any(is_slow)
+    }
+
+    /// Holds up an fsync of this file, if some fault does; says whether one did.
+    pub(super) fn hold_up(&self, gate: &PowerSwitch, path: Path<'_>) -> bool {
+        let Some((fault, delay)) = self.delay(path) else {
+            return false;
+        };
+        let since = Instant::now();
+        gate.hold(delay, || self.hits(fault).is_none());
+        self.went_on(fault, since.elapsed());
+        true
+    }
+
+    /// The fault that holds up an fsync, the slowest if there are several, and for how long.
+    fn delay(&self, path: Path<'_>) -> Option<(u64, Option<Duration>)> {
+        if !self.any.load(Relaxed) {
+            return None;
+        }
+        let mut by_fault = self.by_fault.lock();
+        let slow = |(&fault, met): (&u64, &mut ActiveFault)| match met.io_fault {
+            IoFault::Slow(delay) if met.concerns(path) => {
+                met.hits.calls += 1;
+                Some((fault, delay))
+            }
+            IoFault::Slow(_) | IoFault::Refuse(..) => None,
+        };
+        let all = by_fault.iter_mut().filter_map(slow);
+        all.max_by_key(|(_, delay)| delay.unwrap_or(Duration::MAX))
+    }
+
+    /// A call that this fault held up went on.
+    fn went_on(&self, fault: u64, took: Duration) {
+        if let Some(met) = self.by_fault.lock().get_mut(&fault) {
+            met.hits.over += 1;
+            met.hits.longest = met.hits.longest.max(took);
+        }
+    }
+}

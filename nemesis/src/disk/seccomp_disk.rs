@@ -1,0 +1,215 @@
+//! A node's disk where nothing of ours can be mounted: a plain folder, of which we learn when it is to be synced.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, OnceLock};
+
+use nix::errno::Errno;
+
+use super::io_faults::{Call, IoFaults};
+use super::power::PowerSwitch;
+use super::seccomp::{self, Listener, ListenerSocket, SyncCall};
+use crate::namespaces::reset_sigchld;
+
+/// See the module's text.
+#[derive(Debug)]
+pub(crate) struct SeccompDisk {
+    pub(super) folder: PathBuf,
+    pub(super) answers: Arc<SyncHandler>,
+}
+
+/// What decides about an answer.
+#[derive(Debug)]
+pub(super) struct SyncHandler {
+    pub(super) gate: PowerSwitch,
+    pub(super) io_faults: IoFaults,
+}
+
+/// A child that is about to ask.
+#[derive(Debug)]
+pub(crate) struct SyncInterceptor {
+    folder: PathBuf,
+    answers: Arc<SyncHandler>,
+    socket: ListenerSocket,
+}
+
+impl SeccompDisk {
+    pub(super) fn new(folder: &Path) -> io::Result<SeccompDisk> {
+        fs::create_dir_all(folder)?;
+        Ok(SeccompDisk {
+            folder: folder.canonicalize()?,
+            answers: Arc::new(SyncHandler {
+                gate: PowerSwitch::new(),
+                io_faults: IoFaults::default(),
+            }),
+        })
+    }
+
+    /// Has the child ask us before it syncs.
+    pub(super) fn watch(&self, command: &mut Command) -> io::Result<SyncInterceptor> {
+        Ok(SyncInterceptor {
+            folder: self.folder.clone(),
+            answers: Arc::clone(&self.answers),
+            socket: seccomp::ask_first(command)?,
+        })
+    }
+}
+
+impl SyncInterceptor {
+    /// The child has begun its program: answers until it has ended, with all that it begins.
+    pub(crate) fn begin(self) -> io::Result<()> {
+        let listener = Arc::new(self.socket.listener()?);
+        let (folder, answers) = (self.folder, self.answers);
+        let serve = move || {
+            loop {
+                match listener.next() {
+                    Ok(Some(call)) => answers.decide(&listener, call, &folder),
+                    Ok(None) => return,
+                    Err(error) => {
+                        // Without a listener each sync fails, which the node will say.
+                        tracing::error!("syncs are no longer answered: {error}");
+                        return;
+                    }
+                }
+            }
+        };
+        std::thread::Builder::new()
+            .name("syncs".into())
+            .spawn(serve)
+            .map(drop)
+    }
+}
+
+impl SyncHandler {
+    fn decide(self: &Arc<Self>, listener: &Arc<Listener>, call: SyncCall, folder: &Path) {
+        // It names what the thread has open. Who has ended since has nothing open, and needs no answer.
+        let file = format!("/proc/{}/fd/{}", call.thread, call.descriptor);
+        let file = fs::read_link(file).unwrap_or_default();
+        let Ok(below) = file.strip_prefix(folder).map(Path::to_owned) else {
+            return listener.answer(call, None);
+        };
+        if let Some(refusal) = self.io_faults.refusal(Call::Sync, &|| Some(below.clone())) {
+            return listener.answer(call, Some(refusal));
+        }
+        if !self.io_faults.is_slow() {
+            return listener.answer(call, None);
+        }
+        let (answers, theirs) = (Arc::clone(self), Arc::clone(listener));
+        let hold = move || {
+            answers.io_faults.hold_up(&answers.gate, &|| Some(below.clone()));
+            theirs.answer(call, None);
+        };
+        // The others must not wait for this one.
+        if let Err(error) = std::thread::Builder::new().name("sync".into()).spawn(hold) {
+            tracing::error!("a sync can't be held up: {error}");
+            listener.answer(call, None);
+        }
+    }
+}
+
+/// Why syncs can't be answered here; found out once.
+pub(super) fn why_unsupported() -> Option<&'static str> {
+    static FOUND: OnceLock<Option<String>> = OnceLock::new();
+    let found = FOUND.get_or_init(|| {
+        reset_sigchld();
+        let error = seccomp::trial().err()?;
+        Some(match error.raw_os_error().map(Errno::from_raw) {
+            Some(Errno::EBUSY) => "a filter that is already in force asks somebody else".to_owned(),
+            _ => format!("no filter of system calls can be installed ({error})"),
+        })
+    });
+    found.as_deref()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::{Child, Output, Stdio};
+    use std::time::Duration;
+
+    use super::super::file_pattern::FilePattern;
+    use super::super::io_faults::{Calls, IoFault};
+    use super::*;
+
+    /// Writes and syncs a file of each folder; says what became of it.
+    fn begin(disk: &SeccompDisk, folders: &[&Path]) -> Child {
+        let mut command = Command::new("sh");
+        command
+            .args(["-c", "for folder; do dd if=/dev/zero of=$folder/f count=1 conv=fsync 2>/dev/null && echo yes || echo no; done", "sh"])
+            .args(folders)
+            .stdout(Stdio::piped());
+        let watch = disk.watch(&mut command).unwrap();
+        let child = command.spawn().unwrap();
+        watch.begin().unwrap();
+        child
+    }
+
+    fn calls_of_sync() -> Calls {
+        Calls {
+            sync: true,
+            ..Calls::default()
+        }
+    }
+
+    fn said(output: &Output) -> &str {
+        std::str::from_utf8(&output.stdout).unwrap()
+    }
+
+    fn wait_until(what: impl Fn() -> bool) {
+        let begun = std::time::Instant::now();
+        while !what() {
+            assert!(begun.elapsed() < Duration::from_secs(20));
+            std::thread::sleep(Duration::from_millis(2));
+        }
+    }
+
+    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
+    #[test]
+    fn only_syncs_of_its_own_folder_are_troubled() {
+        if let Some(why) = why_unsupported() {
+            println!("*** SKIPPED: {why} ***");
+            return;
+        }
+        let root = tempfile::tempdir().unwrap();
+        let [data, other] = ["data", "other"].map(|name| root.path().join(name));
+        std::fs::create_dir(&other).unwrap();
+        let disk = SeccompDisk::new(&data).unwrap();
+        let both = [data.as_path(), other.as_path()];
+        let run = || begin(&disk, &both).wait_with_output().unwrap();
+        assert_eq!(said(&run()), "yes\nyes\n");
+
+        let (gate, io_faults) = (&disk.answers.gate, &disk.answers.io_faults);
+        io_faults.begin(
+            1,
+            IoFault::Refuse(calls_of_sync(), crate::disk::IoError::Io),
+            None,
+        );
+        assert_eq!(said(&run()), "no\nyes\n");
+        assert_eq!(io_faults.end(1).unwrap().calls, 1);
+
+        // Of other files only.
+        for (pattern, expected, calls) in [("*.wal", "yes\nyes\n", 0), ("?", "no\nyes\n", 1)] {
+            let files = Some(FilePattern::new(pattern));
+            io_faults.begin(
+                4,
+                IoFault::Refuse(calls_of_sync(), crate::disk::IoError::Io),
+                files,
+            );
+            assert_eq!(said(&run()), expected, "{pattern}");
+            assert_eq!(io_faults.end(4).unwrap().calls, calls, "{pattern}");
+        }
+
+        io_faults.begin(2, IoFault::Slow(Some(Duration::from_millis(30))), None);
+        assert_eq!(said(&run()), "yes\nyes\n");
+        let hits = io_faults.end(2).unwrap();
+        assert!((hits.calls, hits.over) == (1, 1) && hits.longest >= Duration::from_millis(30));
+
+        io_faults.begin(3, IoFault::Slow(None), None);
+        let child = begin(&disk, &both);
+        wait_until(|| io_faults.hits(3).unwrap().calls == 1);
+        io_faults.end(3);
+        gate.tell();
+        assert_eq!(said(&child.wait_with_output().unwrap()), "yes\nyes\n");
+    }
+}

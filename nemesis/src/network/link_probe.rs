@@ -1,0 +1,302 @@
+//! Whether links really are cut, or really carry again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use super::link::{Interference, Link};
+use super::netns::{Expected, Netns};
+use super::proxy::{Proxy, Traffic};
+use super::switch::Counters;
+use super::{NOT_OURS, Network, traffic_probe};
+use crate::evidence::Evidence;
+
+/// The traffic of the links of a fault when it began, for comparison when it ends.
+#[derive(Clone, Debug)]
+pub(crate) struct Period {
+    begun: Instant,
+    traffic: BTreeMap<Link, Traffic>,
+    /// What the switch had counted on these links, if there is one.
+    counted: Option<(BTreeSet<Link>, Counters)>,
+}
+
+/// How long the forwarder watches links. Not every pair of nodes talks; that some do is enough.
+const WATCH: Duration = Duration::from_millis(250);
+/// How long it waits for anything to try to cross.
+const TIMEOUT: Duration = Duration::from_millis(1_000);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often a probe of datagrams is repeated if other faults disturb it, which one does that comes and goes.
+const PROBES: usize = 8;
+
+impl Network {
+    /// Notes how things stand just before links are interfered with.
+    pub(crate) fn begin_period(&self, links: &BTreeSet<Link>) -> Period {
+        let (traffic, counted) = match self {
+            Network::Netns(netns) => (
+                BTreeMap::new(),
+                netns.tally(links).map(|tally| (links.clone(), tally)),
+            ),
+            Network::Proxy(proxy) => (proxy.traffic(links), None),
+            Network::Attached(_) => (BTreeMap::new(), None),
+        };
+        Period {
+            begun: Instant::now(),
+            traffic,
+            counted,
+        }
+    }
+
+    /// Probes whether these links are cut, just after they were.
+    pub(crate) async fn probe_cut(&self, links: &BTreeSet<Link>) -> (Evidence, Period) {
+        let period = self.begin_period(links);
+        let evidence = match self {
+            Network::Netns(netns) => probe_by_datagrams(netns).await,
+            Network::Proxy(proxy) => watch_cut(proxy, &period).await,
+            Network::Attached(_) => Evidence::uncertain(NOT_OURS),
+        };
+        (evidence, period)
+    }
+
+    /// Probes whether connections over these links, which are cut, are refused. A forwarder breaks them, which
+    /// the probe of the cut has seen.
+    pub(crate) async fn probe_refusal(&self, links: &BTreeSet<Link>) -> Option<Evidence> {
+        match self {
+            Network::Netns(netns) => Some(traffic_probe::probe_refusal(netns, links).await),
+            Network::Proxy(_) | Network::Attached(_) => None,
+        }
+    }
+
+    /// Probes whether these links do what they are to do, just after that began.
+    pub(crate) async fn probe_interference(
+        &self,
+        fault: u64,
+        interference: Interference,
+        period: &Period,
+        links: &BTreeSet<Link>,
+    ) -> Evidence {
+        match self {
+            Network::Netns(netns) => traffic_probe::probe(netns, fault, interference, links).await,
+            Network::Proxy(proxy) if interference.is_cut() => {
+                watch_cut(proxy, &self.begin_period(links)).await
+            }
+            Network::Proxy(proxy) => watch_slowed(proxy, period).await,
+            Network::Attached(_) => Evidence::uncertain(NOT_OURS),
+        }
+    }
+
+    /// Probes whether these links carry again, as far as no other fault cuts them.
+    pub(crate) async fn probe_healed(&self, period: &Period) -> Evidence {
+        let mut evidence = match self {
+            Network::Netns(netns) => probe_by_datagrams(netns).await,
+            Network::Proxy(proxy) => watch_healed(proxy, period).await,
+            Network::Attached(_) => Evidence::uncertain(NOT_OURS),
+        };
+        if let (Network::Netns(netns), Some((links, before))) = (self, &period.counted) {
+            let counted = netns.tally(links).unwrap_or_default() - *before;
+            evidence.note(format!("since it began: {counted}"));
+        }
+        evidence
+    }
+
+    /// Probes whether nothing is done to these links any more, as far as other faults let them be.
+    pub(crate) async fn probe_cleared(&self, period: &Period, links: &BTreeSet<Link>) -> Evidence {
+        let carried = self.probe_healed(period).await;
+        let Network::Netns(netns) = self else {
+            return carried;
+        };
+        let clear = traffic_probe::probe_clear(netns, links).await;
+        carried.and(clear)
+    }
+
+    /// What is amiss though no fault is in force.
+    pub(crate) async fn leftovers(&self) -> Option<String> {
+        let Network::Netns(netns) = self else { return None };
+        let evidence = probe_by_datagrams(netns).await;
+        (!evidence.is_certain()).then(|| evidence.to_string())
+    }
+}
+
+/// Every link, cut or not, is tried: a fault that cuts too much is as wrong as one that cuts too little.
+async fn probe_by_datagrams(netns: &Netns) -> Evidence {
+    for _ in 0..PROBES {
+        let expected = netns.expected();
+        let carried = match netns.carried(expected.open.clone()).await {
+            Ok(carried) => carried,
+            Err(error) => return Evidence::uncertain(format!("the probe failed: {error}")),
+        };
+        // Another fault may have begun or ended in the meantime.
+        if expected == netns.expected() {
+            return judge(&expected, &carried);
+        }
+    }
+    Evidence::uncertain("other faults changed the network during every probe")
+}
+
+fn judge(Expected { cut, open }: &Expected, carried: &BTreeSet<Link>) -> Evidence {
+    let others = open.len();
+    let leaks = cut.intersection(carried).count();
+    let carrying = open.intersection(carried).count();
+    let text = if cut.is_empty() {
+        format!("{carrying} of {others} links carried probe datagrams")
+    } else {
+        let dropped = cut.len() - leaks;
+        let cut = cut.len();
+        format!(
+            "{dropped} of {cut} cut links dropped probe datagrams, {carrying} of {others} others carried them"
+        )
+    };
+    Evidence::new(leaks == 0 && carrying == others, text)
+}
+
+async fn watch_cut(proxy: &Proxy, period: &Period) -> Evidence {
+    let links: BTreeSet<Link> = period.traffic.keys().copied().collect();
+    let count = links.len();
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let traffic = since(proxy, period);
+        let total = sum(&traffic);
+        let waited = period.begun.elapsed();
+        if total.forwarded > 0 {
+            let text = format!("{} bytes got through {count} cut links", total.forwarded);
+            return Evidence::uncertain(text);
+        }
+        let held_by = traffic.values().filter(|traffic| traffic.was_held()).count();
+        if waited >= WATCH && (held_by > 0 || waited >= TIMEOUT) {
+            let Traffic {
+                held,
+                held_connections,
+                ..
+            } = total;
+            let text = if held_by == 0 {
+                format!(
+                    "nothing tried to cross the {count} cut links in {} ms",
+                    waited.as_millis()
+                )
+            } else {
+                format!(
+                    "in {} ms no byte crossed the {count} cut links; {held} bytes and {held_connections} new \
+                     connections were held on {held_by} of them",
+                    waited.as_millis()
+                )
+            };
+            return Evidence::new(held_by > 0, text);
+        }
+    }
+}
+
+/// A delay or a limit is felt as soon as anything crosses.
+async fn watch_slowed(proxy: &Proxy, period: &Period) -> Evidence {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let traffic = since(proxy, period);
+        let slowed: u64 = traffic.values().map(|traffic| traffic.slowed).sum();
+        let by = traffic.values().filter(|traffic| traffic.slowed > 0).count();
+        let waited = period.begun.elapsed();
+        if waited >= WATCH && (by > 0 || waited >= TIMEOUT) {
+            let text = format!(
+                "in {} ms {slowed} bytes were made to wait on {by} of {} links",
+                waited.as_millis(),
+                traffic.len()
+            );
+            return Evidence::new(by > 0, text);
+        }
+    }
+}
+
+async fn watch_healed(proxy: &Proxy, period: &Period) -> Evidence {
+    let lasted = period.begun.elapsed();
+    let held = sum(&since(proxy, period));
+    let still_cut = proxy.cut();
+    let open: BTreeSet<Link> = period
+        .traffic
+        .keys()
+        .filter(|link| !still_cut.contains(link))
+        .copied()
+        .collect();
+    let healed = Instant::now();
+    let story = format!(
+        "{} bytes and {} new connections were held in {:.1} s",
+        held.held,
+        held.held_connections,
+        lasted.as_secs_f64()
+    );
+    if open.is_empty() {
+        return Evidence::new(true, format!("{story}; other faults still cut all of the links"));
+    }
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let traffic = since(proxy, period);
+        let flowing = open.iter().filter(|link| traffic[link].forwarded > 0).count();
+        let waited = healed.elapsed();
+        if flowing == open.len() || waited >= WATCH && (flowing > 0 || waited >= TIMEOUT) {
+            let text = format!(
+                "{story}; bytes flow again over {flowing} of {} healed links",
+                open.len()
+            );
+            return Evidence::new(flowing > 0, text);
+        }
+    }
+}
+
+fn since(proxy: &Proxy, period: &Period) -> BTreeMap<Link, Traffic> {
+    let links = period.traffic.keys().copied().collect();
+    let now = proxy.traffic(&links);
+    now.into_iter()
+        .map(|(link, traffic)| (link, traffic.since(period.traffic[&link])))
+        .collect()
+}
+
+fn sum(traffic: &BTreeMap<Link, Traffic>) -> Traffic {
+    traffic.values().fold(Traffic::default(), |sum, traffic| Traffic {
+        forwarded: sum.forwarded + traffic.forwarded,
+        slowed: sum.slowed + traffic.slowed,
+        held: sum.held + traffic.held,
+        held_connections: sum.held_connections + traffic.held_connections,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::FaultOutcome;
+
+    use super::*;
+    use crate::network::link::all_links;
+
+    #[test]
+    fn a_leak_and_a_dead_link_both_make_a_cut_uncertain() {
+        let all = all_links(2);
+        let cut = BTreeSet::from([Link::between(0, 1)]);
+        let open = &all - &cut;
+        let expected = Expected {
+            cut,
+            open: open.clone(),
+        };
+        let good = judge(&expected, &open);
+        assert_eq!(good.outcome(), FaultOutcome::Took);
+        assert_eq!(
+            good.to_string(),
+            "1 of 1 cut links dropped probe datagrams, 5 of 5 others carried them"
+        );
+        assert_eq!(judge(&expected, &all).outcome(), FaultOutcome::Uncertain);
+        let dead: BTreeSet<Link> = open.iter().skip(1).copied().collect();
+        let bad = judge(&expected, &dead);
+        assert_eq!(bad.outcome(), FaultOutcome::Uncertain);
+        assert_eq!(
+            bad.to_string(),
+            "1 of 1 cut links dropped probe datagrams, 4 of 5 others carried them"
+        );
+        let healed = Expected {
+            cut: BTreeSet::new(),
+            open: all.clone(),
+        };
+        assert_eq!(
+            judge(&healed, &all).to_string(),
+            "6 of 6 links carried probe datagrams"
+        );
+        // One that loses much, or is very slow, says nothing of the others.
+        let lossy = Expected {
+            cut: BTreeSet::new(),
+            open: dead.clone(),
+        };
+        assert_eq!(judge(&lossy, &dead).outcome(), FaultOutcome::Took);
+    }
+}

@@ -1,0 +1,312 @@
+//! A node's child process: started, signalled, and watched by a thread that records how it ends.
+
+use std::fs::{self, OpenOptions};
+use std::io;
+use std::os::unix::process::{CommandExt, ExitStatusExt as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use nix::errno::Errno;
+use nix::sys::prctl;
+use nix::sys::resource::{Resource, setrlimit};
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
+use nix::unistd::{Pid, getpid, getppid};
+use parking_lot::{Condvar, Mutex};
+
+use super::expected_exit::{ExpectedExit, ExpectedExits};
+use crate::mark::{Mark, VARIABLE};
+use crate::namespaces::NetnsThread;
+use crate::node::process::{CommandSpec, Exit, Exits, ProcessState, UnexpectedExit};
+use crate::{fd_limit, procfs};
+
+/// How many lines of its log are kept with an unexpected exit.
+const LAST_LINES: usize = 3;
+
+/// A node's process. Shared with the thread that waits for its exit.
+#[derive(Debug)]
+pub(super) struct Process {
+    node: String,
+    pub(super) log: PathBuf,
+    inner: Mutex<Inner>,
+    /// Changed only while `inner` is locked. It has a lock of its own so that readers never wait for a start.
+    state: Mutex<ProcessState>,
+    changed: Condvar,
+}
+
+/// How we have a process end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Ending {
+    /// It was asked to by this signal, which it may answer with any exit code.
+    Asked(Signal),
+    /// It was killed.
+    Killed,
+}
+
+impl Ending {
+    /// Is it what the process ended of? What ended by itself just before our signal was not killed by it, and what
+    /// crashes when it is asked to end has crashed.
+    fn explains(self, exit: Exit) -> bool {
+        let killed = exit.signal() == Some(Signal::SIGKILL as i32);
+        match self {
+            Ending::Killed => killed,
+            Ending::Asked(signal) => killed || exit.code().is_some() || exit.signal() == Some(signal as i32),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Inner {
+    /// Set if we caused the next exit.
+    ending: Option<Ending>,
+    /// Whether it runs the node's other program.
+    is_other: bool,
+    expected: ExpectedExits,
+    exits: Exits,
+}
+
+impl Process {
+    pub(super) fn new(node: &str, log: PathBuf) -> Arc<Process> {
+        Arc::new(Process {
+            node: node.to_owned(),
+            log,
+            inner: Mutex::default(),
+            state: Mutex::new(ProcessState::NotStarted),
+            changed: Condvar::new(),
+        })
+    }
+
+    pub(super) fn state(&self) -> ProcessState {
+        *self.state.lock()
+    }
+
+    fn set_state(&self, state: ProcessState) {
+        *self.state.lock() = state;
+        self.changed.notify_all();
+    }
+
+    /// The state, after any signal of ours that is about to change it.
+    pub(super) fn settled_state(&self) -> ProcessState {
+        let _inner = self.inner.lock();
+        self.state()
+    }
+
+    pub(super) fn exits(&self) -> Exits {
+        self.inner.lock().exits.clone()
+    }
+
+    /// Sets or withdraws a fault's reason for the process to exit.
+    pub(super) fn expect_exit(&self, fault: u64, expected: Option<ExpectedExit>) {
+        self.inner.lock().expected.set(fault, expected);
+    }
+
+    /// The fault is healed. A process that it hit may exit because of it only for a little longer.
+    pub(super) fn expire_expected_exit(&self, fault: u64) {
+        const GRACE: Duration = Duration::from_secs(5);
+        self.inner.lock().expected.end(fault, Instant::now() + GRACE);
+    }
+
+    /// Starts the process in the room, with the node's other program or its own. `None` if it runs already.
+    pub(super) fn spawn(
+        self: &Arc<Self>,
+        netns_thread: &NetnsThread,
+        command: Command,
+        is_other: bool,
+    ) -> io::Result<Option<i32>> {
+        let mut inner = self.inner.lock();
+        if self.state().pid().is_some() {
+            return Ok(None);
+        }
+        let mut child = netns_thread.run(move || tied_to_thread(command).spawn())?;
+        let pid = child.id().cast_signed();
+        inner.ending = None;
+        inner.is_other = is_other;
+        inner.expected.restart();
+        inner.exits.is_down_as_expected = false;
+        self.set_state(ProcessState::Running { pid });
+        let process = Arc::clone(self);
+        let watcher = std::thread::Builder::new().name(format!("watch {pid}"));
+        watcher.spawn(move || process.watch(&mut child))?;
+        Ok(Some(pid))
+    }
+
+    /// Waits for the end, then takes note of it. While the dead process is not yet reaped its pid can't be
+    /// given to another, and it is reaped under the lock: so a signal sent under the lock never hits a stranger.
+    fn watch(&self, child: &mut Child) {
+        let pid = child.id().cast_signed();
+        wait_for_end(pid);
+        let mut inner = self.inner.lock();
+        let Ok(status) = child.wait() else { return };
+        reap_group(pid);
+        let exit = Exit(status.into_raw());
+        if inner.ending.is_some_and(|ending| ending.explains(exit)) {
+            self.set_state(ProcessState::Killed(exit));
+        } else if let Some(reason) = inner.expected.reason(Instant::now()) {
+            let text = format!("pid {pid}, {exit}: {reason}");
+            inner.exits.expected.push(text);
+            inner.exits.is_down_as_expected = true;
+            self.set_state(ProcessState::Exited(exit));
+        } else {
+            let ended = UnexpectedExit {
+                node: self.node.clone(),
+                pid,
+                exit,
+                is_other: inner.is_other,
+                at: Instant::now(),
+                last_words: super::log_tail::tail(&self.log, LAST_LINES).unwrap_or_default(),
+            };
+            inner.exits.unexpected.push(ended);
+            self.set_state(ProcessState::Exited(exit));
+        }
+    }
+
+    /// Sends SIGKILL to the process and its group. Returns its pid, if there was one.
+    pub(super) fn kill(&self) -> Option<i32> {
+        let mut inner = self.inner.lock();
+        let pid = self.state().pid()?;
+        // One that had been asked to end may be doing so just now.
+        inner.ending.get_or_insert(Ending::Killed);
+        signal_family(pid, Signal::SIGKILL);
+        Some(pid)
+    }
+
+    /// Asks the process and its group to end. Returns its pid, if there was one.
+    pub(super) fn terminate(&self, signal: Signal) -> Option<i32> {
+        let mut inner = self.inner.lock();
+        let pid = self.state().pid()?;
+        inner.ending.get_or_insert(Ending::Asked(signal));
+        signal_family(pid, signal);
+        Some(pid)
+    }
+
+    /// Has a running process stand still, or go on, for a moment: it counts as running all the while, and one that
+    /// is paused stays so. Only its group is signalled, as this is done many times a second.
+    pub(super) fn hold(&self, pid: i32, still: bool) {
+        let _inner = self.inner.lock();
+        if self.state() == (ProcessState::Running { pid }) {
+            let signal = if still { Signal::SIGSTOP } else { Signal::SIGCONT };
+            let _ = killpg(Pid::from_raw(pid), signal);
+        }
+    }
+
+    /// Does something to a process that must not be killed in the middle of it. `None` if it is not there, or is
+    /// already meant to end.
+    pub(super) fn unless_ending<T>(&self, pid: i32, work: impl FnOnce() -> T) -> Option<T> {
+        let inner = self.inner.lock();
+        let is_ending = inner.ending.is_some() || self.state().pid() != Some(pid);
+        (!is_ending).then(work)
+    }
+
+    /// Stops the process and its group. Returns its pid if it was running.
+    pub(super) fn pause(&self) -> Option<i32> {
+        let _inner = self.inner.lock();
+        let ProcessState::Running { pid } = self.state() else {
+            return None;
+        };
+        signal_family(pid, Signal::SIGSTOP);
+        self.set_state(ProcessState::Paused { pid });
+        Some(pid)
+    }
+
+    /// Continues the process and its group. Returns its pid if it was paused.
+    pub(super) fn resume(&self) -> Option<i32> {
+        let _inner = self.inner.lock();
+        let ProcessState::Paused { pid } = self.state() else {
+            return None;
+        };
+        signal_family(pid, Signal::SIGCONT);
+        self.set_state(ProcessState::Running { pid });
+        Some(pid)
+    }
+
+    /// Waits until the process `pid` has ended and been reaped. `None` if that takes too long.
+    pub(super) fn wait_for_exit(&self, pid: i32, timeout: Duration) -> Option<ProcessState> {
+        let is_there = |state: &mut ProcessState| state.pid() == Some(pid);
+        let mut state = self.state.lock();
+        self.changed.wait_while_for(&mut state, is_there, timeout);
+        (state.pid() != Some(pid)).then_some(*state)
+    }
+}
+
+/// How often to look again while someone traces the process.
+const TRACED: Duration = Duration::from_millis(1);
+
+/// Waits until a process of ours has ended, and leaves it to be reaped.
+fn wait_for_end(pid: i32) {
+    let end = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
+    loop {
+        match waitid(Id::Pid(Pid::from_raw(pid)), end) {
+            Ok(WaitStatus::Exited(..) | WaitStatus::Signaled(..)) | Err(Errno::ECHILD) => return,
+            Err(Errno::EINTR) => {}
+            // It stands still for a tracer, which is this very process when it bends clocks: wait(2) tells of that
+            // whether it is asked to or not, and EINVAL is a signal that has no name.
+            Ok(_) | Err(_) => std::thread::sleep(TRACED),
+        }
+    }
+}
+
+/// Signals the whole group at one stroke, then those that have left it but still descend from it.
+fn signal_family(leader: i32, signal: Signal) {
+    let family = procfs::family(leader);
+    let _ = killpg(Pid::from_raw(leader), signal);
+    let outside = |pid: &i32| procfs::stat(*pid).is_some_and(|stat| stat.group != leader);
+    for pid in family.into_iter().filter(outside) {
+        let _ = kill(Pid::from_raw(pid), signal);
+    }
+}
+
+/// Reaps those of a node's children that outlived it and became ours, as the first process of a PID namespace is
+/// given every orphan.
+pub(super) fn reap_group(leader: i32) {
+    while let Ok(status) = waitpid(Pid::from_raw(-leader), Some(WaitPidFlag::WNOHANG)) {
+        if status == WaitStatus::StillAlive {
+            return;
+        }
+    }
+}
+
+/// The command that starts a node, in words for the kernel: marked, logged, in a process group of its own.
+pub(super) fn command(spec: &CommandSpec, folder: &Path, log: &Path, mark: &Mark) -> io::Result<Command> {
+    fs::create_dir_all(folder)?;
+    let log = OpenOptions::new().create(true).append(true).open(log)?;
+    let mut command = Command::new(&spec.program);
+    command
+        .args(&spec.args)
+        .envs(&spec.env)
+        .env(VARIABLE, mark.to_string())
+        .current_dir(spec.directory.as_deref().unwrap_or(folder))
+        .stdin(Stdio::null())
+        .stdout(log.try_clone()?)
+        .stderr(log)
+        .process_group(0);
+    Ok(command)
+}
+
+/// Has the kernel kill the child when the thread that starts it ends, for whatever reason, and gives it the limits that
+/// we had before we needed more.
+fn tied_to_thread(mut command: Command) -> Command {
+    let parent = getpid();
+    let descriptors = fd_limit::given();
+    let tie = move || {
+        if let Some((soft, hard)) = descriptors {
+            setrlimit(Resource::RLIMIT_NOFILE, soft, hard)?;
+        }
+        prctl::set_pdeathsig(Signal::SIGKILL)?;
+        // The parent may have died before that took effect.
+        if getppid() == parent {
+            Ok(())
+        } else {
+            Err(io::Error::from_raw_os_error(Errno::ESRCH as i32))
+        }
+    };
+    #[expect(
+        unsafe_code,
+        reason = "between fork and exec it makes three system calls and allocates nothing"
+    )]
+    unsafe {
+        command.pre_exec(tie);
+    }
+    command
+}

@@ -1,0 +1,279 @@
+//! A node that Partita starts on this machine: its process, network namespace, folder, disk and clocks.
+//!
+//! Its methods serve the [requests](super::requests) of the same names, and are documented there.
+
+mod child;
+mod clock_requests;
+mod disk_requests;
+mod expected_exit;
+mod final_heal;
+mod log_tail;
+mod rlimit;
+mod stop_and_freeze;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use self::child::Process;
+use self::expected_exit::ExpectedExit;
+pub(crate) use self::rlimit::Resource;
+use super::process::Exits;
+use super::{CommandSpec, OsError, ProcessState};
+use crate::cgroup::{self, Freezer};
+use crate::clock::{self, NodeClock};
+use crate::disk::{Disk, SyncInterceptor};
+use crate::evidence::Evidence;
+use crate::mark::Mark;
+use crate::namespaces::NetnsThread;
+use crate::procfs;
+
+#[derive(Debug)]
+pub(crate) struct LocalNode {
+    /// First, so that it is undone before the rest is dropped.
+    held: Mutex<BTreeMap<u64, Held>>,
+    name: String,
+    folder: PathBuf,
+    mark: Mark,
+    netns_thread: Arc<NetnsThread>,
+    process: Arc<Process>,
+    clock: NodeClock,
+    disk: OnceLock<Arc<Disk>>,
+    spec: Mutex<Option<CommandSpec>>,
+    /// Whether it is started with its other program.
+    on_other: AtomicBool,
+    /// Whether it keeps its other program, whatever is healed.
+    keeps_other: AtomicBool,
+    /// By fault: how many seconds its time since boot is to be ahead.
+    uptime_shifts: Mutex<BTreeMap<u64, i64>>,
+}
+
+/// What a fault holds on a node. Dropping it ends the fault.
+#[derive(Debug)]
+enum Held {
+    Throttle { _worker: Worker<()> },
+    Frozen(i32, Freezer),
+    Limits(rlimit::Lowered),
+    KillOnNewFile(Worker<(Option<PathBuf>, Option<i32>)>),
+}
+
+impl LocalNode {
+    /// A node that is not started yet. Its processes will carry the mark, and run in the thread's network namespace.
+    pub(crate) fn new(name: &str, folder: &Path, mark: &Mark, netns_thread: Arc<NetnsThread>) -> LocalNode {
+        LocalNode {
+            held: Mutex::default(),
+            name: name.to_owned(),
+            folder: folder.to_owned(),
+            mark: mark.clone(),
+            netns_thread,
+            process: Process::new(name, folder.join("node.log")),
+            clock: NodeClock::new(),
+            disk: OnceLock::new(),
+            spec: Mutex::default(),
+            on_other: AtomicBool::new(false),
+            keeps_other: AtomicBool::new(false),
+            uptime_shifts: Mutex::default(),
+        }
+    }
+
+    pub(super) fn start(&self, spec: CommandSpec) -> Result<Option<i32>, OsError> {
+        let other = self.other(&spec);
+        let is_other = other.is_some();
+        let mut command = child::command(
+            other.unwrap_or(&spec),
+            &self.folder,
+            &self.process.log,
+            &self.mark,
+        )?;
+        self.set_command(spec);
+        let interceptor = self.disk.get().map(|disk| disk.watch(&mut command));
+        let interceptor = interceptor.transpose()?.flatten();
+        if self.state().pid().is_none()
+            && let Some(disk) = self.disk.get()
+        {
+            disk.power_on();
+        }
+        self.clock.put_into(&mut command);
+        let ahead = self.uptime_shift();
+        if ahead != 0 {
+            clock::shift_boot_time(&mut command, ahead);
+        }
+        let started = self.process.spawn(&self.netns_thread, command, is_other)?;
+        if started.is_some() {
+            self.clock.booted(ahead);
+            // Before the clocks: a thread that waits in a sync can't be stopped to patch them.
+            interceptor.map_or(Ok(()), SyncInterceptor::begin)?;
+            // Clock faults that are in force apply from the first instructions on.
+            if let Err(error) = clock::on_own_thread(|| self.clock.settle(started)) {
+                // The probe after the healing will see it too.
+                tracing::warn!("{}: can't apply clock faults: {error}", self.name);
+            }
+        }
+        Ok(started)
+    }
+
+    pub(super) fn restart(&self) -> Result<Option<i32>, OsError> {
+        let spec = self.spec.lock().clone();
+        spec.map_or(Ok(None), |spec| self.start(spec))
+    }
+
+    pub(super) fn set_command(&self, spec: CommandSpec) {
+        *self.spec.lock() = Some(spec);
+    }
+
+    pub(super) fn command(&self) -> Option<CommandSpec> {
+        let spec = self.spec.lock();
+        spec.as_ref().map(|spec| self.other(spec).unwrap_or(spec).clone())
+    }
+
+    /// The command for its other program, if that is selected.
+    fn other<'a>(&self, spec: &'a CommandSpec) -> Option<&'a CommandSpec> {
+        spec.other.as_deref().filter(|_| self.on_other.load(Relaxed))
+    }
+
+    pub(super) fn use_other_program(&self, other: bool) -> bool {
+        let has_other = self.spec.lock().as_ref().is_some_and(|spec| spec.other.is_some());
+        self.on_other.store(other && has_other, Relaxed);
+        has_other
+    }
+
+    pub(super) fn keep_other_program(&self) {
+        self.keeps_other.store(self.use_other_program(true), Relaxed);
+    }
+
+    pub(super) fn keeps_other_program(&self) -> bool {
+        self.keeps_other.load(Relaxed)
+    }
+
+    pub(super) fn probe_program(&self) -> Evidence {
+        let command = self.command().unwrap_or_default();
+        let is_it = self.state().pid().is_some_and(|pid| runs(pid, &command));
+        let verb = if is_it { "runs" } else { "does not run" };
+        Evidence::new(
+            is_it,
+            format!("{} {verb} {}", self.name, command.program.display()),
+        )
+    }
+
+    pub(super) fn state(&self) -> ProcessState {
+        self.process.state()
+    }
+
+    pub(super) fn kill(&self) -> Option<i32> {
+        kill(&self.process, self.disk.get())
+    }
+
+    pub(super) fn terminate(&self) -> Option<i32> {
+        let spec = self.command().unwrap_or_default();
+        self.process.terminate(spec.signal_to_end())
+    }
+
+    pub(super) fn wait_for_exit(&self, pid: i32, timeout: Duration) -> Option<ProcessState> {
+        let state = self.process.wait_for_exit(pid, timeout)?;
+        let is_gone = || {
+            let is_gone = procfs::live_family(pid).is_empty();
+            if !is_gone {
+                child::reap_group(pid);
+            }
+            is_gone
+        };
+        poll(timeout, is_gone).then_some(state)
+    }
+
+    pub(super) fn expect_exit(&self, fault: u64, reason: Option<String>) {
+        self.process.expect_exit(fault, reason.map(ExpectedExit::Lasting));
+    }
+
+    pub(super) fn exits(&self) -> Exits {
+        self.process.exits()
+    }
+
+    pub(super) fn log_tail(&self, lines: usize) -> String {
+        log_tail::tail(&self.process.log, lines).unwrap_or_default()
+    }
+
+    pub(super) fn read_log(&self, from: Option<u64>) -> Option<(Vec<u8>, u64)> {
+        log_tail::read_from(&self.process.log, from).ok()
+    }
+
+    pub(super) fn release(&self, fault: u64) {
+        drop(self.take_held(fault));
+    }
+
+    /// Dropping the result may take a while, so that happens outside the lock.
+    fn take_held(&self, fault: u64) -> Option<Held> {
+        self.held.lock().remove(&fault)
+    }
+}
+
+/// Kills a node's processes, and unblocks those that a freezer or the disk keeps from dying.
+fn kill(process: &Process, disk: Option<&Arc<Disk>>) -> Option<i32> {
+    let pid = process.kill().inspect(|&pid| cgroup::release(pid));
+    if let Some(disk) = disk {
+        disk.release();
+    }
+    pid
+}
+
+/// Whether the kernel reports this command for the process. For a script, the executable is the interpreter, and the script's
+/// path is an argument.
+fn runs(pid: i32, command: &CommandSpec) -> bool {
+    let line = procfs::command(pid);
+    let program = command.program.to_string_lossy();
+    let is_executable = || {
+        let resolved = command.program.canonicalize();
+        resolved.is_ok_and(|path| std::fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|exe| exe == path))
+    };
+    line.ends_with(&command.args.join(" "))
+        && (line.split(' ').any(|word| word == program) || is_executable())
+}
+
+/// Blocks until the condition holds. False on timeout.
+fn poll(timeout: Duration, mut holds: impl FnMut() -> bool) -> bool {
+    let began = Instant::now();
+    while !holds() {
+        if began.elapsed() >= timeout {
+            return false;
+        }
+        std::thread::sleep(Duration::from_millis(2));
+    }
+    true
+}
+
+/// A thread that loops until its flag is set. Dropping it sets the flag and joins the thread.
+#[derive(Debug)]
+struct Worker<T> {
+    stop: Arc<AtomicBool>,
+    thread: Option<JoinHandle<T>>,
+}
+
+impl<T> Worker<T> {
+    fn spawn(name: &str, work: impl FnOnce(&AtomicBool) -> T + Send + 'static) -> Result<Worker<T>, String>
+    where
+        T: Send + 'static,
+    {
+        let stop = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&stop);
+        let thread = std::thread::Builder::new()
+            .name(name.into())
+            .spawn(move || work(&flag));
+        let thread = Some(thread.map_err(|error| format!("can't start a thread: {error}"))?);
+        Ok(Worker { stop, thread })
+    }
+
+    fn finish(&mut self) -> Option<T> {
+        self.stop.store(true, Relaxed);
+        self.thread.take()?.join().ok()
+    }
+}
+
+impl<T> Drop for Worker<T> {
+    fn drop(&mut self) {
+        self.finish();
+    }
+}

@@ -1,0 +1,67 @@
+//! The interface to a node. Everything that the cluster or a built-in fault does to a node is a [`Request`].
+//!
+//! Requests and responses are plain, serialisable data, and each request runs to its end beside the node, with its loops and
+//! probes. A pid in one only identifies a process to the node that reported it. So a [`Node`] can be on another machine: an
+//! implementation only has to carry requests to a [`LocalNode`] there.
+//!
+//! - [`requests`]: the list of requests. To add one, add a line there and a method of that name to `LocalNode`.
+//! - [`local`]: a node that Partita starts on this machine.
+//! - [`AttachedNode`]: a node that somebody else started.
+//! - [`process`]: how a node is started, and the state of its process.
+
+mod local;
+mod process;
+mod requests;
+#[cfg(test)]
+mod tests;
+
+use std::{fmt, io};
+
+use serde::{Deserialize, Serialize};
+
+pub(crate) use local::{LocalNode, Resource};
+pub use process::{CommandSpec, Exit, ProcessState, UnexpectedExit};
+use requests::{Request, Response};
+
+/// Carries out requests on one node. Call it through the typed methods that [`requests`] defines on `dyn Node`.
+pub(crate) trait Node: fmt::Debug + Send + Sync + 'static {
+    /// Blocks until the request is done. The error says why this node can't serve it at all.
+    fn handle(&self, request: Request) -> Result<Response, String>;
+}
+
+/// A node of a cluster that already runs. Partita has no access to its process, disk or clocks.
+#[derive(Debug)]
+pub(crate) struct AttachedNode;
+
+impl Node for AttachedNode {
+    fn handle(&self, request: Request) -> Result<Response, String> {
+        match request {
+            // Nothing was done to it here, so nothing can be left.
+            Request::leftovers {} => Ok(Response::leftovers(Vec::new())),
+            _ => Err("Partita did not start this node".into()),
+        }
+    }
+}
+
+/// An [`io::Error`] as plain data.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum OsError {
+    Errno(i32),
+    Other(String),
+}
+
+impl From<io::Error> for OsError {
+    fn from(error: io::Error) -> OsError {
+        let errno = error.raw_os_error();
+        errno.map_or_else(|| OsError::Other(error.to_string()), OsError::Errno)
+    }
+}
+
+impl From<OsError> for io::Error {
+    fn from(error: OsError) -> io::Error {
+        match error {
+            OsError::Errno(errno) => io::Error::from_raw_os_error(errno),
+            OsError::Other(message) => io::Error::other(message),
+        }
+    }
+}
