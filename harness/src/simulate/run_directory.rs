@@ -144,12 +144,12 @@ fn findings(
     // A built-in load is checked like the first workload that has its functions.
     let fits = |it: &&dyn Workload| history.operations().all(|op| it.functions().contains(&op.f));
     let workload = workload.or_else(|| partita_workloads::ALL.iter().copied().find(fits));
-    let analysis = workload
-        .filter(|_| !history.is_empty())
-        .map(|it| workload::check(it, history));
-    let analysis = analysis.transpose()?;
+    let checks = match workload {
+        Some(workload) if !history.is_empty() => workload::check(workload, history)?,
+        _ => Vec::new(),
+    };
     let violation = recorded.report.violation.as_ref();
-    let invariant = violation.and_then(|violation| invariant(violation, analysis.as_ref()));
+    let invariant = violation.and_then(|violation| invariant(violation, &checks));
     let ok = history
         .operations()
         .filter(|op| op.outcome == Outcome::Ok)
@@ -158,15 +158,15 @@ fn findings(
     Ok(Findings {
         ended: violation.map_or(EndReason::Completed, |_| EndReason::Violation),
         rate: verdict::rate(0.0, history.len() as u64, ok as u64, seconds),
-        checks: invariant.into_iter().chain(analysis).collect(),
+        checks: invariant.into_iter().chain(checks).collect(),
         ..Findings::default()
     })
 }
 
 /// The violation as a check of its own, unless the checker's analysis explains it.
-fn invariant(violation: &Violation, analysis: Option<&Analysis>) -> Option<Analysis> {
+fn invariant(violation: &Violation, checks: &[Analysis]) -> Option<Analysis> {
     let is_explained = violation.property == workload::PROPERTY
-        && analysis.is_some_and(|analysis| analysis.verdict == Verdict::Invalid);
+        && checks.iter().any(|check| check.verdict == Verdict::Invalid);
     let at = violation.node.map_or(String::new(), |node| format!(" at {node}"));
     (!is_explained).then(|| Analysis {
         checker: violation.property.to_owned(),

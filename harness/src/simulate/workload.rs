@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use anyhow::Context;
-use partita_checker::{Analysis, Model, Verdict};
+use partita_checker::{Analysis, Verdict};
 use partita_generator::{Client, Generator, Random};
 use partita_history::{Event, EventType, History, OpEvent};
 use partita_protocols::store::{Answer, Command, Operation};
@@ -17,6 +17,7 @@ use partita_simulator::{
 use partita_workloads::Workload;
 
 use super::{SimulatedRun, bank, store};
+use crate::registry;
 
 /// The name of the property that the checker decides.
 pub(super) const PROPERTY: &str = "linearizability";
@@ -30,16 +31,18 @@ pub(super) fn all(protocol: ProtocolKind) -> impl Iterator<Item = &'static dyn W
     })
 }
 
-/// Checks a history of this workload.
-pub(super) fn check(workload: &dyn Workload, history: &History) -> anyhow::Result<Analysis> {
-    let model = Model::by_name(workload.model());
-    let model = model.with_context(|| format!("there is no model {:?}", workload.model()))?;
-    Ok(partita_checker::check(
-        history,
-        model,
-        &Default::default(),
-        &|| false,
-    )?)
+/// Runs the checks of this workload on a history.
+pub(super) fn check(workload: &dyn Workload, history: &History) -> anyhow::Result<Vec<Analysis>> {
+    let check = |name| {
+        let model = registry::model(name)?;
+        Ok(partita_checker::check(
+            history,
+            model,
+            &Default::default(),
+            &|| false,
+        )?)
+    };
+    registry::checks(workload).map(check).collect()
 }
 
 /// Runs a seed with a workload, and checks the history unless an invariant was violated first.
@@ -82,11 +85,11 @@ pub(super) fn simulate(
     }
     let events = run.operations.iter().cloned().map(Event::Op);
     let history = History::from_events(events).context("the history of a simulated run")?;
-    let analysis = check(workload, &history)?;
-    run.is_undecided = analysis.verdict == Verdict::Unknown;
-    if analysis.verdict != Verdict::Invalid {
+    let checks = check(workload, &history)?;
+    run.is_undecided = checks.iter().any(|it| it.verdict == Verdict::Unknown);
+    let Some(analysis) = checks.into_iter().find(|it| it.verdict == Verdict::Invalid) else {
         return Ok(run);
-    }
+    };
     let prefix = analysis.anomalies.first().map(|it| it.prefix_events as usize);
     let last = prefix.and_then(|events| run.operations.get(events.checked_sub(1)?));
     let time_us = last.map_or(run.recorded.report.virtual_us, |event| event.time / 1_000);

@@ -1,10 +1,10 @@
-//! The events of the simulation loop, and those that are still pending.
+//! The events of the simulation loop.
 
 use std::fmt;
 use std::sync::Arc;
 
 use partita_protocols::store::{self, Answer};
-use partita_protocols::{Administration, Decode, NodeId, Proposal, Protocol, Query, RequestId, WriteId};
+use partita_protocols::{Administration, Decode, NodeId, Proposal, Query, RequestId, WriteId};
 
 use crate::event_queue::{Queue, Time};
 use crate::trace::shortened;
@@ -122,24 +122,9 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// Future events, and the outcomes of requests that have not been answered yet.
-pub(crate) struct Pending<P: Protocol> {
-    pub(crate) events: Queue<Event<P::Message>>,
-    pub(crate) outcomes: Vec<(RequestId, Outcome)>,
-}
-
-impl<P: Protocol> Default for Pending<P> {
-    fn default() -> Self {
-        Pending {
-            events: Queue::default(),
-            outcomes: Vec::new(),
-        }
-    }
-}
-
-impl<P: Protocol> Pending<P> {
+impl<M> Queue<Event<M>> {
     /// Schedules an event at a node.
-    pub(crate) fn at(&mut self, delay: Time, node: NodeId, event: NodeEvent<P::Message>) {
-        self.events.after(delay, Event::Node { node, event });
+    pub(crate) fn at(&mut self, delay: Time, node: NodeId, event: NodeEvent<M>) {
+        self.after(delay, Event::Node { node, event });
     }
 }

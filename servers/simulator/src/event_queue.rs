@@ -57,10 +57,6 @@ impl<E> Default for Queue<E> {
 }
 
 impl<E> Queue<E> {
-    pub(crate) fn now(&self) -> Time {
-        self.now
-    }
-
     /// Schedules an event after a delay.
     pub(crate) fn after(&mut self, delay: Time, event: E) {
         self.scheduled += 1;
@@ -112,12 +108,9 @@ mod tests {
         for (delay, event) in [(5, 'd'), (1, 'a'), (5, 'e'), (2, 'b')] {
             queue.after(delay, event);
         }
-        assert_eq!(
-            (queue.next(), queue.next(), queue.now()),
-            (Some('a'), Some('b'), 2)
-        );
+        assert_eq!((queue.next(), queue.next(), queue.now), (Some('a'), Some('b'), 2));
         queue.after(1, 'c');
         let rest: String = std::iter::from_fn(|| queue.next()).collect();
-        assert_eq!((rest.as_str(), queue.now()), ("cde", 5));
+        assert_eq!((rest.as_str(), queue.now), ("cde", 5));
     }
 }

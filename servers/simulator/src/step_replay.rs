@@ -11,7 +11,7 @@ use rand::SeedableRng as _;
 use crate::invariants::{self, Invariant, Observed};
 use crate::report::Violation;
 
-/// Copies of the cores of a real cluster.
+/// Replays the steps of a real cluster on copies of its protocol cores.
 pub trait Repeat {
     /// Repeats the [`Steps`] in these bytes, up to the first violation. Steps that sent a message must come before those that
     /// received it.
@@ -24,7 +24,7 @@ pub trait Repeat {
     fn steps(&self) -> u64;
 }
 
-/// A cluster of this protocol, of which no node has started yet.
+/// Begins a replay for this protocol, before any node has started.
 pub fn repeat(protocol: ProtocolKind) -> Box<dyn Repeat> {
     protocol.visit(Begin)
 }
@@ -37,7 +37,7 @@ impl ProtocolVisitor for Begin {
     fn visit<P: Protocol + 'static>(self) -> Box<dyn Repeat> {
         let mut invariants = invariants::of::<P>();
         invariants.retain(|invariant| !invariant.needs_time());
-        Box::new(Copies {
+        Box::new(Replay {
             cores: BTreeMap::new(),
             invariants,
             steps: 0,
@@ -45,13 +45,13 @@ impl ProtocolVisitor for Begin {
     }
 }
 
-struct Copies<P: Protocol> {
+struct Replay<P: Protocol> {
     cores: BTreeMap<NodeId, P>,
     invariants: Vec<Box<dyn Invariant<P>>>,
     steps: u64,
 }
 
-impl<P: Protocol> Repeat for Copies<P> {
+impl<P: Protocol> Repeat for Replay<P> {
     fn take(&mut self, bytes: &[u8]) -> Result<Option<Violation>, DecodeError> {
         let Steps { node, start, inputs } = Steps::from_bytes(bytes)?;
         if start.as_ref().is_some_and(|start| start.is_new()) {

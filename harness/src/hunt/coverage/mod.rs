@@ -26,7 +26,7 @@ pub(crate) enum ObservationKind {
     Role,
     /// The roles of all nodes at one time.
     Cluster,
-    /// An operation failed, or nobody knows whether it happened.
+    /// An operation failed, or its outcome is unknown.
     Error,
     /// Two messages that a node sent or received, one after the other.
     Messages,

@@ -9,15 +9,15 @@ mod step;
 use std::collections::BTreeMap;
 
 use partita_protocols::store::Store;
-use partita_protocols::{Config, Effect, Input, NodeId, Protocol, Random, Role};
+use partita_protocols::{Config, Effect, Input, NodeId, Protocol, Random, RequestId, Role};
 use rand::{RngExt, SeedableRng};
 
 use self::disk::Disk;
 use self::network::Network;
 pub(crate) use self::node::{AtSync, Node};
 use crate::conditions::Unreliability;
-use crate::event::{NodeEvent, Pending};
-use crate::event_queue::{MILLISECOND, Time};
+use crate::event::{Event, NodeEvent, Outcome};
+use crate::event_queue::{MILLISECOND, Queue, Time};
 use crate::fingerprint::Fingerprint;
 use crate::invariants::{self, Invariant};
 use crate::random_faults::{GuidedFaults, speed_percent};
@@ -28,6 +28,9 @@ use crate::trace::{EventKind, Recorder};
 pub(crate) struct Cluster<P: Protocol> {
     pub(crate) nodes: BTreeMap<NodeId, Node<P>>,
     pub(crate) now: Time,
+    pub(crate) events: Queue<Event<P::Message>>,
+    /// The requests that have ended at their nodes and are not answered yet.
+    pub(crate) outcomes: Vec<(RequestId, Outcome)>,
     pub(crate) network: Network,
     pub(crate) disk_random: Random,
     node_random: Random,
@@ -58,6 +61,8 @@ impl<P: Protocol> Cluster<P> {
         Cluster {
             nodes: BTreeMap::new(),
             now: 0,
+            events: Queue::default(),
+            outcomes: Vec::new(),
             network: Network::new(stream(1), unreliability),
             disk_random: stream(2),
             node_random: stream(3),
@@ -79,11 +84,6 @@ impl<P: Protocol> Cluster<P> {
     pub(crate) fn insert(&mut self, config: Config) {
         let speed = speed_percent(&mut self.clock_random, self.clock_drift_percent);
         self.nodes.insert(config.me, Node::new(config, speed));
-    }
-
-    /// Removes a node for good.
-    pub(crate) fn retire(&mut self, id: NodeId) {
-        self.nodes.remove(&id);
     }
 
     /// Every node there is, up or down.
@@ -116,7 +116,7 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Starts a node from its disk, if it is down.
-    pub(crate) fn start(&mut self, id: NodeId, pending: &mut Pending<P>) -> Result<(), Violation> {
+    pub(crate) fn start(&mut self, id: NodeId) -> Result<(), Violation> {
         let down = |node: &&mut Node<P>| node.core.is_none() && !node.disk.rotten;
         let Some(node) = self.nodes.get_mut(&id).filter(down) else {
             return Ok(());
@@ -127,19 +127,19 @@ impl<P: Protocol> Cluster<P> {
         node.applied = 0;
         let mut effects = std::mem::take(&mut self.effects);
         let random = Random::from_rng(&mut self.node_random);
-        let core = P::recover(node.config.clone(), node.disk.contents(), random, &mut effects)
-            .map_err(|error| Violation::new("recovery", Some(id), error.to_string()))?;
+        let core = P::recover(node.config.clone(), node.disk.contents(), random, &mut effects);
+        let core = core.map_err(|error| Violation::new("recovery", Some(id), error.to_string()))?;
         self.recorder.note(self.now, Some(id), || EventKind::Started);
         node.core = Some(core);
         node.status = None;
         node.clock
             .start(self.now, self.clock_random.random_range(0.0..1.0));
-        self.schedule_tick(id, pending);
-        self.finish_step(id, effects, pending)
+        self.schedule_tick(id);
+        self.finish_step(id, effects)
     }
 
     /// Schedules a node's next tick, occasionally late.
-    pub(crate) fn schedule_tick(&mut self, id: NodeId, pending: &mut Pending<P>) {
+    pub(crate) fn schedule_tick(&mut self, id: NodeId) {
         let Some(node) = self.nodes.get(&id) else {
             return;
         };
@@ -152,16 +152,16 @@ impl<P: Protocol> Cluster<P> {
         let due = node.clock.due().saturating_sub(self.now);
         let delay = due.min(node.clock.tick_us()) + late;
         let incarnation = node.incarnation;
-        pending.at(delay, id, NodeEvent::Tick { incarnation });
+        self.events.at(delay, id, NodeEvent::Tick { incarnation });
     }
 
     /// Gives a node the ticks that are due.
-    pub(crate) fn catch_up(&mut self, id: NodeId, pending: &mut Pending<P>) -> Result<(), Violation> {
+    pub(crate) fn catch_up(&mut self, id: NodeId) -> Result<(), Violation> {
         while let Some(node) = self.nodes.get_mut(&id)
             && node.core.is_some()
             && node.clock.take(self.now)
         {
-            self.step(id, Input::Tick, pending)?;
+            self.step(id, Input::Tick)?;
         }
         Ok(())
     }
@@ -175,12 +175,7 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Makes a node's clock jump. Returns false if the node is down or paused.
-    pub(crate) fn jump_clock(
-        &mut self,
-        id: NodeId,
-        by_ms: i64,
-        pending: &mut Pending<P>,
-    ) -> Result<bool, Violation> {
+    pub(crate) fn jump_clock(&mut self, id: NodeId, by_ms: i64) -> Result<bool, Violation> {
         let runs = |node: &&mut Node<P>| node.core.is_some() && node.backlog.is_none();
         let Some(node) = self.nodes.get_mut(&id).filter(runs) else {
             return Ok(false);
@@ -192,7 +187,7 @@ impl<P: Protocol> Cluster<P> {
             return Ok(true);
         }
         for _ in 0..node.clock.ticks_in(by_us) {
-            self.step(id, Input::Tick, pending)?;
+            self.step(id, Input::Tick)?;
         }
         Ok(true)
     }
@@ -219,12 +214,12 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Restarts a node with an empty disk, if its disk is corrupt.
-    pub(crate) fn replace_disk(&mut self, id: NodeId, pending: &mut Pending<P>) -> Result<(), Violation> {
+    pub(crate) fn replace_disk(&mut self, id: NodeId) -> Result<(), Violation> {
         if let Some(node) = self.nodes.get_mut(&id).filter(|node| node.disk.rotten) {
             node.disk = Disk::new(node.disk.lies());
             node.disk_replaced = true;
             node.vote_unsynced = true;
-            self.start(id, pending)?;
+            self.start(id)?;
         }
         Ok(())
     }
@@ -285,12 +280,12 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Resumes a paused node, which gets its whole backlog at once.
-    pub(crate) fn resume(&mut self, id: NodeId, pending: &mut Pending<P>) {
+    pub(crate) fn resume(&mut self, id: NodeId) {
         let backlog = self
             .nodes
             .get_mut(&id)
             .and_then(|node| node.backlog.take())
             .unwrap_or_default();
-        backlog.into_iter().for_each(|event| pending.at(0, id, event));
+        backlog.into_iter().for_each(|event| self.events.at(0, id, event));
     }
 }

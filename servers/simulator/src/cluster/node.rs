@@ -7,7 +7,8 @@ use partita_protocols::{Command, Config, Protocol, RequestId, Role, Status, Writ
 
 use super::clock::Clock;
 use super::disk::Disk;
-use crate::event::NodeEvent;
+use crate::event::{Event, NodeEvent};
+use crate::event_queue::Queue;
 
 /// What a fault does to a node during its next sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,9 +83,10 @@ impl<P: Protocol> Node<P> {
     }
 
     /// A lying disk reports a write as durable at once.
-    pub(crate) fn claim(&self, last: WriteId) -> Option<NodeEvent<P::Message>> {
-        let incarnation = self.incarnation;
-        let lies = self.disk.lies();
-        lies.then_some(NodeEvent::Claimed { incarnation, last })
+    pub(crate) fn claim_if_lying(&self, last: WriteId, events: &mut Queue<Event<P::Message>>) {
+        if self.disk.lies() {
+            let incarnation = self.incarnation;
+            events.at(0, self.config.me, NodeEvent::Claimed { incarnation, last });
+        }
     }
 }

@@ -8,7 +8,7 @@ use rand::RngExt;
 use super::Cluster;
 use super::network::Deliveries;
 use super::node::AtSync;
-use crate::event::{NodeEvent, Outcome, Pending, Request};
+use crate::event::{NodeEvent, Outcome, Request};
 use crate::event_queue::MILLISECOND;
 use crate::invariants::{self, Observed};
 use crate::report::Violation;
@@ -16,12 +16,7 @@ use crate::trace::{EventKind, shortened};
 
 impl<P: Protocol> Cluster<P> {
     /// Handles an event at a node.
-    pub(crate) fn handle(
-        &mut self,
-        id: NodeId,
-        event: NodeEvent<P::Message>,
-        pending: &mut Pending<P>,
-    ) -> Result<(), Violation> {
+    pub(crate) fn handle(&mut self, id: NodeId, event: NodeEvent<P::Message>) -> Result<(), Violation> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
         };
@@ -39,9 +34,9 @@ impl<P: Protocol> Cluster<P> {
             self.recorder
                 .note(self.now, Some(id), || EventKind::Synced { write: last.0 });
             if !node.disk.lies() {
-                pending.at(0, id, NodeEvent::Claimed { incarnation, last });
+                self.events.at(0, id, NodeEvent::Claimed { incarnation, last });
             }
-            self.sync(id, pending);
+            self.sync(id);
             return Ok(());
         }
         if let Some(backlog) = &mut node.backlog {
@@ -50,15 +45,15 @@ impl<P: Protocol> Cluster<P> {
         }
         let current = node.incarnation;
         if node.clock.keeps_time() {
-            self.catch_up(id, pending)?;
+            self.catch_up(id)?;
         }
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
         };
         let input = match event {
             NodeEvent::Tick { incarnation } if incarnation == current => {
-                self.catch_up(id, pending)?;
-                self.schedule_tick(id, pending);
+                self.catch_up(id)?;
+                self.schedule_tick(id);
                 return Ok(());
             }
             NodeEvent::SyncCrash { incarnation } if incarnation == current => {
@@ -102,7 +97,7 @@ impl<P: Protocol> Cluster<P> {
             } if incarnation == current => Input::SnapshotTaken { index, state },
             NodeEvent::Copied { .. } => return Ok(()),
         };
-        self.step(id, input, pending)
+        self.step(id, input)
     }
 
     fn lose(&mut self, from: NodeId, to: NodeId, message: u64) {
@@ -113,12 +108,7 @@ impl<P: Protocol> Cluster<P> {
         });
     }
 
-    pub(crate) fn step(
-        &mut self,
-        id: NodeId,
-        input: Input<P::Message>,
-        pending: &mut Pending<P>,
-    ) -> Result<(), Violation> {
+    pub(crate) fn step(&mut self, id: NodeId, input: Input<P::Message>) -> Result<(), Violation> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
         };
@@ -137,7 +127,7 @@ impl<P: Protocol> Cluster<P> {
         }
         let installs = |effect: &&Effect<_>| matches!(effect, Effect::Restore { .. });
         self.counts.installed += effects.iter().filter(installs).count() as u64;
-        self.finish_step(id, effects, pending)
+        self.finish_step(id, effects)
     }
 
     /// Checks the invariants after a step, and carries out its effects.
@@ -145,7 +135,6 @@ impl<P: Protocol> Cluster<P> {
         &mut self,
         id: NodeId,
         mut effects: Vec<Effect<P::Message>>,
-        pending: &mut Pending<P>,
     ) -> Result<(), Violation> {
         self.observe(id, &effects)?;
         for effect in effects.drain(..) {
@@ -153,10 +142,10 @@ impl<P: Protocol> Cluster<P> {
             if self.recorder.is_on() {
                 self.recorder.effect(self.now, id, &effect);
             }
-            self.apply(id, effect, pending)?;
+            self.apply(id, effect)?;
         }
         self.effects = effects;
-        self.sync(id, pending);
+        self.sync(id);
         Ok(())
     }
 
@@ -164,7 +153,7 @@ impl<P: Protocol> Cluster<P> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
         };
-        let Some(core) = node.core.as_ref() else {
+        let Some(core) = &node.core else {
             return Ok(());
         };
         let status = core.status();
@@ -193,22 +182,15 @@ impl<P: Protocol> Cluster<P> {
         invariants::check(&mut self.invariants, &observed)
     }
 
-    fn apply(
-        &mut self,
-        id: NodeId,
-        effect: Effect<P::Message>,
-        pending: &mut Pending<P>,
-    ) -> Result<(), Violation> {
+    fn apply(&mut self, id: NodeId, effect: Effect<P::Message>) -> Result<(), Violation> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return Ok(());
         };
-        let mut settle = |request, outcome| pending.outcomes.push((request, outcome));
+        let mut settle = |request, outcome| self.outcomes.push((request, outcome));
         match effect {
             Effect::Persist { write, record } => {
                 node.disk.append(write, record);
-                if let Some(event) = node.claim(write) {
-                    pending.at(0, id, event);
-                }
+                node.claim_if_lying(write, &mut self.events);
             }
             Effect::Compact {
                 write,
@@ -217,9 +199,7 @@ impl<P: Protocol> Cluster<P> {
             } => {
                 self.counts.snapshots += 1;
                 node.disk.compact(write, snapshot, records);
-                if let Some(event) = node.claim(write) {
-                    pending.at(0, id, event);
-                }
+                node.claim_if_lying(write, &mut self.events);
             }
             Effect::TakeSnapshot => {
                 let delay = self.disk_random.random_range(0..20 * MILLISECOND);
@@ -228,7 +208,7 @@ impl<P: Protocol> Cluster<P> {
                     index: node.applied,
                     state: node.store.snapshot().to_bytes().into(),
                 };
-                pending.at(delay, id, event);
+                self.events.at(delay, id, event);
             }
             Effect::Restore { index, state } => {
                 self.counts.restored += 1;
@@ -249,7 +229,7 @@ impl<P: Protocol> Cluster<P> {
                         number,
                         message,
                     };
-                    pending.at(delay, to, event);
+                    self.events.at(delay, to, event);
                 };
                 match self.network.deliveries(id, to) {
                     Deliveries::None => self.lose(id, to, number),
@@ -266,11 +246,8 @@ impl<P: Protocol> Cluster<P> {
                 index,
             } => {
                 if index != node.applied + 1 {
-                    return Err(Violation::new(
-                        "order of application",
-                        Some(id),
-                        format!("index {index} was applied right after index {}", node.applied),
-                    ));
+                    let what = format!("index {index} was applied right after index {}", node.applied);
+                    return Err(Violation::new("order of application", Some(id), what));
                 }
                 node.applied = index;
                 let Some(command) = command else { return Ok(()) };
@@ -306,7 +283,7 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Begins a sync, if one is needed and none is under way.
-    fn sync(&mut self, id: NodeId, pending: &mut Pending<P>) {
+    fn sync(&mut self, id: NodeId) {
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
         };
@@ -314,9 +291,9 @@ impl<P: Protocol> Cluster<P> {
             let incarnation = node.incarnation;
             if node.at_sync.is_some() {
                 let until = self.disk_random.random_range(0..=delay);
-                pending.at(until, id, NodeEvent::SyncCrash { incarnation });
+                self.events.at(until, id, NodeEvent::SyncCrash { incarnation });
             }
-            pending.at(delay, id, NodeEvent::Synced { incarnation, last });
+            self.events.at(delay, id, NodeEvent::Synced { incarnation, last });
         }
     }
 }
@@ -337,9 +314,6 @@ fn delivered(message: u64, from: NodeId) -> EventKind {
 }
 
 fn decoding(node: NodeId, index: u64, error: &dyn std::fmt::Display) -> Violation {
-    Violation::new(
-        "decoding",
-        Some(node),
-        format!("the command at index {index} is not understood: {error}"),
-    )
+    let what = format!("the command at index {index} is not understood: {error}");
+    Violation::new("decoding", Some(node), what)
 }

@@ -18,7 +18,7 @@ pub struct FaultRecord {
     pub fault: Fault,
     /// The phase.
     pub phase: Phase,
-    /// The last known roles of the nodes that it hits.
+    /// The roles that its nodes had just before it hit them.
     pub roles: Vec<(NodeId, Role)>,
 }
 
@@ -51,6 +51,7 @@ struct Open {
     is_armed: bool,
     /// Those of its nodes that were up when it was planned, with their incarnations.
     up: Vec<(NodeId, u64)>,
+    roles: Vec<(NodeId, Role)>,
 }
 
 impl FaultLog {
@@ -65,8 +66,9 @@ impl FaultLog {
             fault: fault.clone(),
             is_armed: matches!(fault, Fault::CrashAtSync(_) | Fault::TornWrite(_)),
             up: up.collect(),
+            roles: roles(fault, cluster),
         };
-        self.records.push(open.record(Phase::Planned, cluster));
+        self.records.push(open.record(Phase::Planned, cluster.now));
         self.open.push(open);
     }
 
@@ -76,10 +78,10 @@ impl FaultLog {
             Some(why) => self
                 .open
                 .pop()
-                .map(|open| open.record(Phase::Skipped(why), cluster)),
+                .map(|open| open.record(Phase::Skipped(why), cluster.now)),
             None => {
                 let injected = self.open.last().filter(|open| !open.is_armed);
-                injected.map(|open| open.record(Phase::Injected, cluster))
+                injected.map(|open| open.record(Phase::Injected, cluster.now))
             }
         };
         self.records.extend(record);
@@ -94,8 +96,8 @@ impl FaultLog {
         if before < self.crashes_at_sync
             && let Some(open) = self.open.iter_mut().rfind(|open| is_disarmed(open))
         {
-            open.is_armed = false;
-            self.records.push(open.record(Phase::Injected, cluster));
+            (open.is_armed, open.roles) = (false, roles(&open.fault, cluster));
+            self.records.push(open.record(Phase::Injected, cluster.now));
         }
         self.open.retain(|open| {
             let last = if is_disarmed(open) {
@@ -105,7 +107,7 @@ impl FaultLog {
             } else {
                 return true;
             };
-            self.records.push(open.record(last, cluster));
+            self.records.push(open.record(last, cluster.now));
             false
         });
     }
@@ -145,14 +147,19 @@ impl Open {
             .any(holds)
     }
 
-    fn record<P: Protocol>(&self, phase: Phase, cluster: &Cluster<P>) -> FaultRecord {
-        let role = |&id: &NodeId| Some((id, cluster.nodes.get(&id)?.status?.role));
+    fn record(&self, phase: Phase, time_us: u64) -> FaultRecord {
         FaultRecord {
-            time_us: cluster.now,
+            time_us,
             number: self.number,
             fault: self.fault.clone(),
             phase,
-            roles: self.fault.nodes().iter().filter_map(role).collect(),
+            roles: self.roles.clone(),
         }
     }
+}
+
+/// The last known roles of a fault's nodes.
+fn roles<P: Protocol>(fault: &Fault, cluster: &Cluster<P>) -> Vec<(NodeId, Role)> {
+    let role = |&id: &NodeId| Some((id, cluster.nodes.get(&id)?.status?.role));
+    fault.nodes().iter().filter_map(role).collect()
 }

@@ -75,7 +75,7 @@ impl<P: Protocol> Simulation<P> {
                 Some("reads use leases, which assume that no clock jumps")
             }
             Fault::ClockJump { node, by_ms } => {
-                let jumped = self.cluster.jump_clock(node, by_ms, &mut self.pending)?;
+                let jumped = self.cluster.jump_clock(node, by_ms)?;
                 unless(jumped, Some("it is down or paused"))
             }
             Fault::AddMember(node) if self.operator.may_remove(&[node]) => {
@@ -109,14 +109,14 @@ impl<P: Protocol> Simulation<P> {
         match fault {
             Fault::Crash(nodes) => {
                 for node in nodes {
-                    self.cluster.start(node, &mut self.pending)?;
+                    self.cluster.start(node)?;
                 }
             }
             Fault::CrashAtSync(node) | Fault::TornWrite(node) => {
                 self.cluster.at_sync(node, None);
-                self.cluster.start(node, &mut self.pending)?;
+                self.cluster.start(node)?;
             }
-            Fault::Pause(node) => self.cluster.resume(node, &mut self.pending),
+            Fault::Pause(node) => self.cluster.resume(node),
             Fault::Partition { one, other, one_way } => {
                 self.cluster.network.restore(&one, &other);
                 if !one_way {
@@ -165,7 +165,7 @@ impl<P: Protocol> Simulation<P> {
         // A node that began alone has no peer that could tell it that the cluster is not new.
         let knows_others = self.settings.members != [node];
         if P::FACTS.recovers_lost_disks && is_member && knows_others {
-            self.cluster.replace_disk(node, &mut self.pending)?;
+            self.cluster.replace_disk(node)?;
         }
         Ok(())
     }
@@ -180,7 +180,7 @@ impl<P: Protocol> Simulation<P> {
         };
         self.cluster.insert(config.joining());
         self.clients.nodes = self.cluster.names();
-        self.cluster.start(node, &mut self.pending)
+        self.cluster.start(node)
     }
 
     /// Heals all faults. Membership changes stay.
@@ -193,10 +193,10 @@ impl<P: Protocol> Simulation<P> {
         self.cluster.guided_faults = None;
         self.cluster.resume_clocks();
         for node in self.cluster.names() {
-            self.cluster.resume(node, &mut self.pending);
+            self.cluster.resume(node);
             self.cluster.at_sync(node, None);
             self.cluster.set_slow(node, false);
-            self.cluster.start(node, &mut self.pending)?;
+            self.cluster.start(node)?;
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ use self::operator::Operator;
 use self::requests::Requester;
 use crate::cluster::Cluster;
 use crate::conditions::Conditions;
-use crate::event::{Event, Pending};
+use crate::event::Event;
 use crate::event_queue::{MILLISECOND, Time};
 use crate::load::{self, ClientEvent, Load};
 use crate::options::Options;
@@ -84,35 +84,22 @@ pub(crate) fn simulate_with_faults<P: Protocol>(
     let mut simulation = Simulation::<P>::new(seed, options, overrides);
     // A core may have assertions of its own. After a panic its state is not used again.
     let ended = std::panic::catch_unwind(AssertUnwindSafe(|| simulation.run(options)));
-    let violation = ended.unwrap_or_else(|panic| Err(assertion(&*panic))).err();
-    let violation = violation.map(|violation| Violation {
-        time_us: simulation.pending.events.now(),
-        ..violation
-    });
-    let virtual_us = simulation.pending.events.now();
-    let Simulation {
-        mut cluster,
-        clients,
-        calm_from,
-        timetable,
-        turns,
-        fault_log,
-        ..
-    } = simulation;
-    if let Some(violation) = &violation {
-        cluster
-            .recorder
-            .note(violation.time_us, violation.node, || EventKind::Violated {
-                property: violation.property.to_owned(),
-                text: violation.what.clone(),
-            });
+    let virtual_us = simulation.cluster.now;
+    let mut violation = ended.unwrap_or_else(|panic| Err(assertion(&*panic))).err();
+    if let Some(violation) = &mut violation {
+        violation.time_us = virtual_us;
+        simulation.note(violation.node, || EventKind::Violated {
+            property: violation.property.to_owned(),
+            text: violation.what.clone(),
+        });
     }
-    let (writes, reads) = calm_from.unwrap_or((clients.writes, clients.reads));
+    let (calm_writes, calm_reads) = simulation.calm_counts().unwrap_or_default();
+    let (cluster, clients) = (simulation.cluster, simulation.clients);
     let counts = Counts {
         writes: clients.writes,
         reads: clients.reads,
-        calm_writes: clients.writes - writes,
-        calm_reads: clients.reads - reads,
+        calm_writes,
+        calm_reads,
         ..cluster.counts
     };
     let report = Report {
@@ -124,32 +111,27 @@ pub(crate) fn simulate_with_faults<P: Protocol>(
     };
     let recorded = Recorded {
         report,
-        schedule: timetable.schedule,
-        turns,
+        schedule: simulation.timetable.schedule,
+        turns: simulation.turns,
         events: cluster.recorder.into_events(),
         client_events: clients.record.unwrap_or_default(),
     };
-    (recorded, fault_log.unwrap_or_default().records)
+    (recorded, simulation.fault_log.unwrap_or_default().records)
 }
 
 /// The violation for a panic in a core.
 fn assertion(panic: &dyn Any) -> Violation {
     let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
     let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-    Violation::new(
-        "assertion",
-        None,
-        text.unwrap_or_else(|| "panic without a message".to_owned()),
-    )
+    let what = text.unwrap_or_else(|| "panic without a message".to_owned());
+    Violation::new("assertion", None, what)
 }
 
 /// If nodes answer each other's answers, every duplicate adds to the messages in flight, and the run would never end.
 fn flood(events_max: usize) -> Violation {
-    Violation::new(
-        "bounded traffic",
-        None,
-        format!("about {events_max} messages are under way at once: do nodes answer each other without end?"),
-    )
+    let what =
+        format!("about {events_max} messages are under way at once: do nodes answer each other without end?");
+    Violation::new("bounded traffic", None, what)
 }
 
 /// What nodes are configured with.
@@ -177,7 +159,6 @@ impl Settings {
 }
 
 struct Simulation<P: Protocol> {
-    pending: Pending<P>,
     cluster: Cluster<P>,
     clients: Clients,
     /// Absent in guided runs, and if a schedule was given.
@@ -250,7 +231,6 @@ impl<P: Protocol> Simulation<P> {
             clients.record = Some(Vec::new());
         }
         Simulation {
-            pending: Pending::default(),
             cluster,
             settings,
             clients,
@@ -274,47 +254,39 @@ impl<P: Protocol> Simulation<P> {
             return Ok(());
         }
         for node in self.cluster.names() {
-            self.cluster.start(node, &mut self.pending)?;
+            self.cluster.start(node)?;
         }
         match &self.script {
             Some(turns) => {
                 for turn in turns.iter().filter(|turn| turn.client < options.clients) {
-                    self.pending
+                    self.cluster
                         .events
                         .after(turn.at_us, Event::ClientNext(turn.client));
                 }
             }
             None => {
                 for client in 0..options.clients {
-                    self.pending
-                        .events
-                        .after(client as Time, Event::ClientNext(client));
+                    self.after(client as Time, Event::ClientNext(client));
                 }
             }
         }
         if let Some(faults) = &mut self.faults {
-            self.pending.events.after(faults.pause(), Event::NextFault);
+            self.cluster.events.after(faults.pause(), Event::NextFault);
         }
-        self.pending
-            .events
-            .after(options.faulty_ms * MILLISECOND, Event::Healed);
-        self.pending
-            .events
-            .after((options.faulty_ms + options.calm_ms) * MILLISECOND, Event::End);
+        self.after(options.faulty_ms * MILLISECOND, Event::Healed);
+        self.after((options.faulty_ms + options.calm_ms) * MILLISECOND, Event::End);
         self.answer_all();
         let events_max = self.events_max(options);
-        while let Some(next) = self.pending.events.next_time() {
+        while let Some(next) = self.cluster.events.next_time() {
             if let Some(due) = self.timetable.next_time().filter(|&due| due <= next) {
-                self.pending.events.advance_to(due);
+                self.cluster.events.advance_to(due);
                 self.cluster.now = due;
                 self.apply_next_fault()?;
             } else {
-                match self.pending.events.next() {
+                self.cluster.now = next;
+                match self.cluster.events.next() {
                     None | Some(Event::End) => break,
-                    Some(event) => {
-                        self.cluster.now = self.pending.events.now();
-                        self.handle(event)?;
-                    }
+                    Some(event) => self.handle(event)?,
                 }
             }
             if let Some(log) = &mut self.fault_log {
@@ -323,18 +295,12 @@ impl<P: Protocol> Simulation<P> {
             self.answer_all();
             self.watch_leaders();
             self.draw_guided_faults();
-            if self.pending.events.len() > events_max {
+            if self.cluster.events.len() > events_max {
                 return Err(flood(events_max));
             }
-            if !self.recovered
-                && self
-                    .calm_operations()
-                    .is_some_and(|done| done >= options.calm_operations_min)
-            {
+            if !self.recovered && self.has_made_progress(options) {
                 self.recovered = true;
-                self.pending
-                    .events
-                    .after(self.settings.conditions.settling, Event::End);
+                self.after(self.settings.conditions.settling, Event::End);
             }
         }
         self.check_progress(options)
@@ -351,17 +317,20 @@ impl<P: Protocol> Simulation<P> {
         let each = links
             .saturating_add(options.clients)
             .saturating_mul(EVENTS_EACH_MAX);
-        each.saturating_add(self.pending.events.len())
+        each.saturating_add(self.cluster.events.len())
     }
 
-    /// The successful writes or reads since the faults were healed, whichever are fewer.
-    fn calm_operations(&self) -> Option<u64> {
+    /// The successful writes and reads since the faults were healed, if they were.
+    fn calm_counts(&self) -> Option<(u64, u64)> {
         let (writes, reads) = self.calm_from?;
-        let (writes, reads) = (self.clients.writes - writes, self.clients.reads - reads);
-        Some(if self.clients.load.has_reads() {
-            writes.min(reads)
-        } else {
-            writes
+        Some((self.clients.writes - writes, self.clients.reads - reads))
+    }
+
+    fn has_made_progress(&self, options: &Options) -> bool {
+        let least = options.calm_operations_min;
+        let counts = self.calm_counts();
+        counts.is_some_and(|(writes, reads)| {
+            writes >= least && (reads >= least || !self.clients.load.has_reads())
         })
     }
 
@@ -370,22 +339,17 @@ impl<P: Protocol> Simulation<P> {
         if self.recovered || self.script.is_some() {
             return Ok(());
         }
-        let (writes, reads) = self.calm_from.map_or((0, 0), |(writes, reads)| {
-            (self.clients.writes - writes, self.clients.reads - reads)
-        });
-        Err(Violation::new(
-            "progress",
-            None,
-            format!(
-                "in {} ms without faults, {writes} writes and {reads} reads succeeded, but {} of each are expected",
-                options.calm_ms, options.calm_operations_min
-            ),
-        ))
+        let (writes, reads) = self.calm_counts().unwrap_or_default();
+        let what = format!(
+            "in {} ms without faults, {writes} writes and {reads} reads succeeded, but {} of each are expected",
+            options.calm_ms, options.calm_operations_min
+        );
+        Err(Violation::new("progress", None, what))
     }
 
     fn handle(&mut self, event: Event<P::Message>) -> Result<(), Violation> {
         match event {
-            Event::Node { node, event } => self.cluster.handle(node, event, &mut self.pending)?,
+            Event::Node { node, event } => self.cluster.handle(node, event)?,
             Event::ClientNext(client) => self.ask(client),
             Event::Answer {
                 client,
@@ -397,11 +361,11 @@ impl<P: Protocol> Simulation<P> {
                 let view = self.view();
                 if let Some(faults) = &mut self.faults {
                     self.timetable.extend(faults.draw(&view));
-                    self.pending.events.after(faults.pause(), Event::NextFault);
+                    self.cluster.events.after(faults.pause(), Event::NextFault);
                 }
             }
             Event::Retire(node) => {
-                self.cluster.retire(node);
+                self.cluster.nodes.remove(&node);
                 self.clients.nodes = self.cluster.names();
             }
             Event::Healed => self.heal()?,
@@ -415,7 +379,7 @@ impl<P: Protocol> Simulation<P> {
         let nodes = self.cluster.names();
         let members = leader.map_or_else(Vec::new, |leader| self.cluster.members(leader));
         ClusterView {
-            now: self.pending.events.now(),
+            now: self.cluster.now,
             leader,
             candidates: self.operator.candidates(&nodes, &members),
             nodes,
@@ -437,13 +401,8 @@ impl<P: Protocol> Simulation<P> {
 
     /// Draws faults if the last step triggered any.
     fn draw_guided_faults(&mut self) {
-        let now = self.cluster.now;
-        let Some(target) = self
-            .cluster
-            .guided_faults
-            .as_mut()
-            .and_then(|guided_faults| guided_faults.take_target(now))
-        else {
+        let (now, guided) = (self.cluster.now, self.cluster.guided_faults.as_mut());
+        let Some(target) = guided.and_then(|guided| guided.take_target(now)) else {
             return;
         };
         let view = self.view();
@@ -452,7 +411,11 @@ impl<P: Protocol> Simulation<P> {
         }
     }
 
+    fn after(&mut self, delay: Time, event: Event<P::Message>) {
+        self.cluster.events.after(delay, event);
+    }
+
     fn note(&mut self, node: Option<NodeId>, what: impl FnOnce() -> EventKind) {
-        self.cluster.recorder.note(self.pending.events.now(), node, what);
+        self.cluster.recorder.note(self.cluster.now, node, what);
     }
 }

@@ -32,22 +32,22 @@ impl<P: Protocol> Simulation<P> {
     pub(crate) fn ask(&mut self, client: usize) {
         if self.clients.is_busy(client) {
             // Its turn comes when it is free.
-            self.pending.events.after(IDLE, Event::ClientNext(client));
+            self.after(IDLE, Event::ClientNext(client));
             return;
         }
         if self.independent_turns {
-            let (now, client) = (self.pending.events.now(), client as u64 + 1);
+            let (now, client) = (self.cluster.now, client as u64 + 1);
             self.clients
                 .reseed(self.seed ^ now.wrapping_mul(SPREAD).wrapping_mul(client));
         }
         self.clients.find_leader(client, || self.cluster.leaders());
         let request = self.new_request(Requester::Client(client));
-        let Some((node, asked)) = self.clients.next(client, request, self.pending.events.now()) else {
-            self.pending.events.after(IDLE, Event::ClientNext(client));
+        let Some((node, asked)) = self.clients.next(client, request, self.cluster.now) else {
+            self.after(IDLE, Event::ClientNext(client));
             return;
         };
         self.turns.push(Turn {
-            at_us: self.pending.events.now(),
+            at_us: self.cluster.now,
             client,
         });
         self.note(Some(node), || EventKind::Asked {
@@ -56,18 +56,18 @@ impl<P: Protocol> Simulation<P> {
             text: asked.text(),
         });
         let delay = self.clients.delay();
-        self.pending.at(delay, node, NodeEvent::Request(asked));
+        self.cluster.events.at(delay, node, NodeEvent::Request(asked));
         if let Some(timeout) = self.clients.start_timer(client) {
-            self.pending.events.after(timeout, Event::ClientTimeout(client));
+            self.after(timeout, Event::ClientTimeout(client));
         }
     }
 
     /// A client's timer fires: its request times out, or the timer is set again.
     pub(crate) fn check_timeout(&mut self, client: usize) -> Result<(), Violation> {
-        match self.clients.timeout(client, self.pending.events.now()) {
+        match self.clients.timeout(client, self.cluster.now) {
             Timeout::Over(request) => self.settle(client, request, Outcome::Unknown),
             Timeout::Left(timeout) => {
-                self.pending.events.after(timeout, Event::ClientTimeout(client));
+                self.after(timeout, Event::ClientTimeout(client));
                 Ok(())
             }
             Timeout::NotNeeded => Ok(()),
@@ -83,13 +83,12 @@ impl<P: Protocol> Simulation<P> {
         if !self.clients.waits_for(client, request) {
             return Ok(());
         }
-        let now = self.pending.events.now();
-        self.clients
-            .settle(client, outcome, now)
-            .map_err(|what| Violation::new("linearizability", None, what))?;
+        let now = self.cluster.now;
+        let settled = self.clients.settle(client, outcome, now);
+        settled.map_err(|what| Violation::new("linearizability", None, what))?;
         let delay = self.clients.think_time(now);
         if self.script.is_none() {
-            self.pending.events.after(delay, Event::ClientNext(client));
+            self.after(delay, Event::ClientNext(client));
         }
         Ok(())
     }
@@ -112,18 +111,19 @@ impl<P: Protocol> Simulation<P> {
             by: "operator".to_owned(),
             text: asked.text(),
         });
-        self.pending
+        self.cluster
+            .events
             .at(self.operator.delay(), node, NodeEvent::Request(asked));
     }
 
     /// Schedules the answers to the requests that the last event ended.
     pub(crate) fn answer_all(&mut self) {
-        let mut outcomes = std::mem::take(&mut self.pending.outcomes);
+        let mut outcomes = std::mem::take(&mut self.cluster.outcomes);
         for (request, outcome) in outcomes.drain(..) {
             self.answer(request, outcome);
         }
         // The buffer is reused.
-        self.pending.outcomes = outcomes;
+        self.cluster.outcomes = outcomes;
     }
 
     /// Sends the answer to a request that has ended at its node.
@@ -135,7 +135,7 @@ impl<P: Protocol> Simulation<P> {
         match self.requesters.get(request.0 as usize - 1) {
             Some(&Requester::Client(client)) => {
                 let delay = self.clients.delay();
-                self.pending.events.after(
+                self.after(
                     delay,
                     Event::Answer {
                         client,
@@ -147,7 +147,7 @@ impl<P: Protocol> Simulation<P> {
             Some(Requester::Operator) => {
                 let counts = &mut self.cluster.counts;
                 if let Some((delay, node)) = self.operator.settle(request, &outcome, counts) {
-                    self.pending.events.after(delay, Event::Retire(node));
+                    self.after(delay, Event::Retire(node));
                 }
             }
             None => {}
