@@ -14,6 +14,9 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 
 pub use number::Number;
 
+/// How deep values may be nested.
+pub const DEPTH_MAX: usize = 100;
+
 /// The only member of a [`Value::unreadable`].
 const UNREADABLE: &str = "unreadable";
 /// How many bytes of an unreadable answer are kept.

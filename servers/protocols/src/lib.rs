@@ -20,6 +20,10 @@
 //!   line that calls `Config::bug` or `Config::has` then overrides the result if that bug is on.
 //! - [`codec`]: the binary format of messages, records and commands, with limits on decoding. [`coded!`] implements it
 //!   for a struct or an enum.
+//!
+//! Two import cycles are deliberate. [`Protocol`] lists its [`Invariant`]s, which are generic over it. And a [`Config`]
+//! names its [`Defect`], whose catalogue is collected from the store and the protocols, so that each bug is declared
+//! next to the code that it changes.
 
 pub mod codec;
 mod common;

@@ -1,4 +1,4 @@
-//! Jepsen's JSON: one array of operations. (One map a line is what [`super::jsonl`] reads.)
+//! Jepsen's JSON: one array of operations. (One map per line is what [`super::jsonl`] reads.)
 
 use std::io::BufRead;
 

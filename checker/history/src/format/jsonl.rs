@@ -1,4 +1,4 @@
-//! The history format: one event a line, as JSON.
+//! The history format: one event per line, as JSON.
 //!
 //! ```text
 //! {"index":0,"time":1203944,"process":3,"type":"invoke","f":"cas","key":"x","value":[1,2]}

@@ -37,13 +37,11 @@ pub use missing_key::is_no_such_key;
 pub use records::columns::Columns;
 
 use crate::History;
+pub use crate::value::DEPTH_MAX;
 
 /// The longest line, or the longest operation where lines don't matter, that is read, in bytes: longer ones
 /// are an error, not a reason to run out of memory.
 pub const LINE_BYTES_MAX: usize = 16 << 20;
-
-/// How deep values may be nested.
-pub const DEPTH_MAX: usize = 100;
 
 /// How much of a file is looked at to find its format, in bytes.
 const SNIFFED_BYTES: usize = 8 << 10;

@@ -4,8 +4,7 @@ use serde::de::Error as _;
 use serde::ser::{Serialize, Serializer};
 use serde_json::value::RawValue;
 
-use super::{Number, Value, number};
-use crate::format::DEPTH_MAX;
+use super::{DEPTH_MAX, Number, Value, number};
 
 pub(super) fn read(text: &str) -> serde_json::Result<Value> {
     // All that is wrong with it is found here, but for how deep it is.

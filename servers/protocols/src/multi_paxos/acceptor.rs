@@ -4,8 +4,8 @@ use super::ballot::Ballot;
 use super::defects;
 use super::message::Message;
 use super::node::{Effects, MultiPaxos, Role};
-use super::record::Record;
 use super::value::Value;
+use super::wal_record::Record;
 use crate::config::NodeId;
 
 /// The most chosen slots that a promise reports. A candidate that lacks more fetches them in batches.

@@ -10,7 +10,7 @@ use super::leader::Leadership;
 use super::log::Vote;
 use super::message::Message;
 use super::node::{Deferred, Effects, MultiPaxos, Role};
-use super::record::Record;
+use super::wal_record::Record;
 use crate::common::refusal;
 use crate::config::NodeId;
 use crate::protocol::Effect;

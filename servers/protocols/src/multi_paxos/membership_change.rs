@@ -12,8 +12,8 @@
 
 use super::leader::Peer;
 use super::node::{Effects, MultiPaxos, Role};
-use super::record::Record;
 use super::value::Value;
+use super::wal_record::Record;
 use crate::common::refusal;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};

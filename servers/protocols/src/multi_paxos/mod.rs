@@ -27,7 +27,7 @@
 //! | `snapshot.rs` | cutting the log, and sending what is gone | Chandra et al. 5.5 |
 //! | `configuration.rs`, `membership_change.rs` | who the members are, slot by slot, and how they change | Lamport, end of section 3 |
 //! | `leader_transfer.rs` | the leader lets another node lead | |
-//! | `log.rs`, `record.rs` | the slots, in memory and on disk | |
+//! | `log.rs`, `wal_record.rs` | the slots, in memory and on disk | |
 //! | `invariants/` | the properties of the papers, as checks that the simulator makes after every step | Lamport 2.2 |
 //!
 //! # What to know besides
@@ -57,11 +57,11 @@ mod membership_change;
 mod message;
 mod node;
 mod read;
-mod record;
 mod snapshot;
 #[cfg(test)]
 mod tests;
 mod value;
+mod wal_record;
 
 pub use ballot::Ballot;
 pub use configuration::{Configuration, Configurations};

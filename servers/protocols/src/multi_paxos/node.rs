@@ -9,7 +9,7 @@ use super::leader::Leadership;
 use super::learner::CatchUp;
 use super::log::Log;
 use super::message::Message;
-use super::record::{Record, Recovered};
+use super::wal_record::{Record, Recovered};
 use super::{defects, invariants};
 use crate::Random;
 use crate::common::refuse;

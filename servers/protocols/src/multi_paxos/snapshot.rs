@@ -6,7 +6,7 @@ use super::configuration::Configurations;
 use super::defects;
 use super::message::Message;
 use super::node::{Effects, MultiPaxos, Role};
-use super::record::Record;
+use super::wal_record::Record;
 use crate::codec::formats::Bytes;
 use crate::codec::{Decode, DecodeError, Encode};
 use crate::coded;

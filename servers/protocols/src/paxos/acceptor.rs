@@ -10,7 +10,7 @@ use super::ballots::{Ballot, Numbered};
 use super::defects;
 use super::message::Body;
 use super::node::{Key, Paxos};
-use super::record::Change;
+use super::wal_record::Change;
 use crate::config::NodeId;
 use crate::protocol::{Command, WriteId};
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::defects;
 use super::node::Paxos;
-use super::record::Change;
+use super::wal_record::Change;
 use crate::coded;
 use crate::config::NodeId;
 use crate::protocol::{Command, WriteId};

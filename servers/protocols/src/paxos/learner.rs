@@ -5,7 +5,7 @@
 
 use super::message::Body;
 use super::node::{Effects, Key, Paxos};
-use super::record::Change;
+use super::wal_record::Change;
 use crate::protocol::{Command, Effect, RequestId};
 
 impl Paxos {

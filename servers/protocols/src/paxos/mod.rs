@@ -25,7 +25,7 @@
 //! | `node.rs`, `outbox.rs` | the state of a node; promises wait for the disk | 2.5: "stable storage" |
 //! | `catch_up.rs` | nodes learn decisions that they missed, and finish instances that were left half done | end of 2.3 |
 //! | `read.rs` | when a register may be read | P2c: what no majority has accepted is not chosen |
-//! | `record.rs`, `snapshot.rs` | the state as it is stored | |
+//! | `wal_record.rs`, `snapshot.rs` | the state as it is stored | |
 //! | `invariants/` | the properties of the paper, as checks that the simulator makes after every step | 2.1, 2.2 |
 //!
 //! # What to know besides
@@ -61,10 +61,10 @@ mod node;
 mod outbox;
 mod proposer;
 mod read;
-mod record;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod wal_record;
 
 pub use acceptor::Instance;
 pub use ballots::{Ballot, Numbered};

@@ -12,7 +12,7 @@ use super::message::{Body, Message};
 use super::outbox::{Deferred, Outbox};
 use super::proposer::Attempt;
 use super::read::Inquiry;
-use super::record::Recovered;
+use super::wal_record::Recovered;
 use super::{defects, invariants};
 use crate::Random;
 use crate::config::{Config, NodeId};

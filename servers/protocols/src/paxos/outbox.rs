@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::message::{Body, Message};
 use super::node::{Effects, Paxos};
-use super::record::{Change, Record};
+use super::wal_record::{Change, Record};
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId, WriteId};
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::acceptor::{Acceptor, Instance};
 use super::defects;
 use super::node::{Effects, Key, Paxos};
-use super::record::Record;
+use super::wal_record::Record;
 use crate::codec::Encode;
 use crate::codec::formats::{Format as _, Map, Skip};
 use crate::coded;

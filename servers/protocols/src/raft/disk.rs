@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::message::Message;
-use super::record::Record;
+use super::wal_record::Record;
 use crate::common::acknowledgements::DurableIndex;
 use crate::config::NodeId;
 use crate::durable::Writes;

@@ -4,7 +4,7 @@ use super::defects;
 use super::log::{Entry, Payload, Position};
 use super::message::Body;
 use super::node::{Effects, Raft};
-use super::record::Record;
+use super::wal_record::Record;
 use crate::config::NodeId;
 
 impl Raft {

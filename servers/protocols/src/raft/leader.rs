@@ -10,7 +10,7 @@ use super::message::{Body, Message};
 use super::node::{Effects, Raft, Role};
 use super::progress::{Progress, SendContext};
 use super::read::LeaseClock;
-use super::record::Record;
+use super::wal_record::Record;
 use crate::common::read_rounds::ReadRounds;
 use crate::common::refuse;
 use crate::config::NodeId;

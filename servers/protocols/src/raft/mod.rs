@@ -21,7 +21,7 @@
 //!
 //! | file | what it adds | source |
 //! |---|---|---|
-//! | `disk.rs`, `record.rs` | promises wait for the disk; the log as it is stored | figure 2: "before responding to RPCs" |
+//! | `disk.rs`, `wal_record.rs` | promises wait for the disk; the log as it is stored | figure 2: "before responding to RPCs" |
 //! | `progress.rs` | the pipeline: what each peer is sent, and when | thesis 10.2.1, 10.2.2 |
 //! | `read.rs` | reads without a log entry, by read index or by lease | thesis 6.4 |
 //! | `snapshot.rs` | cutting the log, and sending a snapshot to those who are behind | paper 7, thesis 5 |
@@ -60,10 +60,10 @@ mod message;
 mod node;
 mod progress;
 mod read;
-mod record;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod wal_record;
 
 pub use defects::DEFECTS;
 pub use log::{Entry, Log, Payload, Position};

@@ -5,7 +5,7 @@ use super::leader::Leadership;
 use super::log::Log;
 use super::membership::{Membership, Memberships};
 use super::message::{Body, Message};
-use super::record::{Record, Recovered};
+use super::wal_record::{Record, Recovered};
 use super::{defects, invariants};
 use crate::Random;
 use crate::common::acknowledgements::coalesce;

@@ -12,7 +12,7 @@ use super::log::{Log, Position};
 use super::membership::{Membership, Memberships};
 use super::message::Body;
 use super::node::{Effects, Raft};
-use super::record::Record;
+use super::wal_record::Record;
 use crate::codec::formats::Bytes;
 use crate::codec::{Decode, DecodeError, Encode, put_bytes};
 use crate::coded;

@@ -26,7 +26,7 @@
 //! | `reconfiguration.rs` | epochs: StartEpoch, EpochStarted | 7 |
 //! | `epoch_end.rs` | an epoch has ended, and nobody knows with which operation | |
 //! | `leader_transfer.rs` | the primary lets another replica lead | |
-//! | `disk.rs`, `record.rs` | promises wait for the disk; the log as it is stored | |
+//! | `disk.rs`, `wal_record.rs` | promises wait for the disk; the log as it is stored | |
 //! | `invariants/` | what the paper proves, as checks that the simulator makes after every step | 8.1 |
 //!
 //! A line with `defects::` is a deliberate bug: it spoils a decision, and only if that bug is switched on. Skip these lines.
@@ -67,7 +67,6 @@ mod node;
 mod primary;
 mod read;
 mod reconfiguration;
-mod record;
 mod recovery;
 mod snapshot;
 mod state_transfer;
@@ -75,6 +74,7 @@ mod state_transfer;
 mod tests;
 mod view;
 mod view_change;
+mod wal_record;
 
 pub use defects::DEFECTS;
 pub use log::{Entry, Log, Operation, Position};

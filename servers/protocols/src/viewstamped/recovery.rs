@@ -27,7 +27,7 @@ use super::defects;
 use super::disk::Deferred;
 use super::message::{Body, Condition};
 use super::node::{Effects, ReplicaState, Viewstamped};
-use super::record::Record;
+use super::wal_record::Record;
 use crate::config::NodeId;
 
 /// What a node with an empty disk knows.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::log::{Log, Position};
 use super::node::{Effects, Viewstamped};
-use super::record::{Record, Snapshot};
+use super::wal_record::{Record, Snapshot};
 use crate::codec::{Decode as _, Encode as _};
 use crate::common::compaction::RECORD_BYTES_MAX;
 use crate::protocol::Effect;

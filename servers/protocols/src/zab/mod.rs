@@ -22,7 +22,7 @@
 //!
 //! | file | what it adds |
 //! |---|---|
-//! | `node.rs`, `record.rs` | one step of a node; delivery; promises wait for the disk |
+//! | `node.rs`, `wal_record.rs` | one step of a node; delivery; promises wait for the disk |
 //! | `read.rs` | SYNC: linearizable reads, at the leader and at followers |
 //! | `membership.rs`, `ensemble.rs` | reconfiguration (Shraer et al. 2012), and what a quorum is |
 //! | `leader_transfer.rs` | a leader names its successor |
@@ -64,10 +64,10 @@ mod message;
 mod node;
 mod progress;
 mod read;
-mod record;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod wal_record;
 mod zxid;
 
 pub use defects::DEFECTS;

@@ -8,7 +8,7 @@ use super::follower::Following;
 use super::history::{History, Transaction};
 use super::leader::{Leading, Phase};
 use super::message::{Accepted, Body, Message};
-use super::record::{Record, Recovered};
+use super::wal_record::{Record, Recovered};
 use super::zxid::{Recency, Vote, Zxid};
 use super::{defects, invariants};
 use crate::Random;
@@ -346,13 +346,14 @@ impl Zab {
 /// If the promise is an acknowledgement: the leader with its epoch (none for the leader's own copy), and the last zxid.
 fn acknowledges(promise: &Deferred) -> Option<(Option<(NodeId, u64)>, Zxid)> {
     match promise {
-        Deferred::Send { to, message } => match message {
-            Message::Epoch {
-                epoch,
-                body: Body::Ack { last },
-            } => Some((Some((*to, *epoch)), *last)),
-            _ => None,
-        },
+        Deferred::Send {
+            to,
+            message:
+                Message::Epoch {
+                    epoch,
+                    body: Body::Ack { last },
+                },
+        } => Some((Some((*to, *epoch)), *last)),
         Deferred::OwnAck { .. } => Some((None, Zxid::ZERO)),
         _ => None,
     }

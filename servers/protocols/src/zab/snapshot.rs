@@ -7,7 +7,7 @@ use super::ensemble::Ensembles;
 use super::history::History;
 use super::message::{Accepted, Body};
 use super::node::{Effects, State, Zab};
-use super::record::{Record, Snapshot};
+use super::wal_record::{Record, Snapshot};
 use crate::codec::{Decode, Encode};
 use crate::common::compaction::RECORD_BYTES_MAX;
 use crate::config::NodeId;

@@ -1,4 +1,4 @@
-//! Jepsen's EDN histories: one map a line, or one vector or list of maps.
+//! Jepsen's EDN histories: one map per line, or one vector or list of maps.
 //!
 //! ```text
 //! {:type :invoke, :f :read, :value nil, :process 0, :time 123, :index 4}

@@ -1,4 +1,5 @@
-//! The operations in the reports of etcd's robustness tests: requests and responses of etcd's API, an operation a record.
+//! The operations in the reports of etcd's robustness tests: requests and responses of etcd's API, one operation per
+//! record.
 //!
 //! ```text
 //! {"ClientId":0,"Input":{"Type":"range","Range":{"Start":"key2","End":"","Limit":0,"Revision":0},"Txn":null},

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::codec::Encode as _;
-use crate::multi_paxos::record::Record;
+use crate::multi_paxos::wal_record::Record;
 
 fn prepare(round: u64, node: usize, first: u64) -> Message {
     Message::Prepare {

@@ -6,7 +6,7 @@ fn messages_records_and_snapshots_keep_their_format() {
     golden_tests::check::<crate::multi_paxos::Message>(include_str!(
         "../../../tests/golden/multi_paxos_message.txt"
     ));
-    golden_tests::check::<crate::multi_paxos::record::Record>(include_str!(
+    golden_tests::check::<crate::multi_paxos::wal_record::Record>(include_str!(
         "../../../tests/golden/multi_paxos_record.txt"
     ));
     golden_tests::check::<crate::multi_paxos::snapshot::Contents>(include_str!(

@@ -85,7 +85,7 @@ fn damaged_messages_are_errors_or_messages_but_never_worse() {
 fn messages_records_and_snapshots_keep_their_format() {
     use crate::codec::golden_tests;
     golden_tests::check::<crate::paxos::Message>(include_str!("../../../tests/golden/paxos_message.txt"));
-    golden_tests::check::<crate::paxos::record::Record>(include_str!(
+    golden_tests::check::<crate::paxos::wal_record::Record>(include_str!(
         "../../../tests/golden/paxos_record.txt"
     ));
     golden_tests::check_with(

@@ -152,7 +152,9 @@ fn a_log_that_does_not_fit_together_is_refused() {
 fn messages_records_and_snapshots_keep_their_format() {
     use crate::codec::golden_tests;
     golden_tests::check::<crate::raft::Message>(include_str!("../../../tests/golden/raft_message.txt"));
-    golden_tests::check::<crate::raft::record::Record>(include_str!("../../../tests/golden/raft_record.txt"));
+    golden_tests::check::<crate::raft::wal_record::Record>(include_str!(
+        "../../../tests/golden/raft_record.txt"
+    ));
     golden_tests::check_with(include_str!("../../../tests/golden/raft_snapshot.txt"), |bytes| {
         let (snapshot, state) = crate::raft::snapshot::Snapshot::open(bytes.into())?;
         let again = crate::raft::snapshot::Snapshot::new(snapshot.last, snapshot.members.clone(), &state);

@@ -19,7 +19,7 @@ use super::defects;
 use super::log::{Entry, Payload, Position};
 use super::message::{Body, Message};
 use super::node::Raft;
-use super::record::Record;
+use super::wal_record::Record;
 use crate::Random;
 use crate::codec::Encode;
 use crate::config::{Config, NodeId};

@@ -2,8 +2,8 @@
 
 use super::super::log::{Entry, Operation, Position};
 use super::super::message::{Body, Condition, NewState};
-use super::super::record::{Record, Snapshot};
 use super::super::view::{Group, View};
+use super::super::wal_record::{Record, Snapshot};
 use super::*;
 use crate::codec::{Decode, Encode};
 use crate::snapshot_transfer::Chunk;
@@ -133,10 +133,10 @@ fn messages_records_and_snapshots_keep_their_format() {
     golden_tests::check::<crate::viewstamped::Message>(include_str!(
         "../../../tests/golden/viewstamped_message.txt"
     ));
-    golden_tests::check::<crate::viewstamped::record::Record>(include_str!(
+    golden_tests::check::<crate::viewstamped::wal_record::Record>(include_str!(
         "../../../tests/golden/viewstamped_record.txt"
     ));
-    golden_tests::check::<crate::viewstamped::record::Snapshot>(include_str!(
+    golden_tests::check::<crate::viewstamped::wal_record::Snapshot>(include_str!(
         "../../../tests/golden/viewstamped_snapshot.txt"
     ));
 }

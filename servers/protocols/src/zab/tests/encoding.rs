@@ -95,8 +95,10 @@ fn records_survive_the_round_trip_and_a_gap_is_noticed() {
 fn messages_records_and_snapshots_keep_their_format() {
     use crate::codec::golden_tests;
     golden_tests::check::<crate::zab::Message>(include_str!("../../../tests/golden/zab_message.txt"));
-    golden_tests::check::<crate::zab::record::Record>(include_str!("../../../tests/golden/zab_record.txt"));
-    golden_tests::check::<crate::zab::record::Snapshot>(include_str!(
+    golden_tests::check::<crate::zab::wal_record::Record>(include_str!(
+        "../../../tests/golden/zab_record.txt"
+    ));
+    golden_tests::check::<crate::zab::wal_record::Snapshot>(include_str!(
         "../../../tests/golden/zab_snapshot.txt"
     ));
 }

@@ -12,7 +12,7 @@ use rand::SeedableRng;
 use super::history::{Payload, Transaction};
 use super::message::{Accepted, Body, Message, Standing};
 use super::node::Zab;
-use super::record::Record;
+use super::wal_record::Record;
 use super::zxid::{Recency, Vote, Zxid};
 use crate::Random;
 use crate::codec::Encode;

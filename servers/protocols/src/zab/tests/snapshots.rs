@@ -6,7 +6,7 @@ use super::*;
 use crate::codec::Decode;
 use crate::snapshot_transfer::{CHUNK_BYTES_MAX, Chunk, chunk};
 use crate::zab::ensemble::Ensemble;
-use crate::zab::record::Snapshot;
+use crate::zab::wal_record::Snapshot;
 
 const MADE: [(u64, u64); 4] = [(1, 1), (1, 2), (2, 1), (2, 2)];
 
