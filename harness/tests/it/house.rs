@@ -306,7 +306,11 @@ fn imports_point_down_the_floors() {
 }
 
 /// Top-level modules that may use each other: the crate's folder, the modules in alphabetical order, and why.
-const CYCLES: &[(&str, &str, &str)] = &[];
+const CYCLES: &[(&str, &str, &str)] = &[(
+    "reports",
+    "deprecated run",
+    "`run` re-exports a deprecated function at its released path",
+)];
 
 #[test]
 fn modules_do_not_use_each_other() {

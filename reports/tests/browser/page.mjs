@@ -93,7 +93,7 @@ async function keyboard(page, kind, found) {
     if (now.end) break;
     reached.add(now.place).add(now.what);
   }
-  const expected = ["harness-failure", "untimed"].includes(kind) ? [] : ["Begin of the stretch", "Zoom in on time"];
+  const expected = ["harness-failure", "untimed"].includes(kind) ? [] : ["Start of the time range", "Zoom in on the timeline"];
   if (kind === "invalid") expected.push("Copy", "anomaly-box", "attempt", "Show 5 other clients");
   for (const what of expected) if (![...reached].some((one) => one.startsWith(what))) found(`Tab does not reach “${what}”`);
   if (kind === "invalid") await steps(page, found);
