@@ -43,11 +43,21 @@
 //! }
 //! ```
 
+// Elsewhere than on Linux only the commands that start no cluster are built.
+#![cfg_attr(
+    not(target_os = "linux"),
+    expect(dead_code, unused_imports, reason = "the other commands use them")
+)]
+
+#[cfg(target_os = "linux")]
 mod calibrate;
 mod check;
+#[cfg(target_os = "linux")]
 mod check_target;
+#[cfg(target_os = "linux")]
 mod child;
 mod cli;
+#[cfg(target_os = "linux")]
 mod compare;
 mod console;
 mod failure;
@@ -55,32 +65,42 @@ mod files;
 #[cfg(test)]
 mod formats;
 mod html;
+#[cfg(target_os = "linux")]
 mod hunt;
+#[cfg(target_os = "linux")]
 mod matrix;
 mod names;
 mod night;
+#[cfg(target_os = "linux")]
 mod plan;
 mod program;
+#[cfg(target_os = "linux")]
 mod progress;
 mod registry;
+#[cfg(target_os = "linux")]
 mod replay;
+#[cfg(target_os = "linux")]
 mod run;
 mod serve;
+#[cfg(target_os = "linux")]
 mod shrink;
 mod simulate;
 mod statistics;
+#[cfg(target_os = "linux")]
 mod testing;
 mod units;
 mod verdict;
 
 use std::process::ExitCode;
 
+#[cfg(target_os = "linux")]
 use fault::Fault;
 use model::Model;
 use partita_target::Target;
 use workload::Workload;
 
 pub use partita_target as target;
+#[cfg(target_os = "linux")]
 pub use testing::{Run, Test, test};
 
 /// What a [`Workload`] of your own is made of.
@@ -110,6 +130,7 @@ pub mod checker {
 }
 
 /// What a [`Fault`] of your own is made of.
+#[cfg(target_os = "linux")]
 pub mod fault {
     pub use partita_generator::faults::PlannedFault;
     pub use partita_history::FaultOutcome;
@@ -159,6 +180,7 @@ impl Partita {
     }
 
     /// Adds a fault.
+    #[cfg(target_os = "linux")]
     #[must_use]
     pub fn fault(mut self, fault: &'static dyn Fault) -> Partita {
         self.added.faults.push(fault);

@@ -7,7 +7,9 @@ use std::sync::OnceLock;
 
 use anyhow::Context;
 use partita_checker::{HistoryChecker, Model};
+#[cfg(target_os = "linux")]
 use partita_generator::settings::Settings;
+#[cfg(target_os = "linux")]
 use partita_nemesis::fault::{self, Fault};
 use partita_targets::Target;
 use partita_workloads::Workload;
@@ -21,6 +23,7 @@ pub(crate) struct Added {
     pub(crate) workloads: Vec<&'static dyn Workload>,
     pub(crate) models: Vec<Model>,
     pub(crate) checkers: Vec<&'static dyn HistoryChecker>,
+    #[cfg(target_os = "linux")]
     pub(crate) faults: Vec<&'static dyn Fault>,
 }
 
@@ -29,11 +32,14 @@ static ADDED: OnceLock<Added> = OnceLock::new();
 
 impl Added {
     pub(crate) fn is_empty(&self) -> bool {
+        #[cfg(target_os = "linux")]
+        if !self.faults.is_empty() {
+            return false;
+        }
         self.targets.is_empty()
             && self.workloads.is_empty()
             && self.models.is_empty()
             && self.checkers.is_empty()
-            && self.faults.is_empty()
     }
 }
 
@@ -44,6 +50,7 @@ impl Added {
 pub(crate) fn add(mut added: Added) {
     partita_checker::model::add(mem::take(&mut added.models));
     partita_checker::model::add_checkers(&added.checkers);
+    #[cfg(target_os = "linux")]
     fault::add(mem::take(&mut added.faults));
     ADDED_WORKLOADS.get_or_init(|| mem::take(&mut added.workloads));
     assert!(ADDED.set(added).is_ok(), "a process has one command line");
@@ -84,6 +91,7 @@ pub(crate) fn target(name: &str) -> anyhow::Result<&'static dyn Target> {
 ///
 /// # Errors
 /// As [`fault::check`], with a suggestion for a misspelt name.
+#[cfg(target_os = "linux")]
 pub(crate) fn check_settings(fault: &dyn Fault, settings: &Settings) -> Result<(), String> {
     let known: Vec<&str> = fault.settings().iter().map(|setting| setting.name).collect();
     let mut unknown_names = settings

@@ -3,8 +3,6 @@
 use std::fs;
 use std::io;
 
-use nix::sched::{CloneFlags, unshare};
-use nix::sys::prctl;
 use nix::sys::signal::Signal;
 use nix::unistd::{Gid, Uid};
 
@@ -22,9 +20,9 @@ const USER: u32 = 1000;
 pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
     let (user, group) = (Uid::effective(), Gid::effective());
     if !user.is_root() {
-        return Ok(unshare(CloneFlags::CLONE_NEWIPC).is_ok());
+        return Ok(crate::linux::unshare_ipc(false).is_ok());
     }
-    unshare(CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWIPC).map_err(|error| {
+    crate::linux::unshare_ipc(true).map_err(|error| {
         io::Error::other(format!(
             "{why}, and no user namespace can be made for it here ({error}): run Partita as an ordinary user"
         ))
@@ -34,6 +32,6 @@ pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
     fs::write("/proc/self/uid_map", format!("{USER} {user} 1"))?;
     fs::write("/proc/self/gid_map", format!("{USER} {group} 1"))?;
     // Changing credentials may clear the parent-death signal.
-    prctl::set_pdeathsig(Signal::SIGKILL)?;
+    crate::linux::set_pdeathsig(Signal::SIGKILL)?;
     Ok(true)
 }

@@ -16,6 +16,7 @@ mod etcd;
 mod executable;
 mod helper_process;
 mod http;
+mod linux;
 mod maelstrom;
 mod mariadb;
 mod micro_ops;

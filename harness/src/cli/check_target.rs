@@ -12,7 +12,9 @@ use crate::names;
 use crate::plan::Plan;
 use crate::run::smoke_test::{Attempt, SmokeTest};
 
-pub(super) fn main(system: &System) -> Result<Verdict, Failure> {
+pub(super) type Arguments = System;
+
+pub(super) fn main(system: &Arguments) -> Result<Verdict, Failure> {
     let check = check_target(system)?;
     print(&summary_text(
         check.possible.target,

@@ -179,6 +179,11 @@ impl File {
             let names = known.iter().map(String::as_str);
             bail!(self.error(name.span(), &unknown("command", name.get_ref(), names)));
         };
+        // A command that this system lacks has no options to set.
+        #[cfg(not(target_os = "linux"))]
+        if its.get_arguments().all(Arg::is_hide_set) {
+            return Ok(command);
+        }
         for (option, value) in options {
             if !(runs_are_set && is(option.get_ref(), "runs-dir")) {
                 *its = self.option(std::mem::take(its), option, value)?;

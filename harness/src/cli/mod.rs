@@ -1,26 +1,43 @@
 //! The command line: one file for each command, which parses its arguments and prints its result.
 
+#[cfg(target_os = "linux")]
 mod calibrate;
 mod check;
+#[cfg(target_os = "linux")]
 mod check_target;
+#[cfg(target_os = "linux")]
 mod clean;
+#[cfg(target_os = "linux")]
 mod compare;
+#[cfg(target_os = "linux")]
 mod completions;
 mod config_file;
+#[cfg(target_os = "linux")]
 mod doctor;
+#[cfg(target_os = "linux")]
 mod hunt;
 mod last_run;
+#[cfg(target_os = "linux")]
 mod list;
 mod man;
+#[cfg(target_os = "linux")]
 mod matrix;
+#[cfg(not(target_os = "linux"))]
+mod needs_linux;
+#[cfg(target_os = "linux")]
 mod new;
+#[cfg(target_os = "linux")]
 mod node;
+#[cfg(target_os = "linux")]
 mod replay;
 mod report;
+#[cfg(target_os = "linux")]
 pub(crate) mod run;
 mod serve;
+#[cfg(target_os = "linux")]
 mod shrink;
 pub(crate) mod simulate;
+#[cfg(target_os = "linux")]
 mod target_helper;
 pub(crate) mod terminal;
 mod verify;
@@ -37,12 +54,17 @@ use clap::{
 };
 use partita_checker::Verdict;
 
-use crate::child;
 use crate::console;
 pub(crate) use crate::failure::Failure;
 use crate::program;
 use crate::units;
 use config_file::Defaults;
+#[cfg(not(target_os = "linux"))]
+use needs_linux::{
+    self as calibrate, self as check_target, self as clean, self as compare, self as completions,
+    self as doctor, self as hunt, self as list, self as matrix, self as new, self as node, self as replay,
+    self as run, self as shrink, self as target_helper,
+};
 use terminal::BAD;
 
 #[derive(Parser)]
@@ -74,7 +96,7 @@ enum Verb {
     /// Create a sample system of your own to start from
     New(new::Arguments),
     /// Try a system of your own: start it, call each function once, and show what can be tested
-    CheckTarget(crate::check_target::System),
+    CheckTarget(check_target::Arguments),
     /// Check a linearization that `check --witness` wrote
     Verify(verify::Arguments),
     /// Simulate one of our own protocols in virtual time, with clients and faults
@@ -208,8 +230,9 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
     if let Some(run) = run_meant(&matches) {
         say(&format!("the last run is {}", run.display()));
     }
+    #[cfg(target_os = "linux")]
     if let Some(parent) = arguments.with_parent {
-        child::end_with(parent);
+        crate::child::end_with(parent);
     }
     let done = match arguments.verb {
         Verb::Run(arguments) => run::main(arguments),

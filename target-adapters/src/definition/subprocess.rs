@@ -9,7 +9,6 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::prctl;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, getpid, getppid};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
@@ -108,7 +107,7 @@ pub(super) fn spawn(mut command: Command) -> io::Result<Child> {
     });
     let controller = getpid();
     let tie = move || {
-        prctl::set_pdeathsig(Signal::SIGKILL)?;
+        crate::linux::set_pdeathsig(Signal::SIGKILL)?;
         // The controller may have died before that took effect.
         if getppid() == controller {
             Ok(())

@@ -11,7 +11,6 @@ use std::process::Command;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::prctl;
 use nix::sys::wait::{WaitStatus, wait};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -163,7 +162,7 @@ pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
     forget_dead_server(&config.data.join(DATABASE))?;
     drop_root(postgres::NOT_AS_ROOT)?;
     // Patroni detaches the server, which must stay part of this node so that it is killed with it.
-    prctl::set_child_subreaper(true)?;
+    crate::linux::set_child_subreaper(true)?;
     let server = postgres::locate(None).map_err(io::Error::other)?;
     let file = config.data.join("patroni.yml");
     // JSON is YAML.
