@@ -172,6 +172,7 @@ impl ProgramClient {
         let mut line = serde_json::to_vec(&asked).unwrap_or_default();
         line.push(b'\n');
         let was_ahead = std::mem::take(&mut running.is_ahead);
+        let took_the_byte = was_ahead && !waits(&running.stdin);
         let answer = running.ask(&line[usize::from(was_ahead)..], self.timeout).await;
         self.exchanges.note(|| {
             let answer = match &answer {
@@ -183,7 +184,10 @@ impl ProgramClient {
         let judged = answer.and_then(|answer| self.interpret(running.id, request, &answer));
         match &judged {
             Ok(_) if was_ahead => self.start.behavior.waits_for_the_rest.store(true, Relaxed),
-            Err(OpError::Indefinite(_)) if was_ahead => self.start.behavior.stumbled.store(true, Relaxed),
+            // It may also end over that byte just before the rest is sent, and so never read the operation.
+            Err(error) if took_the_byte || (was_ahead && matches!(error, OpError::Indefinite(_))) => {
+                self.start.behavior.stumbled.store(true, Relaxed)
+            }
             _ => {}
         }
         let completion = match judged {

@@ -311,5 +311,7 @@ mod tests {
 
         let nothing = vec!["/there/is/no/etcd".to_owned()];
         assert!(joining.run(nothing).await.is_err(), "a member is started at once");
+        // The failed `exec` has made SIGPIPE fatal, and other tests in this process write to closed pipes.
+        drop(signal(SignalKind::pipe()).unwrap());
     }
 }
