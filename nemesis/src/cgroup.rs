@@ -1,10 +1,10 @@
-//! Control groups of our own, in which processes stand still (cgroups(7)).
+//! Freezes processes in control groups that Partita makes (cgroups(7)).
 //!
-//! Version 2 (`cgroup.freeze`) is used where we may make groups in it, else the freezer of version 1. In the latter
-//! what stands still can't even be killed, so whoever kills has it go on, as [`release`] does.
+//! Version 2 (`cgroup.freeze`) is used where we may make groups in it, otherwise the freezer of version 1. There a frozen
+//! process can't be killed until it is thawed, which [`release`] does.
 //!
-//! Their names begin with [`ORIGIN`] and end with the run's [mark](crate::mark): a group outlives a controller that
-//! was killed, and is removed by whoever cleans up.
+//! Their names begin with [`ORIGIN`] and end with the run's [mark](crate::mark): a group outlives a controller that was
+//! killed, and the next clean-up removes it.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,36 +21,36 @@ use crate::procfs::Hierarchy;
 /// How the names of our groups begin.
 const ORIGIN: &str = "partita.";
 
-/// How long the kernel may take to let go of a group whose last process has ended.
+/// How long the kernel may take to release a group whose last process has ended.
 const TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// How a hierarchy is called, and the file that has a group stand still, with what is to be written.
-struct Switch {
+/// A hierarchy's name, the file that freezes a group, and the values to write to it.
+struct Control {
     name: &'static str,
     file: &'static str,
-    still: &'static str,
-    going: &'static str,
+    frozen: &'static str,
+    thawed: &'static str,
 }
 
-fn switch(hierarchy: Hierarchy) -> Switch {
+fn control(hierarchy: Hierarchy) -> Control {
     match hierarchy {
-        Hierarchy::Unified => Switch {
+        Hierarchy::Unified => Control {
             name: "cgroup v2 (cgroup.freeze)",
             file: "cgroup.freeze",
-            still: "1",
-            going: "0",
+            frozen: "1",
+            thawed: "0",
         },
-        Hierarchy::Freezer => Switch {
+        Hierarchy::Freezer => Control {
             name: "cgroup v1 (freezer.state)",
             file: "freezer.state",
-            still: "FROZEN",
-            going: "THAWED",
+            frozen: "FROZEN",
+            thawed: "THAWED",
         },
     }
 }
 
-/// A group whose processes can be made to stand still. Dropped, it lets them go on and is removed.
+/// A group whose processes can be frozen. Dropping it thaws them and removes the group.
 #[derive(Debug)]
 pub(crate) struct Freezer {
     hierarchy: Hierarchy,
@@ -67,7 +67,7 @@ impl Freezer {
         for hierarchy in Hierarchy::ALL {
             match Freezer::make_in(hierarchy, mark, name) {
                 Ok(freezer) => return Ok(freezer),
-                Err(error) => refusals.push(format!("{}: {error}", switch(hierarchy).name)),
+                Err(error) => refusals.push(format!("{}: {error}", control(hierarchy).name)),
             }
         }
         Err(io::Error::other(refusals.join("; ")))
@@ -86,13 +86,13 @@ impl Freezer {
             parent,
             came_from: BTreeMap::new(),
         };
-        may_write(freezer.folder.join(switch(hierarchy).file))?;
+        may_write(freezer.folder.join(control(hierarchy).file))?;
         Ok(freezer)
     }
 
     /// The name of the mechanism.
     pub(crate) fn means(&self) -> &'static str {
-        switch(self.hierarchy).name
+        control(self.hierarchy).name
     }
 
     /// The group that a process is in, in this hierarchy; `None` if it has ended.
@@ -100,8 +100,8 @@ impl Freezer {
         self.hierarchy.group(pid)
     }
 
-    /// Takes these processes in and has them stand still. They are listed until none is outside: one may begin
-    /// another before it is taken in.
+    /// Moves these processes in and freezes them. They are listed until none is outside, because one may fork before it is
+    /// moved.
     pub(crate) fn freeze(&mut self, list: impl Fn() -> Vec<i32>) -> io::Result<()> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
@@ -122,14 +122,14 @@ impl Freezer {
             }
             if Instant::now() >= deadline {
                 return Err(io::Error::other(
-                    "processes are begun faster than they can be taken in",
+                    "processes fork faster than they can be moved into the group",
                 ));
             }
         }
-        turn(self.hierarchy, &self.folder, true)
+        set_frozen(self.hierarchy, &self.folder, true)
     }
 
-    /// Does everything in it stand still, and is there anything?
+    /// Whether the group has processes, and all are frozen.
     pub(crate) fn is_frozen(&self) -> bool {
         let read = |file: &str| fs::read_to_string(self.folder.join(file)).unwrap_or_default();
         match self.hierarchy {
@@ -144,17 +144,17 @@ impl Freezer {
         }
     }
 
-    /// Lets everything go on, gives it back to the group that it came from, and removes this one. What goes on may
-    /// begin processes in it meanwhile, so it is emptied until it can be removed.
+    /// Thaws the group, moves its processes back, and removes it. They may fork meanwhile, so it is emptied until the removal
+    /// succeeds.
     fn remove(&self) -> io::Result<()> {
         // Where groups can't be frozen (before Linux 5.2) this one is to go all the same.
-        let going = turn(self.hierarchy, &self.folder, false);
-        remove(&self.folder, || self.give_back()).and(going)
+        let thawed = set_frozen(self.hierarchy, &self.folder, false);
+        remove(&self.folder, || self.give_back()).and(thawed)
     }
 
     fn give_back(&self) -> io::Result<()> {
         for pid in members(&self.folder)? {
-            // What was begun in it belongs with the others.
+            // A process that was forked in the group goes where the others came from.
             let group = self.came_from.get(&pid).or(self.came_from.values().next());
             let group = group.unwrap_or(&self.parent);
             // The group may have been removed meanwhile.
@@ -178,11 +178,11 @@ pub(crate) fn detect() -> Option<io::Result<&'static str>> {
     Some(Freezer::make(&mark, "trial").map(|freezer| freezer.means()))
 }
 
-/// Has a group stand still, or go on.
-fn turn(hierarchy: Hierarchy, folder: &Path, still: bool) -> io::Result<()> {
-    let switch = switch(hierarchy);
-    let word = if still { switch.still } else { switch.going };
-    fs::write(folder.join(switch.file), word)
+/// Freezes or thaws a group.
+fn set_frozen(hierarchy: Hierarchy, folder: &Path, frozen: bool) -> io::Result<()> {
+    let control = control(hierarchy);
+    let word = if frozen { control.frozen } else { control.thawed };
+    fs::write(folder.join(control.file), word)
 }
 
 /// The processes of a group that are seen from this PID namespace; the others are 0.
@@ -199,7 +199,7 @@ pub(crate) fn is_in_one(pid: i32) -> bool {
         .any(|hierarchy| hierarchy.group(pid).is_some_and(is_ours))
 }
 
-/// Lets a process that was killed end, with all that is in its group: in version 1 what stands still does not end.
+/// Thaws the group of a killed process: in version 1 a frozen process does not die.
 pub(crate) fn release(pid: i32) {
     let hierarchy = Hierarchy::Freezer;
     let Ok(folder) = hierarchy.folder(pid) else {
@@ -207,10 +207,10 @@ pub(crate) fn release(pid: i32) {
     };
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     if marked(&name).is_some()
-        && let Err(error) = turn(hierarchy, &folder, false)
+        && let Err(error) = set_frozen(hierarchy, &folder, false)
         && error.kind() != io::ErrorKind::NotFound
     {
-        tracing::error!("{} does not go on: {error}", folder.display());
+        tracing::error!("can't thaw {}: {error}", folder.display());
     }
 }
 
@@ -237,7 +237,7 @@ fn remove(group: &Path, empty: impl Fn() -> io::Result<()>) -> io::Result<()> {
     }
 }
 
-/// Removes the groups of runs whose controllers are dead; gives back their paths. What is in them is killed first.
+/// Removes the groups of runs whose controllers are dead; returns their paths. What is in them is killed first.
 pub(crate) fn abandoned(is_abandoned: impl Fn(&Mark) -> bool) -> Vec<PathBuf> {
     let mut removed = Vec::new();
     for hierarchy in Hierarchy::ALL {
@@ -273,10 +273,10 @@ fn end_all(hierarchy: Hierarchy, folder: &Path) -> io::Result<()> {
         Hierarchy::Unified => drop(fs::write(folder.join("cgroup.kill"), "1")),
         Hierarchy::Freezer => {
             for pid in members(folder)?.into_iter().filter(|&pid| pid > 0) {
-                // It may have ended just now.
+                // It may have ended now.
                 let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
             }
-            turn(hierarchy, folder, false)?;
+            set_frozen(hierarchy, folder, false)?;
         }
     }
     Ok(())

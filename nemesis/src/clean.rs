@@ -1,10 +1,9 @@
-//! Removes what a dead run left behind.
+//! Removes what a killed run left behind.
 //!
-//! Hardly anything that a run makes has a name on the host: its namespaces, bridge and rules vanish with its last
-//! process, and the kernel kills that with the controller. What can be left are control groups, which bear the
-//! run's mark in their names, with what stands still in those of version 1, and, where no PID namespace was to be had,
-//! processes. They are known by their [mark](crate::mark), never by their name, and they are touched
-//! only if the controller that started them is dead: runs side by side don't disturb each other.
+//! Most of what a run makes has no name on the host: its namespaces, bridge and rules vanish with its last process, which the
+//! kernel kills with the controller. Control groups can remain, in version 1 with their frozen processes, and so can
+//! processes if there was no PID namespace. They are recognised by their [mark](crate::mark), never by their program, and are
+//! touched only if their controller is dead, so concurrent runs don't disturb each other.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,14 +26,14 @@ pub struct Removed {
     pub run: String,
 }
 
-/// Kills every process of this user that a run started whose controller is dead.
+/// Kills this user's processes that belong to a run whose controller is dead.
 pub fn clean() -> Vec<Removed> {
     let Some(own_namespace) = procfs::pid_namespace(std::process::id().cast_signed()) else {
         return Vec::new();
     };
     let mut doomed = BTreeMap::new();
     for pid in procfs::processes() {
-        // Who it is comes before what it bears: if the pid changes hands in between, the stranger is not taken for it.
+        // Identify the process before reading its mark, in case the pid is reused in between.
         let Some(stat) = procfs::stat(pid).filter(|stat| !stat.has_ended()) else {
             continue;
         };
@@ -47,7 +46,7 @@ pub fn clean() -> Vec<Removed> {
         }
     }
     doomed.remove(&std::process::id().cast_signed());
-    // Told before the first is killed: with the first process of a namespace all others in it end.
+    // Described before any is killed: the first process of a namespace takes all others with it.
     let removed: Vec<Removed> = doomed
         .iter()
         .map(|(&pid, (_, run))| Removed {
@@ -62,7 +61,7 @@ pub fn clean() -> Vec<Removed> {
     removed
 }
 
-/// Removes every control group that a run made whose controller is dead. Returns their paths.
+/// Removes the control groups of runs whose controllers are dead. Returns their paths.
 pub fn clean_groups() -> Vec<PathBuf> {
     match procfs::pid_namespace(std::process::id().cast_signed()) {
         None => Vec::new(),
@@ -76,7 +75,7 @@ fn abandoned(pid: i32, own_namespace: u64) -> Option<Mark> {
 }
 
 /// The first process of the PID namespace that a marked process lives in, if that is not ours. It ought to
-/// have died with its parent; it bears no mark itself, for it was forked and not executed.
+/// have died with its parent; it has no mark itself, for it was forked and not executed.
 fn inner_controller(marked: i32) -> Option<(i32, Stat)> {
     let namespace = procfs::pid_namespace(marked)?;
     let mut pid = marked;
@@ -98,7 +97,7 @@ fn inner_controller(marked: i32) -> Option<(i32, Stat)> {
 /// Asks once more who it is, for the pid may have been reused since.
 fn destroy(pid: i32, expected: Stat) {
     if procfs::stat(pid).is_some_and(|stat| stat.started == expected.started) {
-        // It may have ended just now, which is as well.
+        // It may have ended now, which is as well.
         let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
     }
 }

@@ -1,5 +1,5 @@
-//! How many descriptors may be open. The controller stands between nodes and their connections, and between nodes and
-//! their files, and needs more than all of them; they are to have what its user has.
+//! Raises the controller's limit on open files. It relays the connections and files of all nodes, so it needs more
+//! descriptors than they do. Nodes get the original limit.
 
 use std::sync::OnceLock;
 

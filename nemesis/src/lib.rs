@@ -1,35 +1,50 @@
-//! Hosts, networks, and every fault that can be done to them, with evidence.
+//! Starts nodes and their network, injects faults into them, and checks that each fault took effect.
 //!
-//! - [`sandbox`]: the namespaces, or what stands in for them, that a run happens in. Entered first of all.
+//! - [`sandbox`]: the namespaces that a run happens in. Enter it first.
 //! - [`Cluster`]: the nodes of a run and the network between them.
-//! - [`fault`]: what can be done to a cluster, one file each, and the registry [`fault::ALL`].
-//! - [`disk`]: what lies under the nodes' data when a fault is to make disks fail.
-//! - [`schedule`]: carries out a planned schedule of faults, and heals all of them whatever happens.
-//! - [`clean`]: removes what a dead run left.
+//! - [`fault`]: the faults, one file each, and the registry [`fault::ALL`].
+//! - [`schedule`]: runs a schedule of faults, and heals all of them whatever happens.
+//! - [`disk`]: the file system under the nodes' data, for disk faults.
+//! - [`clean`] and [`mark`]: find and remove what a killed run left behind.
+//!
+//! A module imports only from the rows below its own. The exception is `deprecated`, whose aliases are re-exported at their
+//! old paths.
+//!
+//! | modules | job |
+//! |---|---|
+//! | `schedule` | when faults are injected and healed |
+//! | `fault` | what each fault does, as requests to nodes and changes of links |
+//! | `cluster` | nodes and network of one run |
+//! | `sandbox`, `shape` | what this machine allows; which nodes and links a fault hits |
+//! | `network`, `clean` | namespaces joined by a bridge or our switch, or a proxy on loopback; leftovers of runs |
+//! | `node` | the one interface to a node, with a started and an attached implementation |
+//! | `disk`, `clock`, `cgroup` | the mechanisms behind faults of nodes |
+//! | `namespaces`, `mark` | making and trying namespaces; recognising a run's processes |
+//! | `procfs`, `netlink`, `fd_limit`, `evidence` | interfaces of the kernel; results of probes |
 //!
 //! The call sequence:
 //!
 //! ```no_run
 //! # use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
-//! # use partita_nemesis::{Cluster, CommandSpec, PortRole, fault, lab, schedule};
+//! # use partita_nemesis::{Cluster, CommandSpec, PortRole, fault, sandbox, schedule};
 //! # use partita_nemesis::fault::{BoxFuture, Context, Observer};
 //! use partita_generator::faults::{self, FaultKind};
-//! # struct Eyes;
-//! # impl Observer for Eyes {
+//! # struct Roles;
+//! # impl Observer for Roles {
 //! #     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> { Box::pin(async { BTreeMap::new() }) }
 //! #     fn answers<'a>(&'a self, _: &'a str) -> BoxFuture<'a, bool> { Box::pin(async { true }) }
 //! #     fn look(&self) -> BoxFuture<'_, Vec<Option<fault::Status>>> { Box::pin(async { Vec::new() }) }
 //! # }
 //! # fn spec(_: std::net::SocketAddr, _: std::net::SocketAddr) -> CommandSpec { CommandSpec::default() }
-//! # fn observer(_: &Cluster) -> Eyes { Eyes }
+//! # fn observer(_: &Cluster) -> Roles { Roles }
 //! fn main() -> Result<(), Box<dyn std::error::Error>> {
-//!     let lab = lab::enter(lab::NetworkChoice::Auto)?; // before any thread; may fork
-//!     tokio::runtime::Runtime::new()?.block_on(run(&lab))
+//!     let sandbox = sandbox::enter(sandbox::NetworkChoice::Auto)?; // before any thread; may fork
+//!     tokio::runtime::Runtime::new()?.block_on(run(&sandbox))
 //! }
 //!
-//! async fn run(lab: &lab::Lab) -> Result<(), Box<dyn std::error::Error>> {
+//! async fn run(sandbox: &sandbox::Sandbox) -> Result<(), Box<dyn std::error::Error>> {
 //!     let names: Vec<String> = (1..=5).map(|i| format!("n{i}")).collect();
-//!     let cluster = Cluster::start_network(lab, &names, Path::new("runs/1")).await?;
+//!     let cluster = Cluster::start_network(sandbox, &names, Path::new("runs/1")).await?;
 //!     for node in 0..cluster.len() {
 //!         let spec = spec(cluster.listen(node, PortRole::Peer), cluster.listen(node, PortRole::Client));
 //!         cluster.start(node, spec)?;
@@ -43,16 +58,16 @@
 //!     let kinds: Vec<_> = fault::ALL.iter().map(kind).collect();
 //!     let planned = faults::draw(1, &kinds, 30_000, &fault::hits_leader);
 //!     let start = std::time::Instant::now();
-//!     let conductor = schedule::Conductor {
+//!     let nemesis = schedule::Nemesis {
 //!         context: Context { cluster: Arc::clone(&cluster), observer, administrator: None },
 //!         sink: Arc::new(|name, value| println!("{name}: {value:?}")),
 //!         clock: Arc::new(move || u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX)),
 //!     };
 //!     let (stop, stopped) = tokio::sync::watch::channel(false);
-//!     schedule::run(&conductor, &planned, stopped).await?; // `stop.send_replace(true)` ends it early
+//!     schedule::run(&nemesis, &planned, stopped).await?; // `stop.send_replace(true)` ends it early
 //!     cluster.final_heal()?;
 //!     // ... wait until the nodes answer, final reads ...
-//!     schedule::clean_bill(&cluster).await.map_err(|amiss| amiss.join("; "))?;
+//!     schedule::verify_healed(&cluster).await.map_err(|left| left.join("; "))?;
 //!     cluster.stop_all(Duration::from_secs(2)).await;
 //!     # drop(stop);
 //!     Ok(())

@@ -1,5 +1,4 @@
-//! The mark that every process of a run carries, so that what a dead run left can be told from everything
-//! else on the machine.
+//! The mark that every process of a run carries, to distinguish a killed run's leftovers from other processes.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,9 +10,8 @@ pub const VARIABLE: &str = "PARTITA_RUN";
 
 /// Who started a process: `<run>:<controller's pid>:<its start, in ticks>:<its PID namespace>`.
 ///
-/// The pid is the outermost controller's, as the host sees it. The start tells it from a later process with
-/// the same pid. The namespace tells whose pid it is: a lab inside another lab, or inside a container, numbers
-/// its processes anew.
+/// The pid is the outermost controller's, as the host sees it. The start time distinguishes it from a later process with the
+/// same pid. The namespace says where the pid is valid: a nested sandbox or a container numbers its processes anew.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mark {
     run: String,

@@ -1,4 +1,4 @@
-//! What `/proc` tells about processes. Only here are its formats known.
+//! Reads `/proc`. No other module knows its formats.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -194,7 +194,7 @@ pub(crate) fn pid_namespace(pid: i32) -> Option<u64> {
     text.strip_prefix("pid:[")?.strip_suffix(']')?.parse().ok()
 }
 
-/// A hierarchy of control groups (cgroups(7)) in which processes can be made to stand still.
+/// A hierarchy of control groups (cgroups(7)) in which processes can be frozen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hierarchy {
     /// Version 2, in which everything is.
@@ -395,6 +395,7 @@ mod tests {
         assert!(!stat.has_ended() && !stat.is_stopped() && stat.started > 0);
         assert!(thread_stats(pid).len() >= 2, "the test runner has threads");
         assert!(family(pid).contains(&pid) && processes().contains(&pid));
-        assert_eq!(own_threads(), thread_stats(pid).len());
+        // Other tests start and end threads between the two counts.
+        assert!((0..1_000).any(|_| own_threads() == thread_stats(pid).len()));
     }
 }

@@ -161,6 +161,6 @@ mod tests {
         }
         assert!(refused("nats --attach n1=127.0.0.1:4222").contains("target `nats` can't be tested"));
         assert!(refused("etcd --attach n1=localhost:2379").contains("an IP address and a port"));
-        assert!(refused("etcd --attach ../n1=127.0.0.1:2379").contains("no name for a node"));
+        assert!(refused("etcd --attach ../n1=127.0.0.1:2379").contains("not a valid node name"));
     }
 }

@@ -1,4 +1,4 @@
-//! By which means this machine lets us bend clocks, found out by doing it to a process that does nothing.
+//! Finds out how clocks can be changed on this machine, by trying it on a sleeping process.
 
 use std::fmt;
 use std::fs;
@@ -12,12 +12,12 @@ use super::distortion::Distortion;
 use super::{ClockError, ClockKind, Epoch, Wanted, arch, faketime, shows};
 use crate::namespaces::{CONTAINER, Unsupported};
 
-/// How clocks are bent.
+/// How clocks are changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Mechanism {
     /// In the memory of processes, whatever they are.
     Vdso,
-    /// By this library, which programs are begun with.
+    /// By preloading this library.
     Preload(PathBuf),
 }
 
@@ -27,7 +27,7 @@ impl fmt::Display for Mechanism {
             Mechanism::Vdso => "code of ours in the vDSO (ptrace)",
             Mechanism::Preload(_) => {
                 "libfaketime: the wall clock alone, in steps of 10 ms, of programs that load it (no static ones), read clocks \
-                 by it (none in Go) and bear it (Debian's redis-server does not)"
+                 by it (none in Go) and work with it (Debian's redis-server does not)"
             }
         })
     }
@@ -62,7 +62,7 @@ pub(crate) fn mechanism() -> Result<Mechanism, &'static Unsupported> {
     }
 }
 
-/// What stands in the way of bending them in memory, if anything does.
+/// Why the vDSO can't be patched here, if it can't.
 pub(super) fn obstacle() -> Option<&'static Unsupported> {
     static OBSTACLE: OnceLock<Option<Unsupported>> = OnceLock::new();
     OBSTACLE.get_or_init(|| attempt().err()).as_ref()
@@ -128,7 +128,7 @@ fn explain(error: &ClockError) -> Unsupported {
         format!("run as root (sudo); {CONTAINER}")
     };
     Unsupported {
-        why: format!("a process's clock can't be bent ({error})"),
+        why: format!("a process's clock can't be changed ({error})"),
         remedy,
     }
 }

@@ -1,4 +1,4 @@
-//! How far a clock is from the true one, as a function of time. Pure: no clock is read here.
+//! How far a clock is from the true time, as a function of time. Pure: no clock is read here.
 
 use std::collections::BTreeMap;
 
@@ -18,19 +18,19 @@ pub(crate) enum ClockFault {
         /// Half a period, in nanoseconds: a power of two, below 2^31.
         half: i64,
     },
-    /// It runs twice as fast for half of every period, and all but stands still for the other half.
+    /// It runs twice as fast for half of every period, and almost stops for the other half.
     Stutter {
         /// Half a period, in nanoseconds: a power of two, below 2^31.
         half: i64,
     },
 }
 
-/// The one of rates: a clock that gains this much runs twice as fast.
+/// The fixed-point 1 of rates: a clock that gains this much runs twice as fast.
 pub(crate) const UNIT: i64 = 1 << 20;
-/// No clock runs slower than this, in parts of [`UNIT`]: one that stands still ends in divisions by zero.
+/// The lowest rate, in parts of [`UNIT`]. A clock that stops makes programs divide by zero.
 const SLOWEST: i64 = UNIT / 16;
 
-/// How far a clock is bent. It is these very numbers that the code in the process reckons with.
+/// A clock's offset over time. The patch in the process computes with exactly these numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Distortion {
     pub(super) step: i64,
@@ -97,10 +97,9 @@ impl Distortion {
         (least, offsets.into_iter().max().unwrap_or(0))
     }
 
-    /// The same for a clock that never goes back, in a process that has been bent like `before` until this time since the
-    /// epoch; `None` if it was not. When the clock is to lose what it is ahead, it creeps until the true time, or what
-    /// faults want, has come up with it. Programs may take that of the monotonic clock for granted (POSIX,
-    /// `clock_getres`).
+    /// The distortion for a clock that must never go back, as POSIX promises for the monotonic one. Until `at` the process
+    /// had `before`; `None` if it was not patched. A clock that is too far ahead runs slowly until the wanted time has caught
+    /// up.
     pub(super) fn steady(self, before: Option<&Distortion>, at: i64) -> Distortion {
         let shown = before.map_or(0, |before| before.offset(at));
         let offset = self.offset(at);
@@ -116,7 +115,7 @@ impl Distortion {
         }
     }
 
-    /// When a clock that no fault bends will have come back to the true time.
+    /// When a clock that no fault distorts will have come back to the true time.
     pub(super) fn arrival(&self, now: i64) -> i64 {
         // Creeping loses seven eighths of every second.
         let ahead = self.offset(now).max(0);
@@ -130,7 +129,7 @@ impl Distortion {
     }
 }
 
-/// All that faults want of one clock of a node.
+/// The faults that are in force on one clock of a node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClockFaults {
     /// By fault, with the time since the epoch when it began.
@@ -154,7 +153,7 @@ impl ClockFaults {
         }
     }
 
-    /// Does no fault want anything of it?
+    /// Whether no fault is in force.
     pub(super) fn is_free(&self) -> bool {
         self.changes.is_empty()
     }

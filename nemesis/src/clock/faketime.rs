@@ -1,11 +1,10 @@
-//! Bending the wall clock of programs that are begun with libfaketime, where their vDSO can't be had.
+//! Changes the wall clock of programs through libfaketime, where their vDSO can't be patched.
 //!
-//! The library stands between a program and the C library's functions for reading the clock (LD_PRELOAD), and looks
-//! into a file each time for how far the clock is to be off. It is told offsets only: what it knows of rates counts
-//! from the start of each process, so a clock that is to run faster or slower goes in small steps of ours instead.
+//! The library is preloaded (`LD_PRELOAD`), and reads the offset from a file at each call. It is given offsets only: its own
+//! rates count from the start of each process, so we change a rate by rewriting the offset in small steps.
 //!
-//! What it does not reach: the monotonic clock (the library would take it back, too), programs without the C library
-//! or linked with it statically, those in Go, which read clocks past it, and those that can't bear the library at all.
+//! Not affected: the monotonic clock (the library would make it go back, too), programs that are static or use no C library,
+//! Go programs, which bypass it, and programs that fail with the library loaded.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -32,15 +31,15 @@ const STEP: Duration = Duration::from_millis(10);
 /// One that was not set for longer than this, in nanoseconds, is not as it ought to be.
 const STEP_MAX: i64 = 1_000_000_000;
 
-/// How long a process that has only just begun may be without the library.
+/// How long a new process may take to load the library.
 const LINKING: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Where the library shares with what a process begins. One that is killed leaves two files there.
 const SHARED: &str = "/dev/shm";
 
-/// Gives all that we begin from now on a folder for shared memory that ends with our mount namespace, for the library's
-/// names in it are told apart by pids, which are others' too. Not if it would hide one of these paths.
+/// Mounts a private `/dev/shm` for our children: the library names its files there by pid, and pids of other namespaces
+/// collide. Does nothing if that would hide one of these paths.
 pub(crate) fn own_shared_memory(paths: &[&Path]) -> io::Result<()> {
     if paths.iter().any(|path| path.starts_with(SHARED)) {
         return Ok(());
@@ -53,7 +52,7 @@ pub(crate) fn own_shared_memory(paths: &[&Path]) -> io::Result<()> {
 const GO: &[u8] = b"\x04\0\0\0Go\0\0";
 const PAGE: u64 = 4_096;
 
-/// How a node's programs are begun with the library, and how far it has them be off.
+/// Starts a node's programs with the library, and sets their offset.
 #[derive(Debug)]
 pub(super) struct Preload {
     library: PathBuf,
@@ -69,7 +68,7 @@ pub(super) struct Preload {
 struct File {
     path: PathBuf,
     epoch: Epoch,
-    said: Mutex<Written>,
+    written: Mutex<Written>,
     changed: Condvar,
 }
 
@@ -97,7 +96,7 @@ pub(super) fn library() -> Option<PathBuf> {
 pub(super) fn attempt(library: &Path) -> Result<(), ClockError> {
     const MINUTE: i64 = 60_000_000_000;
     let mut reader = reader();
-    begin_with(&mut reader, library);
+    preload_into(&mut reader, library);
     let ahead = read(reader.env("FAKETIME", "+60"))? - shows(ClockKind::Wall.number())?;
     if (ahead - MINUTE).abs() < MINUTE / 2 {
         Ok(())
@@ -114,14 +113,14 @@ fn reader() -> Command {
 }
 
 fn read(reader: &mut Command) -> Result<i64, ClockError> {
-    let told = reader.output()?.stdout;
-    let told = String::from_utf8_lossy(&told);
-    let odd = |_| ClockError::Other(format!("date +%s%N tells no time: `{}`", told.trim()));
-    told.trim().parse().map_err(odd)
+    let output = reader.output()?.stdout;
+    let output = String::from_utf8_lossy(&output);
+    let odd = |_| ClockError::Other(format!("date +%s%N printed no time: `{}`", output.trim()));
+    output.trim().parse().map_err(odd)
 }
 
-/// Has a program use the library for its wall clock and nothing else, besides what is preloaded anyway.
-fn begin_with(command: &mut Command, library: &Path) {
+/// Adds the library to a command's `LD_PRELOAD`, for the wall clock only.
+fn preload_into(command: &mut Command, library: &Path) {
     const PRELOAD: &str = "LD_PRELOAD";
     let given = command.get_envs().find(|(name, _)| *name == OsStr::new(PRELOAD));
     let given = given.map_or_else(
@@ -140,7 +139,7 @@ fn begin_with(command: &mut Command, library: &Path) {
         .env("FAKETIME_NO_CACHE", "1")
         .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
         .env("NO_FAKE_STAT", "1")
-        // Who waits by the monotonic clock is not to be given the other one, or waits for ever, as Java does.
+        // Who waits by the monotonic clock is not to be given the other one, or waits forever, as Java does.
         .env("FAKETIME_FORCE_MONOTONIC_FIX", "0");
 }
 
@@ -150,18 +149,18 @@ impl Preload {
         let file = Arc::new(File {
             path: path.to_owned(),
             epoch,
-            said: Mutex::new(Written {
+            written: Mutex::new(Written {
                 distortion: Distortion::NONE,
                 at: 0,
                 over: false,
             }),
             changed: Condvar::new(),
         });
-        file.say(&mut file.said.lock())?;
+        file.write(&mut file.written.lock())?;
         let theirs = Arc::clone(&file);
         std::thread::Builder::new()
             .name("faketime".into())
-            .spawn(move || theirs.keep_saying())?;
+            .spawn(move || theirs.keep_writing())?;
         Ok(Preload {
             library: library.to_owned(),
             file,
@@ -170,9 +169,9 @@ impl Preload {
         })
     }
 
-    /// Has a program that is about to be begun look into the file.
+    /// Makes a command read its offset from the file.
     pub(super) fn put_into(&self, command: &mut Command) {
-        begin_with(command, &self.library);
+        preload_into(command, &self.library);
         command.env("FAKETIME_TIMESTAMP_FILE", &self.file.path);
     }
 
@@ -180,23 +179,28 @@ impl Preload {
     pub(super) fn follow(&mut self, leader: Option<i32>, distortion: Distortion) -> Result<(), ClockError> {
         self.leaders
             .extend(leader.filter(|pid| !self.leaders.contains(pid)));
-        let mut said = self.file.said.lock();
-        said.distortion = distortion;
-        self.file.say(&mut said)?;
+        let mut written = self.file.written.lock();
+        written.distortion = distortion;
+        self.file.write(&mut written)?;
         self.file.changed.notify_all();
         Ok(())
     }
 
     /// Does the file say that the clock is right?
     pub(super) fn is_right(&self) -> bool {
-        let said = self.file.said.lock();
-        said.distortion == Distortion::NONE
+        let written = self.file.written.lock();
+        written.distortion == Distortion::NONE
             && fs::read_to_string(&self.file.path).is_ok_and(|text| text == offset(0))
     }
 
-    /// What a program shows that is begun as the node's are, and since when the file has said so.
+    /// The time that a program shows if it is started like the node's, and when the offset was last written.
     pub(super) fn read(&self) -> Result<(i64, i64), ClockError> {
-        let since = self.file.said.lock().at.max(self.file.epoch.elapsed() - STEP_MAX);
+        let since = self
+            .file
+            .written
+            .lock()
+            .at
+            .max(self.file.epoch.elapsed() - STEP_MAX);
         let mut reader = reader();
         self.put_into(&mut reader);
         Ok((read(&mut reader)?, since))
@@ -218,7 +222,7 @@ impl Preload {
             if begun.elapsed() > LINKING {
                 let command = program(lacking);
                 return Some(format!(
-                    "pid {lacking} ({command}) has not loaded libfaketime: it is linked statically, or begun without it"
+                    "pid {lacking} ({command}) has not loaded libfaketime: it is linked statically, or was started without it"
                 ));
             }
             std::thread::sleep(POLL_INTERVAL);
@@ -244,7 +248,7 @@ impl Preload {
 
 impl Drop for Preload {
     fn drop(&mut self) {
-        self.file.said.lock().over = true;
+        self.file.written.lock().over = true;
         self.file.changed.notify_all();
         for pid in &self.leaders {
             for name in ["sem.faketime_sem_", "faketime_shm_"] {
@@ -256,33 +260,33 @@ impl Drop for Preload {
 
 impl File {
     /// Nobody ever sees half of what is said.
-    fn say(&self, said: &mut Written) -> io::Result<()> {
+    fn write(&self, written: &mut Written) -> io::Result<()> {
         let now = self.epoch.elapsed();
         let next = self.path.with_extension("next");
-        fs::write(&next, offset(said.distortion.offset(now)))?;
+        fs::write(&next, offset(written.distortion.offset(now)))?;
         fs::rename(&next, &self.path)?;
-        said.at = now;
+        written.at = now;
         Ok(())
     }
 
     /// Says it again and again, as long as it changes by itself.
-    fn keep_saying(&self) {
-        let mut said = self.said.lock();
-        while !said.over {
-            if said.distortion.rate == 0 && said.distortion.half == 0 {
-                self.changed.wait(&mut said);
+    fn keep_writing(&self) {
+        let mut written = self.written.lock();
+        while !written.over {
+            if written.distortion.rate == 0 && written.distortion.half == 0 {
+                self.changed.wait(&mut written);
                 continue;
             }
-            if let Err(error) = self.say(&mut said) {
-                // Whoever compares clocks will see that it stays where it is.
+            if let Err(error) = self.write(&mut written) {
+                // The next reading of the clock will show that it is stuck.
                 tracing::error!("{}: {error}", self.path.display());
             }
-            self.changed.wait_for(&mut said, STEP);
+            self.changed.wait_for(&mut written, STEP);
         }
     }
 }
 
-/// The program that a process was begun with.
+/// The program that a process was started with.
 fn program(pid: i32) -> String {
     let command = procfs::command(pid);
     command.split(' ').next().unwrap_or_default().to_owned()

@@ -1,21 +1,20 @@
-//! The clocks that a node's processes see. The host's own clock is never touched, nor any other process's.
+//! Changes the clocks that a node's processes see. The host's clock and other processes are never affected.
 //!
-//! A process reads the clock by calling a function of the vDSO. These functions are overwritten, in the memory of
-//! the node's processes alone, by others that make the real system call and then bend what it says: the wall
-//! clock and the monotonic one each in its own way. Undoing writes back the very bytes that were there.
+//! A process reads the clock through the vDSO. In the node's processes only, those functions are patched to make the real
+//! system call and then add an offset, one for the wall clock and one for the monotonic clock. Healing writes the original
+//! bytes back.
 //!
 //! - [`distortion`]: how far a clock is off, and how it comes back.
-//! - [`vdso_patch`]: the functions that are put in.
+//! - [`vdso_patch`]: the machine code of the patch.
 //! - [`vdso`]: where they go.
 //! - [`ptrace_stop`]: stopping a process for as long as that takes.
 //! - [`read_clock`]: what a process's clock shows.
 //! - [`time_namespace`]: another time since boot, which takes a start.
-//! - [`faketime`]: another means, for the wall clock alone, where that is not allowed.
+//! - [`faketime`]: a fallback for the wall clock, where ptrace is not allowed.
 //! - [`detect`]: what this machine allows.
 //!
-//! What it does not reach: timers of the kernel (sleep, poll with a timeout, timerfd) run as they do, and so do
-//! programs that make the system call themselves. A thread that was interrupted by a signal in the midst of one
-//! of our functions, and is still in its handler when they are taken away, is not seen.
+//! Not affected: kernel timers (sleep, poll with a timeout, timerfd), and programs that make the system call themselves. A
+//! thread that is in a signal handler which interrupted one of our functions is not noticed when they are removed.
 
 #[cfg(target_arch = "x86_64")]
 #[path = "x86_64.rs"]
@@ -68,7 +67,7 @@ pub(crate) enum ClockKind {
 impl ClockKind {
     pub(crate) const ALL: [ClockKind; 2] = [ClockKind::Wall, ClockKind::Monotonic];
 
-    /// The kind of the clock that the kernel numbers so (linux/time.h); none if it is not for us to bend.
+    /// The kind of the clock that the kernel numbers so (linux/time.h); none if it is not for us to distort.
     fn of(number: usize) -> Option<ClockKind> {
         match number {
             // REALTIME, REALTIME_COARSE, TAI
@@ -95,7 +94,7 @@ impl ClockKind {
     }
 }
 
-/// Why the clock of a process can't be bent or read.
+/// Why the clock of a process can't be changed or read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ClockError {
     /// There is no such process any more.
@@ -104,7 +103,7 @@ pub(crate) enum ClockError {
     /// The kernel said no.
     #[error("tracing it: {0}")]
     Refused(#[from] Errno),
-    /// Its memory can't be had.
+    /// Its memory can't be accessed.
     #[error("its memory: {0}")]
     Memory(#[from] io::Error),
     /// A thread does not stop.
@@ -118,7 +117,7 @@ pub(crate) enum ClockError {
 /// How many clocks have a number of their own (linux/time.h).
 const CLOCKS: usize = 12;
 
-/// A moment, by every clock there is. All that is reckoned counts from there.
+/// One moment, read from every clock. All offsets are computed from it.
 #[derive(Clone, Copy, Debug)]
 struct Epoch([i64; CLOCKS]);
 
@@ -127,7 +126,7 @@ impl Epoch {
         Epoch(std::array::from_fn(|number| shows(number).unwrap_or(0)))
     }
 
-    /// The same moment, by the clocks of who has its time since boot so far ahead of ours.
+    /// The same moment, for a process whose time since boot is this far ahead of ours.
     fn seen_by(&self, ahead: i64) -> [i64; CLOCKS] {
         std::array::from_fn(|number| match ClockKind::of(number) {
             Some(ClockKind::Monotonic) => self.0[number].saturating_add(ahead),
@@ -164,13 +163,13 @@ struct Wanted {
 /// What became of the clocks of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Patched {
-    /// For how long it stood still.
+    /// For how long it was stopped.
     standstill: Duration,
-    /// When its monotonic clock will have come back to the true time, if no fault bends it, since the epoch.
+    /// When its monotonic clock will have come back to the true time, if no fault distorts it, since the epoch.
     back_at: i64,
 }
 
-/// For how long processes stood still, and how many there were.
+/// For how long processes was stopped, and how many there were.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Standstill {
     pub(crate) longest: Duration,
@@ -182,7 +181,7 @@ pub(crate) struct Standstill {
 pub(crate) struct Reading {
     /// Ahead by this.
     pub(crate) ahead: i64,
-    /// As far as can be told: it was read somewhere in a span of time this long.
+    /// The uncertainty: how long the reading took.
     pub(crate) within: i64,
     /// The least and the most that it ought to be ahead.
     pub(crate) wanted: (i64, i64),
@@ -216,13 +215,13 @@ struct State {
     /// When the monotonic clocks of all processes will have come back to the true time, since the epoch. It may be
     /// past.
     back_at: i64,
-    /// Was ever anything bent? If not, nobody need look.
+    /// Whether a clock was ever changed. If not, no process needs examining.
     touched: bool,
-    /// If it is not in the processes themselves that the clocks are bent.
+    /// Set if libfaketime is used instead of the vDSO patch.
     preload: Option<Preload>,
 }
 
-/// A node that starts processes all the time is never seen to as a whole; what they execute is its own anyway.
+/// A node that forks all the time is never patched completely, but exec gives a process a fresh vDSO anyway.
 const ROUNDS_MAX: usize = 20;
 
 impl State {
@@ -254,7 +253,7 @@ impl State {
         let mut standstill = Standstill::default();
         let mut seen = BTreeSet::new();
         for _ in 0..ROUNDS_MAX {
-            // A process that was not yet seen to may have forked another.
+            // A process that was not patched yet may have forked another.
             let family = leader.map(procfs::family).unwrap_or_default();
             let new: Vec<i32> = family.difference(&seen).copied().collect();
             if new.is_empty() {
@@ -291,31 +290,31 @@ impl NodeClock {
         }))
     }
 
-    /// Has the node's programs be begun with a library that bends their wall clocks as a file of ours says.
+    /// Makes the node's programs start with libfaketime, which reads their offset from `file`.
     pub(crate) fn preload(&self, library: &Path, file: &Path) -> io::Result<()> {
         let mut state = self.0.lock();
         state.preload = Some(Preload::new(library, file, state.epoch)?);
         Ok(())
     }
 
-    /// Sees to a program of the node that is about to be begun.
+    /// Prepares a command of the node that is about to be started.
     pub(crate) fn put_into(&self, command: &mut Command) {
         if let Some(preload) = &self.0.lock().preload {
             preload.put_into(command);
         }
     }
 
-    /// Does a library bend them?
+    /// Whether libfaketime is used.
     pub(crate) fn is_preloaded(&self) -> bool {
         self.0.lock().preload.is_some()
     }
 
-    /// Why the clocks of the node that has this first process can't be bent, though others' may be. May take a while.
+    /// Why libfaketime has no effect on the node with this first process. May take a while.
     pub(crate) fn why_unchangeable(&self, leader: i32) -> Option<String> {
         self.0.lock().preload.as_mut()?.lacking(leader)
     }
 
-    /// The clocks that can be bent.
+    /// The clocks that can be distorted.
     pub(crate) fn kinds(&self) -> &'static [ClockKind] {
         if self.is_preloaded() {
             &[ClockKind::Wall]
@@ -352,7 +351,7 @@ impl NodeClock {
                 .faults
                 .values_mut()
                 .for_each(|faults| faults.end(fault, now));
-            // What can't be had can't be undone either, but some processes may already have it.
+            // Some processes may be patched already.
             let _ = state.apply(leader, false);
         }
         applied
@@ -399,7 +398,7 @@ impl NodeClock {
         Ok(!was_true)
     }
 
-    /// Does no fault do anything to it, and has it come back?
+    /// Whether no fault is in force, and the clocks have caught up.
     pub(crate) fn is_true(&self) -> bool {
         self.0.lock().is_true()
     }
@@ -411,7 +410,7 @@ impl NodeClock {
         if let Some(preload) = &state.preload {
             return family.filter(|_| !preload.is_right()).collect();
         }
-        // Who never bent a clock need not be allowed to look at memory.
+        // Reading their memory needs a permission that only clock faults require.
         let family = family.filter(|_| state.touched);
         family
             .filter(|&pid| matches!(arch::patched(pid), Ok(Some(_))))

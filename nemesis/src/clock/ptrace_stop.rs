@@ -1,7 +1,7 @@
-//! Holding threads of another process still, as a debugger does (ptrace(2)).
+//! Stops the threads of another process, as a debugger does (ptrace(2)).
 //!
-//! The kernel ties a tracee to the *thread* that traces it: all that is done to one happens on one thread. When
-//! that ends, whatever it still held goes on.
+//! The kernel ties a tracee to the *thread* that traces it, so everything is done from one thread. When that ends, its
+//! tracees continue.
 
 use std::collections::BTreeSet;
 use std::ptr;
@@ -22,14 +22,14 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a thread may take for a single instruction. On a busy machine it has to wait for a processor; left alone, it
 /// would end its process by the trap that follows.
 const STEP: Duration = Duration::from_secs(30);
-/// For so long at a time the other threads of the process stand still for one that does not stop.
+/// How long at a time the other threads stay stopped while one does not stop.
 const STANDSTILL: Duration = Duration::from_millis(20);
 /// For so long a stop is waited for without sleeping.
 const SPIN: Duration = Duration::from_millis(2);
 const POLL_INTERVAL: Duration = Duration::from_micros(100);
 const REAP_EVERY: Duration = Duration::from_millis(2);
 
-/// How a thread that was stopped goes on.
+/// How a stopped thread is resumed.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Resume {
     Freely,
@@ -51,12 +51,12 @@ pub(super) enum Stop {
     Ended,
 }
 
-/// Threads of a process that stand still until this is dropped.
+/// Threads of a process that stay stopped until this is dropped.
 #[derive(Debug)]
 pub(super) struct StoppedThreads {
     threads: BTreeSet<i32>,
     since: Instant,
-    patient_until: Instant,
+    deadline: Instant,
 }
 
 impl StoppedThreads {
@@ -65,7 +65,7 @@ impl StoppedThreads {
         StoppedThreads {
             threads: BTreeSet::new(),
             since: now,
-            patient_until: now + TIMEOUT,
+            deadline: now + TIMEOUT,
         }
     }
 
@@ -80,7 +80,7 @@ impl StoppedThreads {
             };
             let reaper = std::thread::Builder::new().name("reaper".into());
             let reaper = reaper.spawn_scoped(scope, reaping);
-            reaper.map_err(|error| ClockError::Other(format!("there is no thread to be had ({error})")))?;
+            reaper.map_err(|error| ClockError::Other(format!("can't start a thread: {error}")))?;
             let mut held = StoppedThreads::none();
             held.hold(pid)?;
             Ok(held)
@@ -89,7 +89,7 @@ impl StoppedThreads {
 
     fn hold(&mut self, pid: i32) -> Result<(), ClockError> {
         let mut standing = BTreeSet::new();
-        // Those that were waited for apart. They are not let go again: each may be about to wait once more.
+        // The threads that were slow to stop. They are not released again, because each may be about to block once more.
         let mut caught = BTreeSet::new();
         loop {
             // A thread that was not yet held may have made another.
@@ -117,12 +117,12 @@ impl StoppedThreads {
             if !late.is_empty() {
                 // The others are not to wait for a disk that they did not ask for anything.
                 for thread in standing.difference(&caught) {
-                    self.let_go(*thread);
+                    self.detach(*thread);
                 }
                 standing.clone_from(&caught);
             }
             for thread in late {
-                if self.settle_outside(pid, thread, self.patient_until)? {
+                if self.settle_outside(pid, thread, self.deadline)? {
                     caught.insert(thread);
                     standing.insert(thread);
                 }
@@ -139,14 +139,14 @@ impl StoppedThreads {
             };
             // Step by step: one that reads the clock all the time would be back before it could be interrupted.
             loop {
-                if !ended_is(at(thread).map(|at| vdso.contains(&at)), false)? {
+                if !unless_ended(at(thread).map(|at| vdso.contains(&at)), false)? {
                     return Ok(true);
                 }
-                ended_is(ptrace::step(Pid::from_raw(thread), None), ())?;
+                unless_ended(ptrace::step(Pid::from_raw(thread), None), ())?;
                 match self.next_stop(thread, Instant::now() + STEP, false)? {
                     Stop::Signal(libc::SIGTRAP) => {}
                     Stop::Signal(signal) => {
-                        self.go_on(thread, Resume::Freely, signal)?;
+                        self.resume(thread, Resume::Freely, signal)?;
                         let _ = ptrace::interrupt(Pid::from_raw(thread));
                         break;
                     }
@@ -164,15 +164,15 @@ impl StoppedThreads {
         let first = threads.get(&pid).or(threads.first());
         let thread = *first.ok_or(ClockError::Gone)?;
         held.seize(thread)?;
-        if held.settle(thread, held.patient_until)? {
+        if held.settle(thread, held.deadline)? {
             Ok((held, thread))
         } else {
             Err(ClockError::Gone)
         }
     }
 
-    /// Lets a thread that stands go on for good.
-    fn let_go(&mut self, thread: i32) {
+    /// Releases a stopped thread.
+    fn detach(&mut self, thread: i32) {
         self.threads.remove(&thread);
         // What has ended needs no letting go.
         let _ = ptrace::detach(Pid::from_raw(thread), None);
@@ -207,17 +207,17 @@ impl StoppedThreads {
                 }
                 Stop::Interrupted => return Ok(true),
                 // It gets its signal; the interruption comes after that.
-                Stop::Signal(signal) => self.go_on(thread, Resume::Freely, signal)?,
-                Stop::SystemCall => self.go_on(thread, Resume::Freely, 0)?,
+                Stop::Signal(signal) => self.resume(thread, Resume::Freely, signal)?,
+                Stop::SystemCall => self.resume(thread, Resume::Freely, 0)?,
             }
         }
         Ok(false)
     }
 
-    /// Lets a thread that stands go on, with a signal if it is not 0 and not the trap of a step of ours. That it has ended is
-    /// told by the next stop.
-    pub(super) fn go_on(&self, thread: i32, onward: Resume, signal: i32) -> Result<(), ClockError> {
-        let request = match onward {
+    /// Resumes a stopped thread, and delivers the signal unless it is 0 or the trap of our own step. If the thread has ended,
+    /// the next stop reports that.
+    pub(super) fn resume(&self, thread: i32, how: Resume, signal: i32) -> Result<(), ClockError> {
+        let request = match how {
             Resume::Freely => libc::PTRACE_CONT,
             Resume::ToSystemCall => libc::PTRACE_SYSCALL,
         };
@@ -229,15 +229,15 @@ impl StoppedThreads {
             reason = "it touches no memory of ours; nix's own function knows no real-time signals"
         )]
         let result = unsafe { libc::ptrace(request, thread, ptr::null_mut::<libc::c_void>(), signal) };
-        ended_is(Errno::result(result).map(drop), ())
+        unless_ended(Errno::result(result).map(drop), ())
     }
 
     /// Waits for the thread's next stop, for as long as there is patience.
     pub(super) fn stop(&self, thread: i32) -> Result<Stop, ClockError> {
-        self.next_stop(thread, self.patient_until, false)
+        self.next_stop(thread, self.deadline, false)
     }
 
-    /// The same for a thread that must not be let go as it is.
+    /// Like [`stop`](Self::stop), for a thread that would crash if it were released now.
     pub(super) fn stop_surely(&self, thread: i32) -> Result<Stop, ClockError> {
         self.next_stop(thread, Instant::now() + STEP, true)
     }
@@ -269,14 +269,14 @@ impl StoppedThreads {
 impl Drop for StoppedThreads {
     fn drop(&mut self) {
         for &thread in &self.threads {
-            // What has ended needs no letting go; what does not stand yet is let go when this thread ends.
+            // A thread that has ended needs no release; one that has not stopped yet is released when this thread ends.
             let _ = ptrace::detach(Pid::from_raw(thread), None);
         }
     }
 }
 
 /// A thread that has ended meanwhile is no failure.
-fn ended_is<T>(result: nix::Result<T>, instead: T) -> Result<T, ClockError> {
+fn unless_ended<T>(result: nix::Result<T>, instead: T) -> Result<T, ClockError> {
     match result {
         Err(Errno::ESRCH) => Ok(instead),
         other => other.map_err(ClockError::Refused),
@@ -288,7 +288,7 @@ fn is_after_step(thread: i32) -> bool {
     ptrace::getsiginfo(Pid::from_raw(thread)).is_ok_and(|info| info.si_code == libc::TRAP_TRACE)
 }
 
-/// Where a thread that stands is about to go on.
+/// The instruction pointer of a stopped thread.
 fn at(thread: i32) -> nix::Result<u64> {
     ptrace::getregs(Pid::from_raw(thread)).map(|registers| registers.rip)
 }
@@ -354,7 +354,7 @@ mod tests {
                 return false;
             };
             let mapped = procfs::vdso(pid).unwrap().unwrap();
-            held.patient_until = Instant::now() + Duration::from_micros(patience_us);
+            held.deadline = Instant::now() + Duration::from_micros(patience_us);
             let read = read_clock::read(pid, &held, thread, &mapped, Image::own().unwrap(), 0);
             matches!(read, Ok(_) | Err(ClockError::Busy(_)))
         };

@@ -1,4 +1,4 @@
-//! Reading the clock that a process sees, by having one of its own threads call its own function.
+//! Reads the clock that a process sees, by making one of its threads call its own vDSO function.
 
 use std::fs::File;
 use std::ops::Range;
@@ -64,7 +64,7 @@ pub(super) fn read(
         };
         // Each time: a stop of any other kind makes the kernel forget an interruption.
         ptrace::interrupt(tracee)?;
-        held.go_on(thread, Resume::Freely, signal)?;
+        held.resume(thread, Resume::Freely, signal)?;
     }
     ptrace::setregs(tracee, saved)?;
     let result = returned?;
@@ -83,12 +83,12 @@ pub(super) fn read(
     Ok(number(&answer[..8]) * 1_000_000_000 + number(&answer[8..]))
 }
 
-/// Runs the thread until it has returned. Gives back what the function returned.
+/// Runs the thread until it has returned. Returns what the function returned.
 fn run(held: &StoppedThreads, thread: i32, back: (u64, u64)) -> Result<i32, ClockError> {
     let tracee = Pid::from_raw(thread);
     let mut signal = 0;
     loop {
-        held.go_on(thread, Resume::ToSystemCall, signal)?;
+        held.resume(thread, Resume::ToSystemCall, signal)?;
         signal = 0;
         match held.stop(thread)? {
             Stop::SystemCall => {

@@ -1,5 +1,4 @@
-//! Another time since boot, for all that a command begins (time_namespaces(7)): as on a machine that was started at
-//! another time. The wall clock stays.
+//! Gives a command and its children another time since boot (time_namespaces(7)). The wall clock is not affected.
 
 use std::io;
 use std::os::unix::process::CommandExt as _;

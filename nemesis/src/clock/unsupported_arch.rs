@@ -1,4 +1,4 @@
-//! Machines whose code we do not speak.
+//! Stands in for `x86_64.rs` on processors for which there is no vDSO patch.
 
 use super::distortion::Distortion;
 use super::{ClockError, Patched, Wanted};

@@ -1,5 +1,6 @@
-//! The vDSO: the page of code that the kernel maps into every process, so that it can read the clock without a
-//! system call (vdso(7)). It is the same in every 64-bit process of a machine, so ours tells where everything is.
+//! Finds the clock functions in the vDSO, and writes and removes our patch. The vDSO is the code that the kernel maps into
+//! every process to read the clock without a system call (vdso(7)). It is the same in all 64-bit processes of a machine, so
+//! ours shows its layout.
 
 use std::fs::File;
 use std::io;
@@ -32,9 +33,9 @@ pub(super) struct Image {
 
 /// What a process's vDSO is like.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum VdsoState {
     Pristine,
-    /// It has our code, which bends its monotonic clock like this.
+    /// It has our code, which distorts its monotonic clock like this.
     Patched(Distortion),
     /// It is not the one that we know: the process is a 32-bit one, or someone else is at work.
     Foreign,
@@ -120,7 +121,7 @@ impl Image {
         self.system_call as u64
     }
 
-    /// The vDSO of a process whose clocks are bent so.
+    /// The vDSO of a process whose clocks are distorted so.
     fn patched(&self, epoch: &[i64; CLOCKS], wall: Distortion, monotonic: Distortion) -> Vec<u8> {
         let mut bytes = self.bytes.clone();
         bytes[self.site..self.site + LENGTH].copy_from_slice(&vdso_patch::code(epoch, wall, monotonic));
@@ -135,22 +136,22 @@ impl Image {
     }
 
     /// Looks at a process's vDSO, mapped there.
-    pub(super) fn state(&self, pid: i32, mapped: &Range<u64>) -> io::Result<State> {
+    pub(super) fn state(&self, pid: i32, mapped: &Range<u64>) -> io::Result<VdsoState> {
         let mut bytes = read(pid, mapped)?;
         if bytes == self.bytes {
-            return Ok(State::Pristine);
+            return Ok(VdsoState::Pristine);
         }
         if bytes.len() != self.bytes.len() {
-            return Ok(State::Foreign);
+            return Ok(VdsoState::Foreign);
         }
         let distortion = vdso_patch::monotonic(&bytes[self.site..]).ok_or(io::ErrorKind::InvalidData)?;
         for range in self.ours() {
             bytes[range.clone()].copy_from_slice(&self.bytes[range]);
         }
         Ok(if bytes == self.bytes {
-            State::Patched(distortion)
+            VdsoState::Patched(distortion)
         } else {
-            State::Foreign
+            VdsoState::Foreign
         })
     }
 

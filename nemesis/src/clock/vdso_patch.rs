@@ -1,4 +1,4 @@
-//! The machine code that stands in for a process's own way of reading the clock (x86-64).
+//! The machine code that replaces a process's vDSO clock functions (x86-64).
 //!
 //! Three functions, plain ones of the System V ABI: they make the real system call and then add what
 //! [`Distortion`](super::distortion::Distortion) says. They change only registers that belong to the callee, and no vector

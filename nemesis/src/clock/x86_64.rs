@@ -1,21 +1,21 @@
-//! Bending and reading the clocks of one process (x86-64).
+//! Patches, restores and reads the clocks of one process (x86-64).
 
 use std::ops::Range;
 
 use super::distortion::Distortion;
 use super::ptrace_stop::StoppedThreads;
-use super::vdso::{Image, State};
+use super::vdso::{Image, VdsoState};
 use super::{ClockError, Patched, Wanted, read_clock};
 use crate::procfs;
 
-/// Bends the clocks of a process, or gives it back its own if there is nothing to bend. `None` if there was nothing to
-/// do: it is as it should be, or has no vDSO.
+/// Patches the clocks of a process, or restores them if no distortion is wanted. `None` if there was nothing to do, or it has
+/// no vDSO.
 pub(super) fn patch(pid: i32, wanted: &Wanted) -> Result<Option<Patched>, ClockError> {
     let image = image()?;
     if (wanted.wall, wanted.monotonic) == (Distortion::NONE, Distortion::NONE) {
         match mapped(pid)? {
-            // Between two looks it may have ended, or begun a program; then it is looked at again once it is held.
-            Some(mapped) if !matches!(image.state(pid, &mapped), Ok(State::Pristine)) => {}
+            // It may have ended or called exec between the two reads; then it is examined again once it is stopped.
+            Some(mapped) if !matches!(image.state(pid, &mapped), Ok(VdsoState::Pristine)) => {}
             _ => return Ok(None),
         }
     }
@@ -25,9 +25,9 @@ pub(super) fn patch(pid: i32, wanted: &Wanted) -> Result<Option<Patched>, ClockE
         return Ok(None);
     };
     let before = match image.state(pid, &mapped)? {
-        State::Pristine => None,
-        State::Patched(distortion) => Some(distortion),
-        State::Foreign => return Err(ClockError::Other("its vDSO is not the one that we know".into())),
+        VdsoState::Pristine => None,
+        VdsoState::Patched(distortion) => Some(distortion),
+        VdsoState::Foreign => return Err(ClockError::Other("its vDSO is not the one that we know".into())),
     };
     // Only now: until it was held it has read its clock as that was before.
     let now = wanted.epoch.elapsed();
@@ -52,15 +52,15 @@ pub(super) fn patch(pid: i32, wanted: &Wanted) -> Result<Option<Patched>, ClockE
     }))
 }
 
-/// How the monotonic clock of a process is bent; `None` if the process reads its clocks by the code that the kernel gave
+/// How the monotonic clock of a process is distorted; `None` if the process reads its clocks by the code that the kernel gave
 /// it.
 pub(super) fn patched(pid: i32) -> Result<Option<Distortion>, ClockError> {
     let Some(mapped) = mapped(pid)? else {
         return Ok(None);
     };
     Ok(match image()?.state(pid, &mapped)? {
-        State::Patched(distortion) => Some(distortion),
-        State::Pristine | State::Foreign => None,
+        VdsoState::Patched(distortion) => Some(distortion),
+        VdsoState::Pristine | VdsoState::Foreign => None,
     })
 }
 
@@ -103,7 +103,7 @@ mod tests {
         }
     }
 
-    /// The machine code against what it is to reckon, in a process that bears both.
+    /// The machine code against what it is to reckon, in a process that has both.
     #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
     #[test]
     fn the_code_in_the_process_reckons_as_we_do() {

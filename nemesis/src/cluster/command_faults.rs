@@ -1,4 +1,4 @@
-//! Faults that consist of the user's commands: which are in force, and how they are healed whatever happens.
+//! Runs the user's fault commands, tracks which are in force, and heals them whatever happens.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -131,7 +131,8 @@ impl Cluster {
         }
     }
 
-    /// Heals what does not end with the controller. To be called when that is about to end, in whatever way.
+    /// Heals the faults that would outlive the controller: those injected by the user's commands. Call it before the process
+    /// exits, however it does.
     pub fn heal_on_exit(&self) {
         if let Err(error) = self.heal_all_by_commands() {
             tracing::error!("{error}");

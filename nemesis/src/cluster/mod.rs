@@ -23,7 +23,7 @@ use crate::sandbox::{NetworkKind, Sandbox};
 use crate::shape::CLIENTS;
 use crate::{clock, disk};
 
-/// Why a cluster can't be had, or does not do what it was told. A failure of the harness.
+/// Why a cluster can't be built or controlled. This is a failure of the harness, not of the system under test.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
     /// The names of the nodes can't be used.
@@ -39,7 +39,7 @@ pub enum ClusterError {
         node: String,
         /// Its program.
         program: String,
-        /// What the system said.
+        /// The error of the operating system.
         source: io::Error,
     },
     /// A disk can't be put under a node.
@@ -47,15 +47,15 @@ pub enum ClusterError {
     Disk {
         /// The node.
         node: String,
-        /// What the system said.
+        /// The error of the operating system.
         source: io::Error,
     },
-    /// A node's clock can't be had ready to be bent.
-    #[error("can't have the clock of {node} ready to be bent: {source}")]
+    /// A node can't be prepared for clock faults.
+    #[error("can't prepare {node} for clock faults: {source}")]
     Clock {
         /// The node.
         node: String,
-        /// What the system said.
+        /// The error of the operating system.
         source: io::Error,
     },
     /// The user's commands did not heal what they had injected.
@@ -66,7 +66,7 @@ pub enum ClusterError {
     System {
         /// What was being done.
         doing: &'static str,
-        /// What the system said.
+        /// The error of the operating system.
         source: io::Error,
     },
 }
@@ -126,7 +126,7 @@ impl Cluster {
                     .map_err(ClusterError::Network)?,
             ),
             None => {
-                let proxy = Proxy::build(nodes.clone()).await;
+                let proxy = Proxy::build(nodes.iter().map(Arc::downgrade).collect()).await;
                 Network::Proxy(proxy.map_err(system("open a port on loopback"))?)
             }
         };
@@ -284,29 +284,28 @@ impl Cluster {
         &self.folders[node]
     }
 
-    /// What a node is to bind.
+    /// The address that a node must listen on.
     pub fn listen(&self, node: usize, role: PortRole) -> SocketAddr {
         self.network.listen(node, role)
     }
 
-    /// What other nodes are to dial to reach a node.
+    /// The address at which other nodes reach a node.
     pub fn peer_address(&self, node: usize) -> SocketAddr {
         self.network.dial(node, PortRole::Peer)
     }
 
-    /// What clients are to dial to reach a node.
+    /// The address at which clients reach a node.
     pub fn client_address(&self, node: usize) -> SocketAddr {
         self.network.dial(node, PortRole::Client)
     }
 
-    /// What the controller is to dial to ask how a node is (its client port). No fault cuts this, provided that
-    /// it is dialled from [`control_source`](Cluster::control_source).
+    /// The address at which the controller asks a node for its status (its client port). No fault cuts connections to it that
+    /// come from [`control_source`](Cluster::control_source).
     pub fn control_address(&self, node: usize) -> SocketAddr {
         self.network.listen(node, PortRole::Client)
     }
 
-    /// The local address to dial [`control_address`](Cluster::control_address) from; `None` if it does not
-    /// matter.
+    /// The local address from which to connect to [`control_address`](Cluster::control_address); `None` if any will do.
     pub fn control_source(&self) -> Option<IpAddr> {
         self.network.control_source()
     }
@@ -447,7 +446,7 @@ impl Cluster {
         self.impose_seeded(fault, fault, interference, links).await
     }
 
-    /// The same; the seed decides which packets are hit, so that they are the same ones again.
+    /// Like [`impose`](Cluster::impose), with a seed that decides which packets are hit.
     pub async fn impose_seeded(
         &self,
         fault: u64,
@@ -477,7 +476,7 @@ impl Cluster {
         self.imposed.lock().get(&fault).copied()
     }
 
-    /// The links that nothing is meant to get through just now.
+    /// The links that are cut now.
     pub fn cut_links(&self) -> BTreeSet<Link> {
         self.network.cut()
     }
@@ -515,9 +514,9 @@ impl Cluster {
         &self.network
     }
 
-    /// Opens every link, puts every clock right, continues every paused node, gives every disk its power and every
-    /// node its own program and our time since boot, and starts every node that is down. Blocks for some milliseconds.
-    /// Returns what there was to do, in words; whatever goes wrong, all else is done, and the error is the first.
+    /// Undoes every fault of links, clocks, disks and processes, and restarts every node that is down. Blocks for some
+    /// milliseconds. Returns a description of each thing that it did. If a step fails, the others still run, and the first
+    /// error is returned.
     pub fn final_heal(&self) -> Result<Vec<String>, ClusterError> {
         let mut done = Vec::new();
         let mut result = Ok(());

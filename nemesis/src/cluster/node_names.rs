@@ -1,4 +1,4 @@
-//! What nodes can be called.
+//! Checks the names of nodes.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use super::ClusterError;
 use crate::network::NODES_MAX;
 use crate::shape::{CLIENTS, common_shapes};
 
-/// Whether these can be the names of a cluster's nodes.
+/// Checks that these are valid names for the nodes of a cluster.
 ///
 /// # Errors
-/// When not: why.
+/// When a name is invalid or repeated, or the number of nodes is out of range.
 pub fn check_names(nodes: &[String]) -> Result<(), ClusterError> {
     let fits = |name: &String| {
         let mut letters = name.chars();
@@ -20,7 +20,7 @@ pub fn check_names(nodes: &[String]) -> Result<(), ClusterError> {
     };
     if let Some(name) = nodes.iter().find(|name| !fits(name)) {
         let message = format!(
-            "`{name}` is no name for a node: use letters a-z, digits and -, and not `{CLIENTS}` or the name of a shape"
+            "`{name}` is not a valid node name: use letters a-z, digits and -, and not `{CLIENTS}` or the name of a shape"
         );
         return Err(ClusterError::Names(message));
     }

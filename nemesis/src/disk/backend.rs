@@ -1,5 +1,4 @@
-//! A node's disk that can be made to fail, by the better of two means: a file system of ours, or, where none can be
-//! mounted, answers to those who sync.
+//! A node's disk, with either of two backends: FUSE, or seccomp where nothing can be mounted.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,17 +14,17 @@ use super::power::PowerSwitch;
 use super::seccomp_disk::{self, SeccompDisk, SyncInterceptor};
 use crate::namespaces::{self, Unsupported};
 
-/// What disks can be made to do, the least first.
+/// Which disk faults are possible, in increasing order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum DiskSupport {
-    /// Syncs take long, or fail.
+    /// Only fsync can be delayed or failed.
     Syncs,
-    /// All that the faults of disks do.
+    /// All disk faults.
     Everything,
 }
 
 impl DiskSupport {
-    /// What does it, in words that follow "by".
+    /// The name of the mechanism, to follow the word "by".
     pub fn means(self) -> &'static str {
         match self {
             DiskSupport::Syncs => "answers to fsync (seccomp)",
@@ -59,7 +58,6 @@ pub(crate) fn mechanism() -> Option<String> {
     support.map(|support| support.means().to_owned())
 }
 
-/// See the module's text.
 #[derive(Debug)]
 pub(crate) enum Disk {
     Fuse(FuseDisk),
@@ -67,7 +65,7 @@ pub(crate) enum Disk {
 }
 
 impl Disk {
-    /// Over or at a directory, with an attic beside it, which is removed in the end.
+    /// Over or at a directory, with the directory of unlinked files beside it, which is removed in the end.
     pub(crate) fn make(
         support: DiskSupport,
         over: &Path,
@@ -118,7 +116,7 @@ impl Disk {
         }
     }
 
-    /// Has a program that is about to be begun use it, where that takes more than its folder.
+    /// Prepares a command to use the disk, if the backend needs that.
     pub(crate) fn watch(&self, command: &mut Command) -> io::Result<Option<SyncInterceptor>> {
         match self {
             Disk::Fuse(_) => Ok(None),
@@ -126,17 +124,17 @@ impl Disk {
         }
     }
 
-    /// Does it work, and will it go on doing so?
+    /// Whether it has power, and no torn write is pending.
     pub(crate) fn has_power(&self) -> bool {
         self.mounted().is_none_or(FuseDisk::has_power)
     }
 
-    /// Has the power not go in a write; says whether it would have.
+    /// Cancels a pending torn write. Returns whether there was one.
     fn disarm(&self) -> bool {
         self.mounted().is_some_and(FuseDisk::disarm)
     }
 
-    /// Lets go of who waits for an answer; they have been killed.
+    /// Unblocks the calls of processes that have been killed.
     pub(crate) fn release(&self) {
         self.disarm();
         self.gate().release();
@@ -150,7 +148,7 @@ impl Disk {
         self.gate().power_on();
     }
 
-    /// Begins a fault's trouble, of these files only if there is a pattern.
+    /// Begins an I/O fault, of these files only if there is a pattern.
     pub(crate) fn begin(&self, fault: u64, io_fault: IoFault, files: Option<FilePattern>) {
         self.io_faults().begin(fault, io_fault, files);
         if let Some(mounted) = self.mounted().filter(|_| io_fault.wants_fresh_reads()) {
@@ -158,7 +156,7 @@ impl Disk {
         }
     }
 
-    /// Ends a fault's trouble, and gives back how often it was met; `None` if there is none.
+    /// Ends an I/O fault, and returns how often it was met; `None` if there is none.
     pub(crate) fn end(&self, fault: u64) -> Option<Hits> {
         let hits = self.io_faults().end(fault);
         self.gate().tell();

@@ -1,5 +1,4 @@
-//! Damage to files while nobody uses them: bits that flip, ends that are cut off, blocks that are gone. It needs no file
-//! system of ours.
+//! Damages the files of a node that is down: flips a bit, truncates a file, or zeroes a block. This needs no FUSE.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
@@ -122,8 +121,8 @@ pub(crate) fn damage(
 /// What is damaged, and the bit of it that flips, if one does.
 type Target = (Range<u64>, u8);
 
-/// One bit of what was written, but for the last of it: a log whose last entry is spoilt looks like one of which that was
-/// never written whole, and a sound server goes on without what it had promised there.
+/// One written bit, but not near the end: a damaged last entry looks like an incomplete write, and a correct server drops it,
+/// with what it promised there.
 fn bit(written: &[(u64, Vec<u8>)], rng: &mut Random) -> Option<Target> {
     let used = |bytes: &[u8]| bytes.iter().rposition(|&byte| byte != 0).map_or(0, |at| at + 1);
     let used: Vec<(u64, usize)> = written
@@ -194,7 +193,7 @@ impl Damage {
         self.kind == DamageKind::Flip
     }
 
-    /// Undoes it, if the file is still there and that part of it has not been written since; says whether.
+    /// Undoes it, if the file is still there and that part of it has not been written since; returns whether.
     pub(crate) fn restore(&self, folder: &Path) -> io::Result<bool> {
         match self.is_there(folder) {
             Ok(true) => {

@@ -1,8 +1,8 @@
-//! Where each file is that somebody knows of, so that only the few in use need a descriptor.
+//! Tracks a name for each known file, so that only the few in use need an open descriptor.
 //!
-//! The kernel remembers closed files for as long as it has memory, and the ways back do for half a minute: far more
-//! than a process may have open. So a file is known by a name that it bears, and is opened again by that name. For this
-//! to hold, every name changes here, and a file that loses the name it is known by gets one in the attic.
+//! The kernel remembers closed files while it has memory, and undo records refer to them for half a minute: far more than a
+//! process may have open. So a file is reopened by its name. For that to work, every rename goes through this cache, and a
+//! file that loses its last known name is moved to the directory of unlinked files.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -25,10 +25,9 @@ use super::undo_log::FileKey;
 /// How many descriptors one disk keeps. Those of five fit into the 1,024 that any process may have.
 pub(super) const OPEN_MAX: usize = 128;
 
-/// A name in a directory that is on the shelf.
+/// A name in a directory that is on the cache.
 pub(super) type Name<'a> = (FileKey, &'a OsStr);
 
-/// See the module's text.
 #[derive(Debug)]
 pub(super) struct FdCache {
     pub(super) root: FileKey,
@@ -50,7 +49,7 @@ struct State {
 struct Entry {
     /// Those who hold it, and the entries whose names are in it.
     users: usize,
-    /// None for the root and the attic, which stay open.
+    /// None for the root and the directory of unlinked files, which stay open.
     name: Option<(FileKey, OsString)>,
     /// Whether that name is only there for us, and how it is removed then.
     orphan: Option<UnlinkatFlags>,
@@ -103,14 +102,14 @@ impl FdCache {
         {
             drop(state);
             for (name, flag) in unwanted {
-                // What stays goes with the attic.
+                // What stays goes with the directory of unlinked files.
                 let _ = unlinkat(&*unlinked, name.as_os_str(), flag);
             }
         }
         done
     }
 
-    /// Holds what bears this name, until it is [released](FdCache::release).
+    /// Holds what has this name, until it is [released](FdCache::release).
     pub(super) fn hold(&self, name: Name<'_>) -> io::Result<FileKey> {
         self.change(|state| {
             let (key, found) = state.find(name)?;
@@ -158,7 +157,7 @@ impl FdCache {
         self.state.lock().opened(key, data, true);
     }
 
-    /// Where it is just now, below the root; `None` for what has lost its name.
+    /// Where it is now, below the root; `None` for what has lost its name.
     pub(super) fn path(&self, mut key: FileKey) -> Option<PathBuf> {
         let state = self.state.lock();
         let mut names = Vec::new();
@@ -220,7 +219,7 @@ impl FdCache {
 }
 
 impl State {
-    /// What bears this name.
+    /// What has this name.
     fn find(&mut self, (directory, name): Name<'_>) -> io::Result<(FileKey, File)> {
         let flags = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         let found: File = openat(&*self.descriptor(directory)?, name, flags, Mode::empty())?.into();
@@ -241,7 +240,7 @@ impl State {
         let (directory, name) = entry.name.clone().ok_or(Errno::ESTALE)?;
         match self.find((directory, &name))? {
             (found, file) if found == key => Ok(self.opened(key, file, false)),
-            // Somebody has changed names beneath the mount.
+            // Names were changed beneath the mount.
             _ => Err(Errno::ESTALE.into()),
         }
     }

@@ -1,4 +1,4 @@
-//! Which files are meant: `*.wal`.
+//! Patterns that select the files of a disk fault, such as `*.wal`.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! A node's disk where a file system of ours can lie under it: a volume that is mounted over a directory.
+//! The FUSE disk backend: mounts a volume over a node's data directory.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
@@ -62,7 +62,7 @@ fn open_device() -> io::Result<File> {
     OpenOptions::new().read(true).write(true).open(DEVICE)
 }
 
-/// See the module's text. It is unmounted when it is dropped.
+/// It is unmounted when it is dropped.
 #[derive(Debug)]
 pub(crate) struct FuseDisk {
     volume: Arc<Volume>,
@@ -72,7 +72,7 @@ pub(crate) struct FuseDisk {
     mountpoint: PathBuf,
     beneath: PathBuf,
     unlinked: PathBuf,
-    /// Held by whoever undoes what is not durable.
+    /// Held during a rollback.
     rolling_back: Mutex<()>,
 }
 
@@ -124,7 +124,7 @@ impl FuseDisk {
         self.volume.gate.power()
     }
 
-    /// Does it work, and will it go on doing so?
+    /// Whether it has power, and no torn write is pending.
     pub(super) fn has_power(&self) -> bool {
         self.power() == Power::On && !self.is_armed()
     }
@@ -148,8 +148,8 @@ impl FuseDisk {
         self.volume.is_armed.swap(false, Relaxed)
     }
 
-    /// Undoes what is not durable. Nobody may be left who uses the disk. `None` if it has power: then it was
-    /// undone before somebody gave it that.
+    /// Undoes what is not durable. The disk must have no users. `None` if it has power, because then a restart has undone it
+    /// already.
     pub(crate) fn roll_back(&self, extent: Extent) -> Option<Loss> {
         let _alone = self.rolling_back.lock();
         (self.power() != Power::On).then(|| {
@@ -179,7 +179,7 @@ impl FuseDisk {
                 let _ = session.forget_pages(number);
             }
         };
-        // It may have to wait until somebody has read to the end.
+        // It may have to wait for a reader.
         if let Err(error) = std::thread::Builder::new().name("pages".into()).spawn(forget) {
             tracing::warn!("what the kernel has kept of files is still read: {error}");
         }

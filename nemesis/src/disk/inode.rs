@@ -1,4 +1,4 @@
-//! A file, directory or link beneath the mount, whatever becomes of its names.
+//! A file, directory or link beneath the mount, independent of its names.
 
 use std::ffi::OsStr;
 use std::fmt;
@@ -15,7 +15,6 @@ use parking_lot::{Mutex, MutexGuard};
 use super::fd_cache::{FdCache, proc_path};
 use super::undo_log::FileKey;
 
-/// See the module's text.
 pub(super) struct Inode {
     pub(super) fd_cache: Arc<FdCache>,
     pub(super) key: FileKey,
@@ -26,7 +25,7 @@ pub(super) struct Inode {
 }
 
 impl Inode {
-    /// The root of a volume, and its attic.
+    /// The root of a volume, and the directory of unlinked files.
     pub(super) fn roots(root: &Path, unlinked: &Path) -> io::Result<[Arc<Inode>; 2]> {
         let fd_cache = Arc::new(FdCache::new(root, unlinked)?);
         Ok([fd_cache.root, fd_cache.unlinked].map(|key| {
@@ -65,12 +64,12 @@ impl Inode {
         work(&proc_path(&handle))
     }
 
-    /// Where it is just now, below the root; `None` for what has lost its name.
+    /// Where it is now, below the root; `None` for what has lost its name.
     pub(super) fn path(&self) -> Option<PathBuf> {
         self.fd_cache.path(self.key)
     }
 
-    /// The name that it has just now, for people.
+    /// The name that it has now, for people.
     pub(super) fn name(&self) -> String {
         match self.path() {
             Some(path) => path.file_name().unwrap_or_default().to_string_lossy().into(),
@@ -104,7 +103,7 @@ impl Inode {
     }
 }
 
-/// Without the shelf, on which all others are.
+/// Without the cache, on which all others are.
 impl fmt::Debug for Inode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Inode").field(&self.path()).finish()

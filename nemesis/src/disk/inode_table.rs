@@ -1,4 +1,4 @@
-//! Which inode the kernel means by a number.
+//! Maps the kernel's FUSE node numbers to inodes.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -16,7 +16,7 @@ const ROOT: u64 = 1;
 #[derive(Debug)]
 struct KnownInode {
     inode: Arc<Inode>,
-    /// How often the kernel was told of it and has not forgotten it.
+    /// The kernel's lookup count.
     lookups: u64,
 }
 
@@ -66,7 +66,7 @@ impl InodeTable {
         numbers.by_key.retain(|_, number| *number == ROOT);
     }
 
-    /// Looks a name up, and counts that the kernel is told of it.
+    /// Looks a name up, and increments its lookup count.
     pub(super) fn look_up(&self, directory: &Inode, name: &OsStr) -> io::Result<(u64, Arc<Inode>)> {
         let found = Inode::at(directory, name)?;
         let mut numbers = self.0.lock();
@@ -88,7 +88,7 @@ impl InodeTable {
         Ok((number, inode))
     }
 
-    /// The kernel has forgotten so many times that it was told of it.
+    /// Decrements a lookup count.
     pub(super) fn forget(&self, number: u64, lookups: u64) {
         let mut numbers = self.0.lock();
         let Some(known) = numbers.by_number.get_mut(&number) else {

@@ -1,4 +1,4 @@
-//! What a disk can be told to do badly, and how often it did.
+//! The faults that fail or delay calls to a disk, and how often each has hit.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -47,7 +47,7 @@ impl Calls {
 /// What a disk does badly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum IoFault {
-    /// Each fsync takes so much longer; for ever if `None`.
+    /// Each fsync takes so much longer; forever if `None`.
     Slow(Option<Duration>),
     /// These calls fail.
     Refuse(Calls, IoError),
@@ -68,7 +68,7 @@ impl IoFault {
     }
 }
 
-/// How often a trouble was met.
+/// How often an I/O fault was met.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hits {
     /// Calls refused, or held up.
@@ -83,7 +83,7 @@ pub(crate) struct Hits {
 /// it matters, as it takes system calls.
 pub(super) type Path<'a> = &'a dyn Fn() -> Option<PathBuf>;
 
-/// A trouble, and how often it was met.
+/// An I/O fault, and how often it was met.
 #[derive(Debug)]
 struct ActiveFault {
     io_fault: IoFault,
@@ -99,7 +99,7 @@ impl ActiveFault {
     }
 }
 
-/// The troubles of one disk, by the faults that make them.
+/// The I/O faults of one disk, by the faults that make them.
 #[derive(Debug, Default)]
 pub(super) struct IoFaults {
     /// Spares a healthy disk the lock.
@@ -108,7 +108,7 @@ pub(super) struct IoFaults {
 }
 
 impl IoFaults {
-    /// Begins a trouble, of these files only if there is a pattern.
+    /// Begins an I/O fault, of these files only if there is a pattern.
     pub(super) fn begin(&self, fault: u64, io_fault: IoFault, files: Option<FilePattern>) {
         let met = ActiveFault {
             io_fault,
@@ -119,7 +119,7 @@ impl IoFaults {
         self.any.store(true, Relaxed);
     }
 
-    /// Ends a trouble; gives back how often it was met. `None` if there is none of this fault.
+    /// Ends an I/O fault; returns how often it was met. `None` if there is none of this fault.
     pub(super) fn end(&self, fault: u64) -> Option<Hits> {
         let mut by_fault = self.by_fault.lock();
         let ended = by_fault.remove(&fault);
@@ -157,8 +157,8 @@ impl IoFaults {
         self.any.load(Relaxed) && self.by_fault.lock().values().any(is_slow)
     }
 
-    /// Holds up an fsync of this file, if some fault does; says whether one did.
-    pub(super) fn hold_up(&self, gate: &PowerSwitch, path: Path<'_>) -> bool {
+    /// Holds up an fsync of this file, if some fault does; returns whether one did.
+    pub(super) fn delay_sync(&self, gate: &PowerSwitch, path: Path<'_>) -> bool {
         let Some((fault, delay)) = self.delay(path) else {
             return false;
         };

@@ -1,14 +1,13 @@
-//! The disks of nodes, as far as they can be made to fail: by a file system of ours, which does all that is told below,
-//! or, where none can be mounted, by answers to those who sync, which can make them wait or refuse them.
+//! Disks that can be made to fail. A FUSE file system supports all disk faults. Where none can be mounted, seccomp intercepts
+//! fsync, which can then be delayed or failed.
 //!
-//! Over a node's data directory lies a file system of ours (FUSE), in our own mount namespace. It passes everything
-//! on to the directory beneath, and keeps for each change the way back until the change is durable: until fsync,
-//! or until the kernel would have written it back by itself. When the power is cut, the ways back are gone, and
-//! what is left is what a disk would have kept.
+//! The file system is mounted over a node's data directory, in our own mount namespace. It passes every call on to the
+//! directory beneath, and keeps an undo record for each change until that is durable: until fsync, or until the kernel would
+//! have written it back. A power cut applies the undo records, which leaves what a disk would have kept.
 //!
-//! What is durable when (the model: what it loses a real kernel may lose, too, but for what only sync or syncfs has
-//! written, of which the kernel tells us nothing). It is that of ext4 as it is mounted by default (`Documentation/` of
-//! Linux, `admin-guide/ext4.rst`: `commit`, `data=ordered`, `auto_da_alloc`; `admin-guide/sysctl/vm.rst`):
+//! Durability follows ext4 with default mount options (in Linux's `Documentation/`: `commit`, `data=ordered` and
+//! `auto_da_alloc` in `admin-guide/ext4.rst`; `admin-guide/sysctl/vm.rst`). A real kernel may lose whatever this model loses,
+//! except what only sync or syncfs has written: FUSE is not told of those.
 //!
 //! - Names and sizes are committed to a journal, all together: by fsync of any file or directory, and else after
 //!   [`Options::commit_age`].
@@ -17,7 +16,7 @@
 //! - Data goes with the next commit where ext4 sees to it that no file is replaced by an empty one: when the file takes
 //!   the name of another, and when it is closed after it was cut down to nothing. We have it do so whenever the size of
 //!   the file is set, which forgives a little more than ext4 does.
-//! - The oldest changes are durable when the ways back need more than [`Options::memory`], as a kernel writes back under
+//! - The oldest changes are durable when the undo records need more than [`Options::memory`], as a kernel writes back under
 //!   memory pressure.
 //!
 //! While an fsync is under way the kernel lets nobody write to the same file (`fuse_fsync` holds the lock of the inode).
@@ -68,11 +67,11 @@ pub(crate) const DATA: &str = "data";
 /// When changes become durable without an fsync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Options {
-    /// Names and sizes older than this are in the journal.
+    /// Names and sizes are durable after this time.
     pub commit_age: Duration,
-    /// Data older than this the kernel has written back by itself.
+    /// Data is durable after this time.
     pub write_back_age: Duration,
-    /// How many bytes the ways back may take; beyond that the oldest changes become durable.
+    /// How many bytes the undo records may take. Beyond that, the oldest changes become durable.
     pub memory: usize,
 }
 

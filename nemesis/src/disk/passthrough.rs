@@ -1,4 +1,4 @@
-//! The volume as a file system: what the kernel asks, in the volume's words.
+//! Translates FUSE requests into operations on a volume.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -16,7 +16,9 @@ use nix::unistd::{Gid, Uid, Whence, fchownat, getegid, geteuid, lseek};
 use parking_lot::Mutex;
 use rustix::fs::RenameFlags;
 
-use super::fuse::{self, Attributes, Changes, DirectoryEntry, FileSystem, Operation, Reply, Request};
+use super::fuse::{
+    self, Attributes, DirectoryEntry, FileSystem, FuseRequest, Operation, Reply, SetAttributes,
+};
 use super::inode::Inode;
 use super::inode_table::InodeTable;
 use super::power::Power;
@@ -42,7 +44,7 @@ impl Passthrough {
     }
 
     /// What the answer holds, for requests that are answered at once.
-    fn respond(&self, request: &Request<'_>) -> io::Result<Vec<u8>> {
+    fn respond(&self, request: &FuseRequest<'_>) -> io::Result<Vec<u8>> {
         let (inode, volume) = (request.inode, &*self.volume);
         let nothing = |()| Vec::new();
         match request.operation {
@@ -143,7 +145,7 @@ impl Passthrough {
                 volume.refuse(call);
                 Err(Errno::ENOSYS.into())
             }
-            // The first four are answered elsewhere. The kernel does without the others, or tells whoever asked.
+            // The first four are answered elsewhere. The kernel does without the others.
             Operation::Write { .. }
             | Operation::Fsync { .. }
             | Operation::FsyncDir
@@ -171,7 +173,7 @@ impl Passthrough {
 
     fn make(
         &self,
-        request: &Request<'_>,
+        request: &FuseRequest<'_>,
         name: &OsStr,
         mode: Option<u32>,
         make: impl FnOnce(&Arc<Inode>) -> io::Result<()>,
@@ -182,14 +184,14 @@ impl Passthrough {
         self.entry(request.inode, name)
     }
 
-    fn create(&self, request: &Request<'_>, name: &OsStr, flags: i32, mode: u32) -> io::Result<Vec<u8>> {
+    fn create(&self, request: &FuseRequest<'_>, name: &OsStr, flags: i32, mode: u32) -> io::Result<Vec<u8>> {
         let directory = self.table.get(request.inode)?;
         let made = match self.volume.create(&directory, name, mode) {
             Ok(made) => {
                 hand_over(&directory, name, Some(mode), request)?;
                 Some(made)
             }
-            // Somebody was faster, and the caller does not mind.
+            // Another thread created it first, which the caller allows.
             Err(error)
                 if error.kind() == io::ErrorKind::AlreadyExists
                     && !OFlag::from_bits_truncate(flags).contains(OFlag::O_EXCL) =>
@@ -205,7 +207,7 @@ impl Passthrough {
         Ok(self.attributes(number, &inode)?.created())
     }
 
-    fn set_attributes(&self, number: u64, changes: &Changes) -> io::Result<Vec<u8>> {
+    fn set_attributes(&self, number: u64, changes: &SetAttributes) -> io::Result<Vec<u8>> {
         self.volume.admit()?;
         let inode = self.table.get(number)?;
         if let Some(mode) = changes.mode {
@@ -227,7 +229,7 @@ impl Passthrough {
         Ok(self.attributes(number, &inode)?.alone())
     }
 
-    /// The listing that was begun, so that nobody reads a name twice; a new one for whoever begins again.
+    /// The listing of this handle, so that no name is read twice; a new one after a rewind.
     fn listing(&self, handle: u64, inode: &Inode, rewind: bool) -> io::Result<Arc<Vec<DirectoryEntry>>> {
         let mut listings = self.listings.lock();
         if let Some(listing) = listings.get(&handle)
@@ -257,8 +259,8 @@ impl Passthrough {
         let (inode, volume) = (self.table.get(inode), Arc::clone(&self.volume));
         let write = move |data: &[u8]| {
             let written = inode.and_then(|inode| volume.write(&inode, offset, data, durable));
-            // The kernel writes the mapped pages of a process back as it dies. They are lost with the power, but an error
-            // would outlive it, and be told to the next who syncs.
+            // The kernel writes a dying process's mapped pages back. They are lost with the power, but an error would outlive
+            // the process and be returned by the next fsync.
             let is_lost = of_pages && volume.gate.power() != Power::On;
             let written = if is_lost { Ok(()) } else { written };
             reply.send(written.map(|()| fuse::written(data.len())));
@@ -277,7 +279,7 @@ impl FileSystem for Passthrough {
         self.table.forget(inode, lookups);
     }
 
-    fn answer(&self, request: &Request<'_>, reply: Reply) {
+    fn answer(&self, request: &FuseRequest<'_>, reply: Reply) {
         match request.operation {
             Operation::Write {
                 offset,
@@ -329,7 +331,12 @@ fn kind(kind: std::fs::FileType) -> u32 {
 
 /// What was made belongs to who made it, and has the mode that the kernel gave it: ours was a thread with an owner and a
 /// umask of its own. `mode` is `None` for a symbolic link, which has none.
-fn hand_over(directory: &Inode, name: &OsStr, mode: Option<u32>, request: &Request<'_>) -> io::Result<()> {
+fn hand_over(
+    directory: &Inode,
+    name: &OsStr,
+    mode: Option<u32>,
+    request: &FuseRequest<'_>,
+) -> io::Result<()> {
     let directory = directory.handle()?;
     let inherits = directory.metadata()?.mode() & Mode::S_ISGID.bits() != 0;
     let owner = Uid::from_raw(request.user);
@@ -352,7 +359,7 @@ fn hand_over(directory: &Inode, name: &OsStr, mode: Option<u32>, request: &Reque
 /// Does it here, or on a thread of its own if it may take long: others must not wait for it.
 fn aside(may_take_long: bool, work: impl FnOnce() + Send + 'static) {
     if may_take_long {
-        // If no thread is to be had, the work is dropped, and the reply with it, which then is an error.
+        // If the thread can't be started, the reply is dropped, which answers EIO.
         let _ = std::thread::Builder::new().name("slow fsync".into()).spawn(work);
     } else {
         work();

@@ -1,4 +1,4 @@
-//! Whether there is power: without it nothing is answered.
+//! The power state of a disk: without power, calls wait and are not answered.
 
 use std::time::Duration;
 
@@ -9,21 +9,21 @@ use parking_lot::{Condvar, Mutex};
 pub(crate) enum Power {
     /// It works.
     On,
-    /// It was cut: whoever asks waits.
+    /// It was cut: calls wait.
     Cut,
-    /// It was cut, and who asks is being killed: it gets an error, which it does not live to see. The kernel does
-    /// not end a process before its question is answered.
+    /// It was cut, and the callers are being killed. They get an error that they never see: the kernel does not end a process
+    /// while its FUSE request is unanswered.
     Released,
 }
 
 #[derive(Debug)]
 struct State {
     power: Power,
-    /// Whoever uses the disk is being killed: it must not be held up.
+    /// The disk's users are being killed, so their calls must not wait.
     is_dying: bool,
 }
 
-/// Where questions wait.
+/// Calls wait here while the power is cut, or while they are delayed.
 #[derive(Debug)]
 pub(super) struct PowerSwitch {
     state: Mutex<State>,
@@ -54,7 +54,7 @@ impl PowerSwitch {
         self.changed.notify_all();
     }
 
-    /// Whoever uses the disk is being killed.
+    /// The disk's users are being killed.
     pub(super) fn release(&self) {
         let mut state = self.state.lock();
         state.is_dying = true;
@@ -72,14 +72,14 @@ impl PowerSwitch {
         self.changed.notify_all();
     }
 
-    /// Something changed that one who waits in [`hold`](PowerSwitch::hold) asks for.
+    /// Wakes the callers in [`hold`](PowerSwitch::hold), to check their condition again.
     pub(super) fn tell(&self) {
-        // With the lock, or it would be missed by one who has just looked and not yet begun to wait.
+        // Under the lock, or a caller that has checked its condition but is not waiting yet would miss it.
         let _state = self.state.lock();
         self.changed.notify_all();
     }
 
-    /// Waits while the power is cut; says whether it is on.
+    /// Waits while the power is cut; returns whether it is on.
     pub(super) fn pass(&self) -> bool {
         let mut state = self.state.lock();
         self.changed
@@ -87,8 +87,8 @@ impl PowerSwitch {
         state.power == Power::On
     }
 
-    /// Waits for the end of the delay, if there is one, or until it is over for another reason: the power is cut,
-    /// who asked is being killed, or `waived` says so.
+    /// Waits for the delay (`None`: forever), or until the power is cut, the caller is being killed, or `waived` returns
+    /// true.
     pub(super) fn hold(&self, delay: Option<Duration>, waived: impl Fn() -> bool) {
         let waits = |state: &mut State| state.power == Power::On && !state.is_dying && !waived();
         let mut state = self.state.lock();

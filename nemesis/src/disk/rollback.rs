@@ -1,4 +1,4 @@
-//! What is lost when the power is gone, and the proof of it.
+//! Undoes unsynced changes after a power cut, and reports what was lost.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,7 +24,7 @@ pub(crate) struct Loss {
     pub(crate) files: Vec<String>,
     /// The file, the length of what is left of its last write, and the length of that write.
     pub(crate) torn: Option<(String, u64, u64)>,
-    /// How many changes were durable only because their ways back took too much memory, since the disk was mounted.
+    /// How many changes were durable only because their undo records took too much memory, since the disk was mounted.
     pub(crate) spilled: u64,
     /// What could not be undone, in words.
     pub(crate) failed: Vec<String>,
@@ -94,7 +94,7 @@ fn undo_all(unsynced: Vec<Change<OldData, OldName>>) -> Loss {
             loss.failed.push(format!("{what}: {error}"));
         }
     }
-    loss.files = touched.values().map(Touched::told).collect();
+    loss.files = touched.values().map(Touched::describe).collect();
     loss
 }
 
@@ -116,7 +116,7 @@ fn tear(write: &OldData, choice: u64) -> Loss {
     if let Err(error) = write.undo_from(cut) {
         loss.failed.push(format!("{}: {error}", write.file.name()));
     }
-    loss.files.push(touched.told());
+    loss.files.push(touched.describe());
     loss
 }
 
@@ -170,7 +170,7 @@ impl Touched {
     }
 
     /// How it was and how it is.
-    fn told(&self) -> String {
+    fn describe(&self) -> String {
         let name = &self.name;
         match (&self.before, self.look()) {
             (Ok(before), Ok(after)) => format!(

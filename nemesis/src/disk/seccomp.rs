@@ -1,10 +1,10 @@
-//! Having the kernel ask before a process syncs (seccomp_unotify(2)).
+//! Intercepts the sync calls of a process (seccomp_unotify(2)).
 //!
-//! A child installs a filter before it begins its program. From then on whoever holds the filter's listener is told of
-//! each fsync, fdatasync and syncfs, of the child and of all that it begins, and the caller waits for the answer: go on,
-//! or this error. The child hands its listener over through a socket, for it is nobody that one could ask later.
+//! A child installs a filter before exec. From then on the filter's listener receives each fsync, fdatasync and syncfs of the
+//! child and its descendants, and the caller waits until it is allowed or failed. The child sends the listener over a socket,
+//! because after exec it can't be asked for it.
 //!
-//! It needs no root. What it does not see: syncs by io_uring, msync, and writes to files opened with `O_DSYNC`.
+//! It needs no root. It does not see syncs by io_uring, msync, or writes to files opened with `O_DSYNC`.
 
 use std::io;
 use std::mem;
@@ -165,14 +165,14 @@ fn receive(socket: &UnixDatagram) -> io::Result<OwnedFd> {
 pub(super) struct ListenerSocket(UnixDatagram);
 
 impl ListenerSocket {
-    /// Once the child has begun its program. It must be done: its first sync waits for us.
+    /// Must be called after the exec, because the child's first sync waits for us.
     pub(super) fn listener(self) -> io::Result<Listener> {
         receive(&self.0).map(Listener)
     }
 }
 
 /// Has the child ask before it syncs.
-pub(super) fn ask_first(command: &mut Command) -> io::Result<ListenerSocket> {
+pub(super) fn intercept_syncs(command: &mut Command) -> io::Result<ListenerSocket> {
     prepare(command, || Ok(()))
 }
 
@@ -253,14 +253,14 @@ impl Listener {
                 }));
             }
             match Errno::last() {
-                // Who asked has been killed, or disturbed: then it asks again.
+                // The caller was killed, or interrupted and will retry.
                 Errno::ENOENT | Errno::EINTR => {}
                 error => return Err(error.into()),
             }
         }
     }
 
-    /// Lets the thread go on, or refuses.
+    /// Allows the call, or fails it.
     pub(super) fn answer(&self, call: SyncCall, refusal: Option<Errno>) {
         let answer = libc::seccomp_notif_resp {
             id: call.id,
@@ -273,7 +273,7 @@ impl Listener {
             },
         };
         #[expect(unsafe_code, reason = "the kernel reads the answer, which lives until then")]
-        // It fails if who asked has ended meanwhile.
+        // This fails if the caller has ended meanwhile.
         let _ = unsafe {
             libc::ioctl(
                 self.0.as_raw_fd(),

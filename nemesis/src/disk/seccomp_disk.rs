@@ -1,4 +1,4 @@
-//! A node's disk where nothing of ours can be mounted: a plain folder, of which we learn when it is to be synced.
+//! The disk backend for machines without FUSE: a plain folder whose syncs are intercepted with seccomp.
 
 use std::fs;
 use std::io;
@@ -13,7 +13,6 @@ use super::power::PowerSwitch;
 use super::seccomp::{self, Listener, ListenerSocket, SyncCall};
 use crate::namespaces::reset_sigchld;
 
-/// See the module's text.
 #[derive(Debug)]
 pub(crate) struct SeccompDisk {
     pub(super) folder: PathBuf,
@@ -52,13 +51,13 @@ impl SeccompDisk {
         Ok(SyncInterceptor {
             folder: self.folder.clone(),
             answers: Arc::clone(&self.answers),
-            socket: seccomp::ask_first(command)?,
+            socket: seccomp::intercept_syncs(command)?,
         })
     }
 }
 
 impl SyncInterceptor {
-    /// The child has begun its program: answers until it has ended, with all that it begins.
+    /// Call it after the exec. Answers the syncs of the child and its descendants until they have all ended.
     pub(crate) fn begin(self) -> io::Result<()> {
         let listener = Arc::new(self.socket.listener()?);
         let (folder, answers) = (self.folder, self.answers);
@@ -84,7 +83,7 @@ impl SyncInterceptor {
 
 impl SyncHandler {
     fn decide(self: &Arc<Self>, listener: &Arc<Listener>, call: SyncCall, folder: &Path) {
-        // It names what the thread has open. Who has ended since has nothing open, and needs no answer.
+        // The file that the thread has open. A thread that has ended since needs no answer.
         let file = format!("/proc/{}/fd/{}", call.thread, call.descriptor);
         let file = fs::read_link(file).unwrap_or_default();
         let Ok(below) = file.strip_prefix(folder).map(Path::to_owned) else {
@@ -98,7 +97,9 @@ impl SyncHandler {
         }
         let (answers, theirs) = (Arc::clone(self), Arc::clone(listener));
         let hold = move || {
-            answers.io_faults.hold_up(&answers.gate, &|| Some(below.clone()));
+            answers
+                .io_faults
+                .delay_sync(&answers.gate, &|| Some(below.clone()));
             theirs.answer(call, None);
         };
         // The others must not wait for this one.
@@ -116,7 +117,7 @@ pub(super) fn why_unsupported() -> Option<&'static str> {
         reset_sigchld();
         let error = seccomp::trial().err()?;
         Some(match error.raw_os_error().map(Errno::from_raw) {
-            Some(Errno::EBUSY) => "a filter that is already in force asks somebody else".to_owned(),
+            Some(Errno::EBUSY) => "another seccomp listener is already installed".to_owned(),
             _ => format!("no filter of system calls can be installed ({error})"),
         })
     });

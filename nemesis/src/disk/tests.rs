@@ -354,7 +354,7 @@ fn descriptors_do_not_grow_with_the_files() {
     let folder = scene.folder.path().canonicalize().unwrap();
     let open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
     let open = open.filter_map(|entry| std::fs::read_link(entry.path()).ok());
-    // With the root and the attic.
+    // With the root and the directory of unlinked files.
     assert_eq!(
         open.filter(|path| path.starts_with(&folder)).count(),
         OPEN_MAX + 2

@@ -1,16 +1,16 @@
-//! What is not yet durable, in order: pure, so that it can be tested against a model.
+//! The changes that are not durable yet, in order. Pure, so that it can be tested against a model.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::Options;
 
-/// One change, with the way back.
+/// One change, with the undo record.
 #[derive(Debug)]
 struct Entry<D, N> {
     /// When it was made, in milliseconds.
     at_ms: u64,
-    /// What its way back takes, in bytes.
+    /// What its undo record takes, in bytes.
     bytes: usize,
     change: Change<D, N>,
 }
@@ -57,7 +57,7 @@ pub(super) struct UndoLog<D, N> {
     commit_age_ms: u64,
     write_back_age_ms: u64,
     memory: usize,
-    /// How many entries became durable only for want of memory.
+    /// How many entries became durable only for lack of memory.
     pub(super) spilled: u64,
 }
 
@@ -84,7 +84,7 @@ impl<D, N> UndoLog<D, N> {
         }
     }
 
-    /// Takes note of a change. Gives back what became durable thereby.
+    /// Takes note of a change. Returns what became durable thereby.
     pub(super) fn push(&mut self, now_ms: u64, bytes: usize, change: Change<D, N>) -> Vec<Change<D, N>> {
         let mut settled = self.write_back(now_ms);
         let number = self.next;
@@ -186,7 +186,7 @@ impl<D, N> UndoLog<D, N> {
         settled
     }
 
-    /// The present moment, to be asked for before an fsync begins: what comes while it goes on it may miss.
+    /// The present moment. Take it before an fsync begins, which may miss later changes.
     pub(super) fn now(&self) -> Moment {
         Moment(self.next)
     }

@@ -1,4 +1,4 @@
-//! Ways back: how a change of data or of names is undone.
+//! Undo records: how one change of data or of names is reversed.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -47,7 +47,7 @@ impl OldData {
         })
     }
 
-    /// What the way back takes in memory, in bytes.
+    /// What the undo record takes in memory, in bytes.
     pub(super) fn bytes(&self) -> usize {
         128 + self.old.iter().map(|(_, bytes)| bytes.len()).sum::<usize>()
     }

@@ -1,4 +1,4 @@
-//! Where that is kept which has lost its name, until the loss is durable.
+//! Keeps deleted and overwritten files until their deletion is durable, so that a power cut can bring them back.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -14,7 +14,7 @@ use super::inode::Inode;
 use super::undo_log::FileKey;
 use super::undo_record::DirEntry;
 
-/// How many names each file has in an attic. Nobody is to know of them.
+/// How many names each file has in the directory of unlinked files. Nobody is to know of them.
 #[derive(Debug, Default)]
 struct Names(Mutex<BTreeMap<FileKey, u64>>);
 

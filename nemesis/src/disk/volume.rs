@@ -1,4 +1,4 @@
-//! What the file system does: passes on, and remembers the way back.
+//! The operations of the file system: each is passed on to the directory beneath, and leaves an undo record.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -42,7 +42,7 @@ pub(super) struct Volume {
 }
 
 impl Volume {
-    /// Over this directory. What has lost its name is kept in the attic, a directory on the same file system.
+    /// Over this directory. What has lost its name is kept in the directory of unlinked files, a directory on the same file system.
     pub(super) fn new(root: &Path, unlinked: &Path, options: Options) -> io::Result<Volume> {
         let [root, unlinked] = Inode::roots(root, unlinked)?;
         Ok(Volume {
@@ -84,7 +84,7 @@ impl Volume {
         self.admit_call(Call::Allocate, &|| Some(directory.path()?.join(name)))
     }
 
-    /// Takes note that somebody asked for what this file system does not have.
+    /// Records a call that this file system does not support.
     pub(super) fn refuse(&self, call: &'static str) {
         let mut refused = self.refused.lock();
         refused.insert(call);
@@ -161,7 +161,7 @@ impl Volume {
         inode.data()?.set_len(size)
     }
 
-    /// Somebody who had it open has closed it.
+    /// A descriptor of the file was closed.
     pub(super) fn closed(&self, inode: &Inode) {
         if inode.is_emptied.swap(false, Relaxed) {
             self.commit_with_names(inode);
@@ -226,7 +226,7 @@ impl Volume {
     ) -> io::Result<()> {
         self.admit_call(Call::Sync, &|| inode.path())?;
         let begun = self.log.lock().now();
-        if self.io_faults.hold_up(&self.gate, &|| inode.path()) {
+        if self.io_faults.delay_sync(&self.gate, &|| inode.path()) {
             self.admit()?;
         }
         sync()?;
@@ -372,7 +372,7 @@ impl Volume {
         forget(settled);
     }
 
-    /// How many changes became durable only for want of memory.
+    /// How many changes became durable only for lack of memory.
     pub(super) fn spilled(&self) -> u64 {
         self.log.lock().spilled
     }
@@ -383,7 +383,7 @@ fn is_worth_tearing(old: &OldData, bytes: &[u8]) -> bool {
     !old.tears().is_empty() && bytes.iter().any(|&byte| byte != 0)
 }
 
-/// What is durable needs no way back.
+/// What is durable needs no undo record.
 pub(super) fn forget(settled: Vec<Change<OldData, OldName>>) {
     for change in settled {
         if let Change::Name(old) = change {

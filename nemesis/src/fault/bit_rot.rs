@@ -1,8 +1,8 @@
-//! Files are damaged on disks while servers are down, and servers start with what they then find.
+//! Damages files while servers are down, and restarts the servers.
 //!
-//! A bit that flips a sound server finds by its checksums. A log whose end is cut off or spoilt, or reads as zeros, looks
-//! like one to which less was written: then what the node has promised is lost, and most protocols do not stand that even
-//! of one node. So no bit flips in what was written last, and the others are never drawn; they have to be asked for.
+//! A correct server detects a flipped bit by its checksums. But a log whose end is truncated, damaged or zeroed looks like a
+//! shorter log: the node loses what it promised, which most protocols don't survive even on one node. So no bit is flipped in
+//! what was written last, and the other kinds of damage are used only on request.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ const FLIP: &str = "flip";
 const TRUNCATE: &str = "truncate";
 const ZEROS: &str = "zeros";
 
-/// With fewer nodes there is no minority whose disks may be spoilt.
+/// With fewer nodes there is no minority whose disks may be corrupted.
 pub(super) const CORRUPTING_NODES: usize = 3;
 
 /// How long a server may take to make up its mind about what it found.
@@ -115,7 +115,10 @@ fn not_kept_down(hit: &Hit<'_>, mut victims: Vec<usize>) -> Result<Vec<usize>, S
 /// The victims, or as many other nodes, whose data may be damaged while a majority keeps good copies.
 pub(super) fn corruptible(hit: &Hit<'_>) -> Result<Vec<usize>, String> {
     let running = hit.running()?;
-    let victims = hit.cluster.corrupted.may_be(running.clone(), hit.cluster.len());
+    let victims = hit
+        .cluster
+        .corrupted
+        .corruptible(running.clone(), hit.cluster.len());
     // No other node can stand in for the leader.
     let misses_leader = hit.def.is_some_and(|def| def.facts.hits_leader) && victims != running;
     if victims.is_empty() || misses_leader {

@@ -112,17 +112,30 @@ impl Builtin {
     }
 }
 
+/// Implements methods that return the field of the same name.
+macro_rules! from_fields {
+    ($($name:ident: $type:ty,)*) => {
+        $(fn $name(&self) -> $type { self.$name })*
+    };
+}
+
 impl Fault for Builtin {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
-    fn summary(&self) -> &'static str {
-        self.summary
-    }
-
-    fn category(&self) -> Category {
-        self.category
+    from_fields! {
+        name: &'static str,
+        summary: &'static str,
+        category: Category,
+        lengths_ms: &'static [RangeInclusive<u64>],
+        networks: &'static [NetworkKind],
+        needs: Option<Capability>,
+        needs_other_program: bool,
+        lasts: bool,
+        is_harsh: bool,
+        is_standard: bool,
+        is_outage: bool,
+        slows: bool,
+        isolates: bool,
+        crash_rank: u8,
+        settings: &'static [Setting],
     }
 
     fn shapes(&self) -> &'static [Shape] {
@@ -144,14 +157,6 @@ impl Fault for Builtin {
         drawn.map_or(1, |def| def.facts.min_nodes.max(self.least_nodes))
     }
 
-    fn lengths_ms(&self) -> &'static [RangeInclusive<u64>] {
-        self.lengths_ms
-    }
-
-    fn networks(&self) -> &'static [NetworkKind] {
-        self.networks
-    }
-
     fn takes_grudges(&self) -> bool {
         self.by_hand == ByHand::Links
     }
@@ -167,46 +172,6 @@ impl Fault for Builtin {
 
     fn bends_clocks(&self) -> bool {
         self.category == Category::Clock
-    }
-
-    fn needs(&self) -> Option<Capability> {
-        self.needs
-    }
-
-    fn needs_other_program(&self) -> bool {
-        self.needs_other_program
-    }
-
-    fn lasts(&self) -> bool {
-        self.lasts
-    }
-
-    fn is_harsh(&self) -> bool {
-        self.is_harsh
-    }
-
-    fn is_standard(&self) -> bool {
-        self.is_standard
-    }
-
-    fn is_outage(&self) -> bool {
-        self.is_outage
-    }
-
-    fn slows(&self) -> bool {
-        self.slows
-    }
-
-    fn isolates(&self) -> bool {
-        self.isolates
-    }
-
-    fn crash_rank(&self) -> u8 {
-        self.crash_rank
-    }
-
-    fn settings(&self) -> &'static [Setting] {
-        self.settings
     }
 
     fn go_together(&self, settings: &Settings) -> Result<(), String> {

@@ -1,4 +1,4 @@
-//! What the faults of clocks have in common: whom they hit, how that is proved, and how it is undone.
+//! Shared by the faults that change clocks: which clocks are hit, and how the change is drawn and described.
 
 use std::collections::BTreeMap;
 
@@ -22,11 +22,10 @@ pub(super) const CLOCK_FAULT: Builtin = Builtin {
     ..Builtin::PLAIN
 };
 
-/// Draws what becomes of one clock, as far as that is not set. What is set is drawn as well, so that it changes nothing
-/// else that is drawn.
-pub(super) type Draw = fn(ClockKind, &mut Random, &Settings) -> ClockFault;
+/// Draws the change of one clock. It must also draw the values that are set, so that setting one does not change the others.
+pub(super) type DrawChange = fn(ClockKind, &mut Random, &Settings) -> ClockFault;
 
-/// Which clocks are bent.
+/// Which clocks are changed.
 pub(super) const CLOCK: Setting = Setting {
     name: "clock",
     summary: "which clock is changed; \"both\": each by an amount of its own",
@@ -46,7 +45,7 @@ fn asked_for(settings: &Settings) -> Option<&'static [ClockKind]> {
 }
 
 /// What becomes of each clock of a node that is hit.
-type Changes = BTreeMap<ClockKind, ClockFault>;
+type ClockChanges = BTreeMap<ClockKind, ClockFault>;
 
 /// Why the clocks that are asked for can't be changed on this machine where others can, and what to do about it.
 fn impossible_with(settings: &Settings) -> Option<String> {
@@ -61,7 +60,7 @@ fn impossible_with(settings: &Settings) -> Option<String> {
     })
 }
 
-pub(super) async fn inject(hit: Hit<'_>, draw: Draw) -> Injection {
+pub(super) async fn inject(hit: Hit<'_>, draw: DrawChange) -> Injection {
     let (cluster, id) = (hit.cluster, hit.id);
     hit.running()?;
     // Victims that are down are included: the change applies when they start.
@@ -98,7 +97,7 @@ pub(super) async fn inject(hit: Hit<'_>, draw: Draw) -> Injection {
     Ok(injected)
 }
 
-/// A node whose clocks are to be bent.
+/// A node whose clocks are to be changed.
 struct Victim<'a> {
     node: usize,
     name: &'a str,
@@ -106,17 +105,17 @@ struct Victim<'a> {
     possible: Vec<ClockKind>,
 }
 
-/// Each node draws for itself, so that clocks also drift from one another where all are hit. `Err` says why a clock that
-/// is asked for can't be had.
+/// Each node draws separately, so clocks also drift apart if all are hit. The error says why a requested clock can't be
+/// changed.
 fn draw_for(
     seed: u64,
     settings: &Settings,
     victims: &[Victim<'_>],
-    draw: Draw,
-) -> Result<BTreeMap<usize, Changes>, String> {
+    draw: DrawChange,
+) -> Result<BTreeMap<usize, ClockChanges>, String> {
     let asked_for = asked_for(settings);
     let mut rng = random(seed, "clocks");
-    let mut drawn = |possible: &[ClockKind]| -> Changes {
+    let mut drawn = |possible: &[ClockKind]| -> ClockChanges {
         // In a machine both go wrong together, as they count the same crystal; but either may be set alone.
         let kinds: &[ClockKind] = match (rng.random_range(0..4), possible) {
             (0, _) => &[ClockKind::Wall],
@@ -126,7 +125,7 @@ fn draw_for(
         let draw = |&kind: &ClockKind| (kind, draw(kind, &mut rng, settings));
         kinds.iter().map(draw).collect()
     };
-    let changes = |victim: &Victim<'_>| -> Result<(usize, Changes), String> {
+    let changes = |victim: &Victim<'_>| -> Result<(usize, ClockChanges), String> {
         let (node, name, possible) = (victim.node, victim.name, &victim.possible);
         let drawn = drawn(possible);
         let Some(asked_for) = asked_for else {
@@ -149,7 +148,7 @@ fn draw_for(
     victims.iter().map(changes).collect()
 }
 
-fn describe(changes: &Changes) -> String {
+fn describe(changes: &ClockChanges) -> String {
     let of_one = |(kind, change): (&ClockKind, &ClockFault)| {
         let seconds = |by: i64| {
             let side = if by < 0 { "behind" } else { "ahead" };

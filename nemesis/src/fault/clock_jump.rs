@@ -1,5 +1,4 @@
-//! Clocks are set to another time at one stroke: by an operator, by a time service that was away, by a virtual
-//! machine that was moved.
+//! Clocks jump, as when an operator or a time service sets them, or a virtual machine is moved.
 
 use partita_generator::Random;
 use partita_generator::settings::Settings;
@@ -45,7 +44,7 @@ fn validate(settings: &Settings) -> Result<(), String> {
     };
     if by.abs() < LEAST_SEEN_MS {
         return Err(format!(
-            "by_ms = {by}: so little can't be told from a clock that is right; set it to {LEAST_SEEN_MS} or more, \
+            "by_ms = {by}: too small to measure; set it to {LEAST_SEEN_MS} or more, \
              forward or back, or leave it out"
         ));
     }

@@ -27,7 +27,7 @@ const RATE: Setting = Setting {
     },
 };
 
-/// What is less can't be told from the time that a look at the clock takes.
+/// A smaller difference can't be distinguished from the time that a reading takes.
 const LEAST_OFF: f64 = 0.05;
 
 /// Rates are drawn in twentieths. The least is beyond what leases allow for.
@@ -37,7 +37,7 @@ const FASTER: std::ops::RangeInclusive<i64> = 23..=40;
 fn validate(settings: &Settings) -> Result<(), String> {
     match settings.number(RATE.name) {
         Some(rate) if (rate - 1.0).abs() < LEAST_OFF => Err(format!(
-            "rate = {rate}: the clock would go as it does, for all that can be seen; it must be off by {LEAST_OFF} or more"
+            "rate = {rate}: too close to 1 to measure; it must be off by {LEAST_OFF} or more"
         )),
         _ => Ok(()),
     }

@@ -1,4 +1,4 @@
-//! Clocks are wrong and right by turns, many times a second: what reads the time twice may see it go either way.
+//! Clocks alternate between wrong and right many times a second, so two readings may go either way.
 
 use partita_generator::Random;
 use partita_generator::settings::Settings;

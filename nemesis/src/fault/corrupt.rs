@@ -1,6 +1,5 @@
-//! Links flip bits, and the receiver's kernel drops what it finds spoilt. No bit reaches a server: between virtual
-//! network cards nobody computes the checksum of TCP, so the header of IP is spoilt, whose checksum is always looked
-//! at.
+//! Links flip bits, and the receiver's kernel drops those packets. Virtual interfaces skip the TCP checksum, so the bit is
+//! flipped in the IP header, whose checksum is always verified. No damaged byte reaches a server.
 
 use super::builtin::Builtin;
 use super::link_traffic::{self, PACKETS, share};

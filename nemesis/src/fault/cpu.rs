@@ -1,4 +1,4 @@
-//! Processors are short: noisy neighbours, throttled containers.
+//! Nodes get little CPU time, as with noisy neighbours or throttled containers.
 
 use partita_generator::random;
 use rand::seq::IndexedRandom as _;

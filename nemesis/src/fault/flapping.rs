@@ -48,7 +48,7 @@ impl Flapping {
         Flapping { stop, task }
     }
 
-    /// Cuts no more; how often it has cut. What is cut just now stays so.
+    /// Cuts no more; how often it has cut. What is cut now stays so.
     pub(super) async fn end(mut self) -> u32 {
         self.stop.send_replace(true);
         (&mut self.task).await.unwrap_or_default()

@@ -1,5 +1,4 @@
-//! Whole control groups stand still, as when a container is paused or a virtual machine is moved: the process sees
-//! no signal, and its parent no stop.
+//! Freezes whole control groups, as when a container is paused or a virtual machine is moved. The process gets no signal.
 
 use super::PAUSES_MS;
 use super::builtin::Builtin;

@@ -1,5 +1,5 @@
-//! Links stand still and lose nothing: all that was sent meanwhile arrives at once when they go on, as after a switch
-//! or a virtual machine was stopped. What is old then meets servers that have moved on.
+//! Links hold all packets and deliver them at healing, as after a switch or a virtual machine was suspended. Old messages
+//! then reach servers that have moved on.
 
 use super::builtin::Builtin;
 use super::link_traffic::{self, STREAMS};

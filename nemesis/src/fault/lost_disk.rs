@@ -1,7 +1,7 @@
-//! Machines come back with a new, empty disk, as members that they were: nobody has told the others.
+//! Nodes restart with an empty disk under their old identity, and the others are not told.
 //!
-//! What a node promised is gone with its disk. Most protocols do not stand that; those that do have a way for such
-//! a node to be taken back, which needs a majority that still has its disks.
+//! The node loses what it promised. Most protocols don't survive that; those that do have a recovery procedure, which needs a
+//! majority that still has its data.
 
 use partita_history::counted;
 

@@ -1,8 +1,7 @@
-//! Nodes are removed from the cluster, and come back as new ones: with an empty disk, as an operator replaces a
-//! machine. One that was removed never comes back with what it had.
+//! Removes nodes from the cluster, and adds them again with an empty disk, as when a machine is replaced.
 //!
-//! A node's data is taken away only when its removal is certain: the disk of a member holds promises on which
-//! others rely. Healing ends with all nodes being members again, however often it must ask.
+//! A node's data is deleted only once its removal is certain, because other nodes rely on the promises on a member's disk.
+//! Healing retries until all nodes are members again.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -36,12 +35,12 @@ pub(super) const MEMBERSHIP: Builtin = Builtin {
     ..Builtin::PLAIN
 };
 
-/// How long a change is asked for when the fault is injected, beside the time for which the members must have been
-/// connected. Without a quorum it can't be had.
+/// How long a change is retried during injection, in addition to the target's settling time. Without a quorum it never
+/// succeeds.
 const TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the nodes may take to say that a change is made.
 const KNOWN: Duration = Duration::from_secs(2);
-/// How long healing goes on asking. Other faults may stand in its way for some seconds.
+/// How long healing retries. Other faults may block it for some seconds.
 const HEALING: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -57,10 +56,10 @@ enum Absence {
 }
 
 async fn inject(hit: Hit<'_>) -> Injection {
-    let (cluster, mut changes) = (hit.cluster, Changes::new(hit.context, hit.administrator()?));
+    let (cluster, mut changes) = (hit.cluster, MemberChanges::new(hit.context, hit.administrator()?));
     let mut victims = hit.victims.clone();
     if !hit.def.is_some_and(|def| def.facts.needs_leader) {
-        victims = cluster.corrupted.dispensable(victims, cluster.len());
+        victims = cluster.corrupted.removable(victims, cluster.len());
     }
     kill::leave_out_kept_down(cluster, &mut victims, &mut changes.evidence);
     for node in victims {
@@ -97,7 +96,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
             .add_all(Instant::now() + TIMEOUT + changes.administrator.settling())
             .await;
     }
-    let Changes { absent, evidence, .. } = changes;
+    let MemberChanges { absent, evidence, .. } = changes;
     Ok(hit.result(nodes, evidence, |context, _| heal(context, absent)))
 }
 
@@ -105,20 +104,23 @@ async fn heal(context: Context, absent: Vec<(usize, Absence)>) -> Evidence {
     let Some(administrator) = context.administrator.as_deref() else {
         return Evidence::default();
     };
-    let mut changes = Changes::new(&context, administrator);
+    let mut changes = MemberChanges::new(&context, administrator);
     changes.absent = absent;
     changes.add_all(Instant::now() + HEALING).await;
     changes.evidence
 }
 
-/// Makes every node a member again that, by what the others say, is none; for when a change that was asked for
-/// long ago was made late. Says what there was to do.
+/// Adds back every node that the others don't list as a member, in case an old removal took effect late. Returns a
+/// description of what it did.
 pub async fn restore_members(context: &Context) -> Vec<String> {
     let Some(administrator) = context.administrator.as_deref() else {
         return Vec::new();
     };
     let deadline = Instant::now() + HEALING;
-    let (all, mut changes) = (context.cluster.names(), Changes::new(context, administrator));
+    let (all, mut changes) = (
+        context.cluster.names(),
+        MemberChanges::new(context, administrator),
+    );
     loop {
         let statuses = context.observer.look().await;
         // The status with the highest term is the most recent.
@@ -189,7 +191,7 @@ async fn kill_leaders_soon(hit: &Hit<'_>, is_over: &AtomicBool) -> Evidence {
 }
 
 /// Changes of members, and what is known about them so far.
-struct Changes<'a> {
+struct MemberChanges<'a> {
     context: &'a Context,
     administrator: &'a dyn Administrator,
     /// The nodes that have to become members again.
@@ -197,9 +199,9 @@ struct Changes<'a> {
     evidence: Evidence,
 }
 
-impl<'a> Changes<'a> {
-    fn new(context: &'a Context, administrator: &'a dyn Administrator) -> Changes<'a> {
-        Changes {
+impl<'a> MemberChanges<'a> {
+    fn new(context: &'a Context, administrator: &'a dyn Administrator) -> MemberChanges<'a> {
+        MemberChanges {
             context,
             administrator,
             absent: Vec::new(),
@@ -322,7 +324,7 @@ mod tests {
 
     use super::*;
 
-    /// Gives these answers in turn, and the last for ever.
+    /// Gives these answers in turn, and the last forever.
     async fn asked(answers: &[Changed], timeout: Duration) -> Asked {
         let answers = Mutex::new(answers.to_vec());
         ask(Instant::now() + timeout, || {

@@ -28,6 +28,7 @@ mod flapping;
 mod freeze;
 mod hit;
 mod hold;
+mod injected;
 mod io_errors;
 mod kill;
 mod kill_in_snapshot;
@@ -61,16 +62,15 @@ mod upgrade;
 mod user_commands;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
-use partita_history::{FaultEffect, FaultOutcome};
 pub use partita_target::{BoxFuture, Capability, Changed, Status};
 
 pub use self::administrator::Administrator;
+pub use self::injected::{Healed, Injected};
 pub use self::membership::restore_members;
 pub use self::registry::{add, all, find, find_with};
 pub use self::sets::{SETS, Set};
@@ -78,7 +78,6 @@ pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
 #[expect(deprecated, reason = "the old paths stay")]
 pub use crate::deprecated::{Need, Standing, not_over, obstacle, obstacle_to_all};
-use crate::evidence::Evidence;
 use crate::sandbox::NetworkKind;
 pub use crate::shape::{CLIENTS, Shape, ShapeFacts, common_shapes};
 use crate::shape::{is_grudge, parse_grudge, too_few};
@@ -323,102 +322,6 @@ pub trait Fault: Sync {
     /// Its number identifies it within the run. Its seed decides everything that was not given, such as which node is `one`. Its
     /// settings must have passed [`check`].
     fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected>;
-}
-
-/// Heals a fault, once, and checks that it is healed.
-type Undo = Box<dyn FnOnce(Context) -> BoxFuture<'static, Healed> + Send>;
-
-/// A fault that was injected, or skipped.
-pub struct Injected {
-    /// What was hit, in words.
-    pub what: String,
-    /// The nodes that were hit.
-    pub nodes: Vec<String>,
-    /// The roles that they had just before, as far as known.
-    pub roles: BTreeMap<String, String>,
-    /// The directed links that were hit, as `n1>n2`.
-    pub links: Vec<String>,
-    /// What it did, as data.
-    pub effect: FaultEffect,
-    /// What the probe found.
-    pub outcome: FaultOutcome,
-    /// What the probe saw, in words.
-    pub evidence: String,
-    undo: Option<Undo>,
-}
-
-/// A fault that was undone.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Healed {
-    /// What the probe found.
-    pub outcome: FaultOutcome,
-    /// What the probe saw, in words.
-    pub evidence: String,
-}
-
-impl Injected {
-    /// A fault that was injected into these nodes. The probe told the outcome, and the evidence for it. `heal` undoes the fault,
-    /// and checks that it is undone; it runs once, even if the run is interrupted.
-    pub fn new(
-        what: impl Into<String>,
-        nodes: Vec<String>,
-        outcome: FaultOutcome,
-        evidence: impl Into<String>,
-        heal: impl FnOnce(Context) -> BoxFuture<'static, Healed> + Send + 'static,
-    ) -> Injected {
-        Injected {
-            what: what.into(),
-            nodes,
-            roles: BTreeMap::new(),
-            links: Vec::new(),
-            effect: FaultEffect::default(),
-            outcome,
-            evidence: evidence.into(),
-            undo: Some(Box::new(heal)),
-        }
-    }
-
-    /// A fault that was not injected, and why.
-    pub fn skipped(what: &str, reason: impl Into<String>) -> Injected {
-        Injected {
-            what: what.to_owned(),
-            nodes: Vec::new(),
-            roles: BTreeMap::new(),
-            links: Vec::new(),
-            effect: FaultEffect::default(),
-            outcome: FaultOutcome::Skipped,
-            evidence: reason.into(),
-            undo: None,
-        }
-    }
-
-    /// Heals the fault. `None` if it was skipped.
-    pub async fn heal(self, context: &Context) -> Option<Healed> {
-        Some(self.undo?(context.clone()).await)
-    }
-}
-
-impl fmt::Debug for Injected {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Injected")
-            .field("what", &self.what)
-            .field("nodes", &self.nodes)
-            .field("roles", &self.roles)
-            .field("links", &self.links)
-            .field("effect", &self.effect)
-            .field("outcome", &self.outcome)
-            .field("evidence", &self.evidence)
-            .finish_non_exhaustive()
-    }
-}
-
-impl From<Evidence> for Healed {
-    fn from(evidence: Evidence) -> Self {
-        Healed {
-            outcome: evidence.outcome(),
-            evidence: evidence.to_string(),
-        }
-    }
 }
 
 /// The shapes of a fault that are possible in a cluster of this size, with or without a leader.

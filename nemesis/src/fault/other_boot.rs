@@ -1,5 +1,4 @@
-//! Machines are started again: the time since boot, which a server takes for one that only grows, begins anew, or is
-//! that of a machine that was up for years.
+//! Nodes restart with another time since boot, as after a reboot. Servers may wrongly assume that it only grows.
 
 use partita_generator::random;
 

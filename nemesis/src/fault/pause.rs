@@ -1,5 +1,4 @@
-//! Processes stop in the middle of whatever they do, and later go on as if nothing had been: long garbage
-//! collections, suspended virtual machines.
+//! Processes are suspended at any point and later resume, as in a long garbage collection or a suspended virtual machine.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Links are narrow: what is too much waits, and is lost if it would wait too long.
+//! Limits the bandwidth of links: packets queue, and are dropped if they would wait too long.
 
 use partita_generator::Random;
 use partita_generator::settings::Settings;

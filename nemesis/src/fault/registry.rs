@@ -1,4 +1,4 @@
-//! Faults by name: the built-in ones, and those that a program adds.
+//! Looks faults up by name: the built-in ones, and those that a program adds.
 
 use std::sync::OnceLock;
 

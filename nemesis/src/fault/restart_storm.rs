@@ -1,4 +1,4 @@
-//! Processes end again and again, each time soon after they have begun: a crash loop.
+//! A crash loop: nodes are killed again and again, soon after each start.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Faults that are often wanted together.
+//! Named sets of faults, such as `standard` and `disk`.
 
 use super::{Category, Fault, all};
 

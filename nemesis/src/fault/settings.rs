@@ -1,4 +1,4 @@
-//! What of a fault can be set, and to what. Everything else, and what is not set, is drawn from the fault's seed.
+//! The settings of faults, and their valid values. What is not set is drawn from the fault's seed.
 
 use std::fmt;
 
@@ -6,28 +6,28 @@ use partita_generator::settings::{Settings, Value};
 
 use super::Fault;
 
-/// Something of a fault that can be set.
+/// A parameter of a fault.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Setting {
     /// Its name, in snake case; it ends with the unit where there is one that the name does not imply.
     pub name: &'static str,
     /// What it is, with its unit, in words that follow the name.
     pub summary: &'static str,
-    /// What it can be set to.
+    /// Its valid values.
     pub allowed: Allowed,
 }
 
-/// What a setting can be set to.
+/// The valid values of a setting.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Allowed {
-    /// A whole number, of these.
+    /// An integer in this range.
     Whole {
         /// The smallest.
         least: i64,
         /// The greatest.
         most: i64,
     },
-    /// A number, of these.
+    /// A number in this range.
     Number {
         /// The smallest.
         least: f64,
@@ -71,7 +71,7 @@ impl fmt::Display for Allowed {
     }
 }
 
-/// Whether a fault can be had with these settings. The error says what can't be, and what could.
+/// Checks settings for a fault. The error says what is wrong, and what is allowed.
 ///
 /// # Errors
 /// When the fault has no such setting, it can't be set to that, or two do not go together.

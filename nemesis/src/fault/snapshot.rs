@@ -1,5 +1,4 @@
-//! Nodes are told to take a snapshot and cut their logs. A node that then lags can't be sent what it lacks: it
-//! must be sent the snapshot.
+//! Nodes take a snapshot and truncate their logs. A node that lags can then only catch up from the snapshot.
 
 use std::time::Duration;
 
@@ -23,9 +22,9 @@ pub(super) const SNAPSHOT: Builtin = Builtin {
     ..Builtin::PLAIN
 };
 
-/// How long a node may take until its status tells of the snapshot.
+/// How long a node may take to report the new snapshot.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// How long nodes have to tell of the snapshots that they have before.
+/// How long nodes may take to report their old snapshots.
 const FIRST_STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -75,8 +74,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     Ok(hit.injected(nodes, evidence, nothing_to_heal))
 }
 
-/// What all nodes say, once these tell of their snapshots: what is not known before can't be seen to grow. Not every
-/// target tells.
+/// The status of all nodes, once these report a snapshot index to compare with later. Not every target reports one.
 async fn statuses_with_snapshots(context: &Context, nodes: &[usize]) -> Vec<Option<Status>> {
     let deadline = Instant::now() + FIRST_STATUS_TIMEOUT;
     loop {

@@ -1,7 +1,7 @@
-//! Waiting until a node that is cut off has fallen so far behind that the leader's log alone can't bring it back.
+//! Waits until a node that is cut off lags so far that it needs the leader's snapshot.
 //!
-//! A leader keeps some of its log behind a snapshot, for those who are a little late: less than comes between two
-//! snapshots. So the log begins after what a node has when the leader has taken a second snapshot that holds more.
+//! A leader keeps some log behind its snapshot, but less than lies between two snapshots. So a node needs one once the leader
+//! has taken two that it has not applied.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

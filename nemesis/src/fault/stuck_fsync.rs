@@ -1,4 +1,4 @@
-//! Disks never come back from a sync.
+//! Syncs never return until the fault is healed.
 
 use super::Category;
 use super::builtin::Builtin;

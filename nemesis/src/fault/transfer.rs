@@ -1,5 +1,4 @@
-//! A leader is told to hand over to another node, as an operator does before maintenance. Nothing is broken by
-//! it, and what clients asked of the old leader must not be lost on the way.
+//! The leader hands over to another node, as before maintenance. No request to the old leader may be lost by that.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Nodes get another release of their program, one after another, and later the first one again, if the target bears
-//! that. Otherwise all nodes go on with the other release.
+//! Restarts nodes with another release, one after another. Healing returns to the first release if the target supports that;
+//! otherwise all nodes keep the other one.
 
 use super::builtin::Builtin;
 use super::hit::{Hit, Injection};
@@ -60,7 +60,7 @@ async fn heal(context: Context, nodes: Vec<usize>) -> Evidence {
     }
 }
 
-/// Has all nodes go on with their other program, which some have already.
+/// Makes all nodes keep their other program, which some run already.
 async fn keep(context: &Context, upgraded: &[usize]) -> Evidence {
     let cluster = &context.cluster;
     let others: Vec<usize> = (0..cluster.len())

@@ -1,5 +1,5 @@
-//! Moving this process into namespaces of its own, so that all it makes is invisible to the host and ends
-//! with it (namespaces(7), pid_namespaces(7), user_namespaces(7)).
+//! Moves this process into namespaces of its own, so that everything it makes is invisible to the host and ends with it
+//! (namespaces(7), pid_namespaces(7), user_namespaces(7)).
 
 mod netns_thread;
 mod trial;
@@ -67,7 +67,7 @@ fn refused(step: &'static str) -> impl Fn(Errno) -> Refused {
     move |error| Refused { step, error }
 }
 
-/// Which of the two processes one finds oneself in after [`split`].
+/// Which of the two processes the caller is after [`split`].
 pub(crate) enum Side {
     /// The one that was there before; its child is the first process of the new PID namespace.
     Outer {
@@ -83,7 +83,7 @@ pub(crate) enum Side {
 /// Forks into a new PID namespace. The child dies when this process does, and with it its namespaces.
 ///
 /// The process must have one thread only; the caller sees to that. The child still has to
-/// [settle](settle_in).
+/// [settle](finish_isolation).
 pub(crate) fn split(isolation: Isolation) -> Result<Side, Refused> {
     let (user, group) = (Uid::effective(), Gid::effective());
     let mut flags = CloneFlags::CLONE_NEWPID;
@@ -139,7 +139,7 @@ fn die_with_parent(pulse: OwnedFd) -> Result<(), Refused> {
 }
 
 /// Completes the child's isolation: its own mounts, its own `/proc`, its own network.
-pub(crate) fn settle_in(isolation: Isolation) -> Result<(), Refused> {
+pub(crate) fn finish_isolation(isolation: Isolation) -> Result<(), Refused> {
     let mut flags = CloneFlags::CLONE_NEWNS;
     flags.set(CloneFlags::CLONE_NEWNET, isolation.network);
     unshare(flags).map_err(refused("unshare"))?;
@@ -150,8 +150,8 @@ pub(crate) fn settle_in(isolation: Isolation) -> Result<(), Refused> {
     mount(Some("proc"), "/proc", Some("proc"), plain, none).map_err(refused("mount /proc"))
 }
 
-/// Undoes a parent's choice to ignore SIGCHLD, which outlives exec: the system would then reap our children
-/// itself, and nobody would learn how they ended.
+/// Restores the default handling of SIGCHLD. If a parent had it ignored, the kernel would reap our children, and their exit
+/// statuses would be lost.
 pub(crate) fn reset_sigchld() {
     #[expect(
         unsafe_code,
@@ -174,7 +174,7 @@ fn awaited() -> SigSet {
     .collect()
 }
 
-/// Holds back the signals that [`stand_by`] handles. Returns the mask of before, for the child.
+/// Holds back the signals that [`supervise`] handles. Returns the mask of before, for the child.
 pub(crate) fn hold_signals() -> Result<SigSet, Refused> {
     awaited()
         .thread_swap_mask(nix::sys::signal::SigmaskHow::SIG_BLOCK)
@@ -187,7 +187,7 @@ pub(crate) fn release_signals(before: &SigSet) -> Result<(), Refused> {
 }
 
 /// The parent's whole remaining life: to pass signals on, and to end as the child ends.
-pub(crate) fn stand_by(child: Pid, life_line: OwnedFd) -> ! {
+pub(crate) fn supervise(child: Pid, life_line: OwnedFd) -> ! {
     let signals = SignalFd::with_flags(&awaited(), SfdFlags::SFD_CLOEXEC);
     let code = loop {
         match waitpid(child, Some(WaitPidFlag::WNOHANG)) {
@@ -197,7 +197,7 @@ pub(crate) fn stand_by(child: Pid, life_line: OwnedFd) -> ! {
             _ => {}
         }
         let Ok(signals) = &signals else {
-            // No descriptor was to be had: wait, deaf to signals.
+            // There is no signalfd: wait without forwarding signals.
             let _ = nix::sys::wait::waitid(
                 nix::sys::wait::Id::Pid(child),
                 WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT,
@@ -208,7 +208,7 @@ pub(crate) fn stand_by(child: Pid, life_line: OwnedFd) -> ! {
             && let Ok(signal) = Signal::try_from(info.ssi_signo.cast_signed())
             && signal != Signal::SIGCHLD
         {
-            pass_on(child, signal);
+            forward_signal(child, signal);
         }
     };
     drop(life_line);
@@ -217,7 +217,7 @@ pub(crate) fn stand_by(child: Pid, life_line: OwnedFd) -> ! {
 
 /// The first process of a PID namespace ignores every signal that it has no handler for, so before the child
 /// has set up its own, only SIGKILL ends it.
-fn pass_on(child: Pid, signal: Signal) {
+fn forward_signal(child: Pid, signal: Signal) {
     let handles = procfs::status_field(child.as_raw(), "SigCgt")
         .and_then(|mask| u64::from_str_radix(&mask, 16).ok())
         .is_some_and(|mask| mask & (1 << (signal as i32 - 1)) != 0);

@@ -1,5 +1,5 @@
-//! A thread that stays in one network namespace, so that whatever it makes (processes, sockets, rules) is in
-//! that namespace too.
+//! A thread that stays in one network namespace, so that the processes, sockets and rules that it makes are in that
+//! namespace.
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -26,12 +26,12 @@ pub(crate) struct NetnsThread {
 }
 
 impl NetnsThread {
-    /// Opens a room, in a network namespace of its own or else in the caller's.
+    /// Starts the thread, in a new network namespace or in the caller's.
     pub(crate) fn open(name: &str, own_network: bool) -> io::Result<NetnsThread> {
         let (jobs, inbox) = mpsc::channel::<Job>();
         let (ready, opened) = mpsc::channel();
         let thread = std::thread::Builder::new()
-            .name(format!("room {name}"))
+            .name(format!("netns {name}"))
             .spawn(move || {
                 let entered = if own_network {
                     unshare(CloneFlags::CLONE_NEWNET)
@@ -52,7 +52,7 @@ impl NetnsThread {
         })
     }
 
-    /// The path of the namespace's file, for other programs to open while the room is open.
+    /// The path of the namespace's file, for other programs to open while the namespace is open.
     pub(crate) fn namespace(&self) -> &PathBuf {
         &self.namespace
     }
@@ -65,12 +65,12 @@ impl NetnsThread {
 
     fn submit(&self, job: Job) {
         if let Some(jobs) = &self.jobs {
-            // It fails only if the thread has panicked; then whoever waits for the answer learns of it.
+            // This fails only if the thread has panicked, which the caller sees when it waits for the result.
             let _ = jobs.send(job);
         }
     }
 
-    /// Does something in the room, blocking the calling thread until it is done. For short things.
+    /// Runs `work` on the thread, and blocks until it is done. For short jobs.
     ///
     /// # Panics
     /// If `work` does.
@@ -79,10 +79,10 @@ impl NetnsThread {
         self.submit(Box::new(move || {
             let _ = done.send(work());
         }));
-        answer.recv().expect("work in a room does not panic")
+        answer.recv().expect("work in a namespace does not panic")
     }
 
-    /// Begins something in the room; the answer can be awaited.
+    /// Queues `work` on the thread; the result can be awaited.
     pub(crate) fn start<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

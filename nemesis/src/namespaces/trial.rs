@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::waitpid;
 use nix::unistd::{ForkResult, Uid, fork, pipe2};
 
-use super::{Isolation, Refused, Side, refused, settle_in, split};
+use super::{Isolation, Refused, Side, finish_isolation, refused, split};
 use crate::{netlink, procfs};
 
 /// How long threads that have ended may stay listed.
@@ -106,7 +106,7 @@ fn in_child(isolation: Isolation, work: impl FnOnce() -> Result<(), String>) -> 
                 drop(life_line);
                 std::process::exit(0);
             }
-            Ok(Side::Inner) => settle_in(isolation).map(|()| work()),
+            Ok(Side::Inner) => finish_isolation(isolation).map(|()| work()),
             Err(refused) => Err(refused),
         };
         let text = match attempt {

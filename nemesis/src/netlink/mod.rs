@@ -1,5 +1,5 @@
-//! Makes interfaces by asking the kernel itself (rtnetlink(7)), in the calling thread's network namespace. It is
-//! so little that we ask for that no program and no library is worth its while.
+//! Makes and configures interfaces through rtnetlink(7), in the calling thread's network namespace. We need too little of it
+//! to depend on a program or a library.
 
 pub(crate) mod redirect;
 pub(crate) mod sockets;
@@ -122,7 +122,7 @@ const NUMBER_AT: usize = 8;
 #[derive(Debug)]
 pub(crate) struct Netlink {
     socket: OwnedFd,
-    /// The number of the last request, which its answer bears.
+    /// The number of the last request, which its answer has.
     asked: AtomicU32,
 }
 

@@ -1,5 +1,5 @@
-//! Has the kernel pass IPv4 packets of one interface on to another (tc-u32(8), tc-mirred(8)): the classifier at the
-//! entrance of an interface, `clsact`, compares both addresses and redirects.
+//! Makes the kernel redirect IPv4 packets from one interface to another, by a `clsact` ingress filter that matches both
+//! addresses (tc-u32(8), tc-mirred(8)).
 
 use std::io;
 use std::net::Ipv4Addr;

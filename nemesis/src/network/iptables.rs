@@ -1,4 +1,4 @@
-//! The packet filter of one end of links.
+//! Cuts links with iptables rules at their receiving end.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -18,7 +18,7 @@ pub(crate) struct Iptables {
 }
 
 impl Iptables {
-    /// Replaces the chains that the rules name, and no others, at one stroke, in the calling thread's network
+    /// Replaces the chains that the rules name, and no others, atomically, in the calling thread's network
     /// namespace. `lock` is the file that keeps two of these from one namespace.
     pub(crate) fn restore(&self, lock: &Path, rules: &str) -> Result<(), String> {
         let mut command = Command::new(&self.restore);

@@ -1,4 +1,4 @@
-//! Directed links, and what is being done to them.
+//! Directed links, and the faults that are in force on them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -27,9 +27,9 @@ impl Endpoint {
 /// One direction between two ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Link {
-    /// Who sends.
+    /// The sender.
     pub from: Endpoint,
-    /// Who receives.
+    /// The receiver.
     pub to: Endpoint,
 }
 
@@ -54,14 +54,14 @@ pub(crate) fn all_links(nodes: usize) -> BTreeSet<Link> {
         .collect()
 }
 
-/// A part of all packets.
+/// A share of all packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Share(u32);
 
 impl Share {
     const WHOLE: u32 = 1_000_000;
 
-    /// So many in a hundred; all of them if it is more.
+    /// This percentage, capped at 100.
     pub fn percent(percent: u32) -> Share {
         Share(percent.saturating_mul(Self::WHOLE / 100).min(Self::WHOLE))
     }
@@ -78,12 +78,12 @@ impl fmt::Display for Share {
     }
 }
 
-/// How delays spread beyond the least one.
+/// How delays vary above their minimum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Jitter {
-    /// Evenly, up to this much.
+    /// Uniformly, up to this much.
     Even(Duration),
-    /// Most by little and few by much, five times this at the most: a Pareto distribution.
+    /// A Pareto distribution with this scale, capped at five times the scale.
     LongTailed(Duration),
 }
 
@@ -97,17 +97,17 @@ impl Jitter {
     }
 }
 
-/// What is done to a link. Whatever several faults do to it is done together, the last named here first.
+/// What a fault does to a link. Several can be in force at once; the later variants are applied first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Interference {
     /// What is sent arrives later by this much, in the same order.
     Delay {
         /// Each packet's delay.
         least: Duration,
-        /// What comes on top of it.
+        /// Additional random delay.
         jitter: Jitter,
     },
-    /// No more than so many bytes a second get through; what waits too long is lost.
+    /// Limits the bytes per second; packets that would wait too long are dropped.
     Rate(u64),
     /// Some packets are held up, and overtaken by others.
     Reorder {

@@ -1,4 +1,4 @@
-//! Whether links really are cut, or really carry again.
+//! Probes whether links really are cut, or really carry traffic again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ pub(crate) struct Period {
     counted: Option<(BTreeSet<Link>, Counters)>,
 }
 
-/// How long the forwarder watches links. Not every pair of nodes talks; that some do is enough.
+/// How long the proxy watches links. Not every pair of nodes talks; that some do is enough.
 const WATCH: Duration = Duration::from_millis(250);
 /// How long it waits for anything to try to cross.
 const TIMEOUT: Duration = Duration::from_millis(1_000);
@@ -107,7 +107,7 @@ impl Network {
         carried.and(clear)
     }
 
-    /// What is amiss though no fault is in force.
+    /// Describes the links that don't carry traffic although no fault is in force.
     pub(crate) async fn leftovers(&self) -> Option<String> {
         let Network::Netns(netns) = self else { return None };
         let evidence = probe_by_datagrams(netns).await;
@@ -119,7 +119,8 @@ impl Network {
 async fn probe_by_datagrams(netns: &Netns) -> Evidence {
     for _ in 0..PROBES {
         let expected = netns.expected();
-        let carried = match netns.carried(expected.open.clone()).await {
+        let open = expected.open.clone();
+        let carried = match netns.with_prober(move |prober| prober.carried(&open)).await {
             Ok(carried) => carried,
             Err(error) => return Evidence::uncertain(format!("the probe failed: {error}")),
         };

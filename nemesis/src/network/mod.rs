@@ -1,4 +1,4 @@
-//! How nodes reach each other and their clients, and how they are cut off.
+//! The network between nodes and clients, and how its links are cut.
 
 mod iptables;
 mod link;
@@ -108,7 +108,7 @@ impl Network {
         }
     }
 
-    /// The links that nothing is meant to get through just now.
+    /// The links that nothing is meant to get through now.
     pub(crate) fn cut(&self) -> BTreeSet<Link> {
         match self {
             Network::Netns(netns) => netns.cut(),

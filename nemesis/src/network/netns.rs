@@ -5,7 +5,7 @@
 //!   br0 --- v<i> ========================================== eth0            cut by packet filters
 //!   eth0 ====== vc  hub namespace, our switch  v<i> ======= eth0            cut by the switch
 //! ```
-//! The namespaces have no names and belong to threads, so two labs on one machine use the same addresses and
+//! The namespaces have no names and belong to threads, so two sandboxes on one machine use the same addresses and
 //! never meet. With packet filters a link a > b is cut where it ends: the filter of b drops what comes from a. What
 //! the controller itself wants to know of a node it asks from the control address, which no fault cuts.
 
@@ -37,7 +37,7 @@ pub(super) const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 253);
 /// How long one waits for an answer to a knock.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The links of which a probe says something. Those that are slow, or lose some of what they carry, may show either.
+/// The links for which a probe has an expectation. Slow or lossy links may show either result.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Expected {
     /// Nothing gets through.
@@ -67,7 +67,7 @@ pub(crate) struct NetnsSetup {
 enum Fabric {
     /// A bridge, and a packet filter at each end.
     Filters(Iptables),
-    /// A switch of our own, in the room of the hub.
+    /// A switch of our own, in the namespace of the hub.
     Switch { switch: Switch, _hub: NetnsThread },
 }
 
@@ -75,7 +75,7 @@ enum Fabric {
 pub(crate) struct Netns {
     means: Fabric,
     netns_threads: Vec<Arc<NetnsThread>>,
-    /// A room in the controller's own namespace.
+    /// A namespace in the controller's own namespace.
     controller: NetnsThread,
     faults: Arc<Mutex<LinkFaults>>,
     prober: Arc<Mutex<Prober>>,
@@ -90,7 +90,7 @@ pub(crate) fn address(end: Endpoint) -> Ipv4Addr {
     }
 }
 
-/// Who has an address, as far as it can be anybody.
+/// The end that has this address.
 pub(super) fn end_of(address: Ipv4Addr) -> Option<Endpoint> {
     match address.octets() {
         _ if address == CLIENTS || address == CONTROL => Some(Endpoint::Clients),
@@ -110,7 +110,7 @@ pub(crate) fn control_source() -> IpAddr {
 }
 
 impl Netns {
-    /// Joins the rooms, each of which has a network namespace of its own, to a network.
+    /// Joins the threads, each of which has a network namespace of its own, to a network.
     pub(crate) async fn build(
         setup: &NetnsSetup,
         netns_threads: Vec<Arc<NetnsThread>>,
@@ -124,13 +124,13 @@ impl Netns {
         let cables = cables(&netns_threads, &controller);
         let means = match &setup.backend {
             NetnsBackend::Filters(tools) => {
-                answer(controller.start(move || lay_bridge(&cables).map_err(in_words("lay the bridge"))))
+                answer(controller.start(move || build_bridge(&cables).map_err(context("lay the bridge"))))
                     .await?;
                 Fabric::Filters(tools.clone())
             }
             NetnsBackend::Switch => {
                 let hub = open("hub", true)?;
-                let laid = hub.start(move || lay_hub(&cables).map_err(in_words("lay the hub")));
+                let laid = hub.start(move || build_hub(&cables).map_err(context("lay the hub")));
                 let switch = answer(laid).await?;
                 Fabric::Switch { switch, _hub: hub }
             }
@@ -201,7 +201,7 @@ impl Netns {
     pub(crate) async fn lift(&self, fault: u64) -> Result<BTreeSet<Link>, String> {
         let Lifted { links, opened } = self.faults.lock().lift(fault);
         self.enforce(&links).await?;
-        self.revive(&opened).await?;
+        self.reset_opened(&opened).await?;
         Ok(links)
     }
 
@@ -221,8 +221,8 @@ impl Netns {
                 }
             }
         }
-        for (end, revival) in self.revivals(&opened) {
-            result = result.and(self.netns_thread(end).run(revival));
+        for (end, reset_job) in self.resets(&opened) {
+            result = result.and(self.netns_thread(end).run(reset_job));
         }
         result.map(|()| links)
     }
@@ -231,12 +231,12 @@ impl Netns {
         self.faults.lock().cut()
     }
 
-    /// All that is done to links just now.
+    /// All that is done to links now.
     pub(crate) fn in_force(&self) -> BTreeMap<Link, Vec<LinkFault>> {
         self.faults.lock().in_force()
     }
 
-    /// What is to be seen of links just now.
+    /// What is to be seen of links now.
     pub(crate) fn expected(&self) -> Expected {
         let table = self.faults.lock();
         let in_force = table.in_force();
@@ -248,27 +248,24 @@ impl Netns {
         }
     }
 
-    /// Which links carry datagrams just now. It waits a while for these.
-    pub(crate) async fn carried(&self, awaited: BTreeSet<Link>) -> Result<BTreeSet<Link>, String> {
-        let prober = self.prober();
-        let probe = move || prober.lock().carried(&awaited);
-        tokio::task::spawn_blocking(probe)
-            .await
-            .map_err(|error| error.to_string())
+    /// Uses the prober on a thread that may block: another probe may hold it for seconds.
+    pub(crate) async fn with_prober<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Prober) -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let prober = Arc::clone(&self.prober);
+        let done = tokio::task::spawn_blocking(move || work(&mut prober.lock())).await;
+        done.map_err(|error| error.to_string())
     }
 
     /// Begins a connection over a link; whether it is refused. Nothing but the link refuses it.
     pub(crate) fn start_connect(&self, link: Link) -> oneshot::Receiver<bool> {
-        let door = SocketAddr::new(address(link.to).into(), PORT);
-        let knock = move || {
-            let answer = TcpStream::connect_timeout(&door, TIMEOUT);
+        let listener = SocketAddr::new(address(link.to).into(), PORT);
+        let connect = move || {
+            let answer = TcpStream::connect_timeout(&listener, TIMEOUT);
             answer.is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
         };
-        self.netns_thread(link.from).start(knock)
-    }
-
-    pub(crate) fn prober(&self) -> Arc<Mutex<Prober>> {
-        Arc::clone(&self.prober)
+        self.netns_thread(link.from).start(connect)
     }
 
     /// What the switch has counted on these links, if it is one.
@@ -306,7 +303,7 @@ impl Netns {
         result
     }
 
-    /// Writes the filter of one end. It reads the table only when it runs, one after another in each room, so
+    /// Writes the filter of one end. It reads the table only when it runs, one after another in each namespace, so
     /// the filter always ends up as the table last said.
     fn enforcement(
         &self,
@@ -324,39 +321,36 @@ impl Netns {
         }
     }
 
-    /// Has connections over links on which all was lost made anew, where TCP can't be told to try soon.
-    async fn revive(&self, links: &BTreeSet<Link>) -> Result<(), String> {
-        let revivals = self.revivals(links).into_iter();
-        let begun: Vec<_> = revivals
-            .map(|(end, revival)| self.netns_thread(end).start(revival))
+    /// Resets the connections over links that dropped everything, on kernels where TCP's back-off can't be bounded.
+    async fn reset_opened(&self, links: &BTreeSet<Link>) -> Result<(), String> {
+        let resets = self.resets(links).into_iter();
+        let begun: Vec<_> = resets
+            .map(|(end, reset_job)| self.netns_thread(end).start(reset_job))
             .collect();
-        for revived in begun {
-            answer(revived).await?;
+        for done in begun {
+            answer(done).await?;
         }
         Ok(())
     }
 
     /// What has to be done for that at each end.
-    fn revivals(
+    fn resets(
         &self,
         links: &BTreeSet<Link>,
     ) -> BTreeMap<Endpoint, impl FnOnce() -> Result<(), String> + Send + 'static> {
-        let mut peers: BTreeMap<Endpoint, BTreeSet<Endpoint>> = BTreeMap::new();
-        if let Recovery::ResetConnections(_) = self.recovery {
-            for link in links {
-                peers.entry(link.to).or_default().insert(link.from);
-                peers.entry(link.from).or_default().insert(link.to);
-            }
-        }
-        let revival = |(end, peers)| {
-            let recovery = self.recovery.clone();
-            let reset = move || match &recovery {
-                Recovery::ResetConnections(ss) => reset_connections(ss, end, &peers),
-                _ => Ok(()),
-            };
-            (end, reset)
+        let Recovery::ResetConnections(ss) = &self.recovery else {
+            return BTreeMap::new();
         };
-        peers.into_iter().map(revival).collect()
+        let mut peers: BTreeMap<Endpoint, BTreeSet<Endpoint>> = BTreeMap::new();
+        for link in links {
+            peers.entry(link.to).or_default().insert(link.from);
+            peers.entry(link.from).or_default().insert(link.to);
+        }
+        let job = |(end, peers)| {
+            let ss = ss.clone();
+            (end, move || reset_connections(&ss, end, &peers))
+        };
+        peers.into_iter().map(job).collect()
     }
 }
 
@@ -377,14 +371,14 @@ async fn answer<T>(answer: oneshot::Receiver<Result<T, String>>) -> Result<T, St
         .map_err(|_| "a thread of the network ended early".to_owned())?
 }
 
-fn in_words(doing: &'static str) -> impl Fn(io::Error) -> String {
+fn context(doing: &'static str) -> impl Fn(io::Error) -> String {
     move |error| format!("{doing}: {error}")
 }
 
 /// The table stays locked meanwhile, so the switch always ends up as the table last said.
 fn set_switch(switch: &Switch, table: &LinkFaults) -> Result<(), String> {
     let set = switch.set(table.in_force());
-    set.map_err(in_words("take links from the kernel"))
+    set.map_err(context("take links from the kernel"))
 }
 
 /// A pair of interfaces: an end's, and the one that is joined to the others.
@@ -417,7 +411,7 @@ const INTERFACE: &str = "eth0";
 const BRIDGE: &str = "br0";
 
 /// A bridge in the controller's own namespace, where it needs no cable.
-fn lay_bridge(cables: &[Cable]) -> io::Result<()> {
+fn build_bridge(cables: &[Cable]) -> io::Result<()> {
     netlink::add_bridge(BRIDGE)?;
     netlink::add_address(BRIDGE, CLIENTS)?;
     netlink::add_address(BRIDGE, CONTROL)?;
@@ -431,7 +425,7 @@ fn lay_bridge(cables: &[Cable]) -> io::Result<()> {
 }
 
 /// All cables end in the hub's namespace, where nothing but the switch reads them.
-fn lay_hub(cables: &[Cable]) -> io::Result<Switch> {
+fn build_hub(cables: &[Cable]) -> io::Result<Switch> {
     let ipv6 = "/proc/sys/net/ipv6/conf/default/disable_ipv6";
     if fs::exists(ipv6).unwrap_or(false) {
         fs::write(ipv6, "1")?;
@@ -444,7 +438,7 @@ fn lay_hub(cables: &[Cable]) -> io::Result<Switch> {
     Switch::open(&interfaces.collect())
 }
 
-/// Sets up one end, in its own room.
+/// Sets up one end, in its own namespace.
 fn configure(
     end: Endpoint,
     filters: Option<(Iptables, std::path::PathBuf)>,
@@ -452,7 +446,7 @@ fn configure(
 ) -> Result<End, String> {
     let address = address(end);
     if end != Endpoint::Clients {
-        netlink::set_up("lo").map_err(in_words("set up loopback"))?;
+        netlink::set_up("lo").map_err(context("set up loopback"))?;
     }
     if end != Endpoint::Clients || filters.is_none() {
         // Links are cut for IPv4, and nothing may go round that.
@@ -463,9 +457,9 @@ fn configure(
         let mut addresses = vec![address];
         addresses.extend((end == Endpoint::Clients).then_some(CONTROL));
         for address in addresses {
-            netlink::add_address(INTERFACE, address).map_err(in_words("give an address"))?;
+            netlink::add_address(INTERFACE, address).map_err(context("give an address"))?;
         }
-        netlink::set_up(INTERFACE).map_err(in_words("set up an interface"))?;
+        netlink::set_up(INTERFACE).map_err(context("set up an interface"))?;
     }
     recovery.set_up()?;
     if let Some((tools, lock)) = filters {

@@ -1,4 +1,4 @@
-//! Whether links really do to what crosses them what a fault has them do.
+//! Probes whether links really delay, drop, duplicate or reorder packets as a fault intends.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -132,7 +132,6 @@ async fn echoes(
     links: BTreeSet<Link>,
     interference: Interference,
 ) -> Result<BTreeMap<Link, Arrivals>, String> {
-    let prober = netns.prober();
     let (length, drain) = match interference {
         Interference::Rate(_) => (LONG, 4 * DRAIN),
         Interference::Delay { least, jitter } => {
@@ -142,12 +141,9 @@ async fn echoes(
         Interference::Reorder { by, .. } => (0, by + DRAIN),
         _ => (0, DRAIN),
     };
-    let probe = move || {
-        let mut prober = prober.lock();
-        prober.echoes(&links, COUNT, length, drain)
-    };
-    let probed = tokio::task::spawn_blocking(probe).await;
-    probed.map_err(|error| error.to_string())
+    netns
+        .with_prober(move |prober| prober.echoes(&links, COUNT, length, drain))
+        .await
 }
 
 /// Whether the switch counted what the interference is.
@@ -205,24 +201,20 @@ fn judge(interference: Interference, echoes: &BTreeMap<Link, Arrivals>) -> (bool
     }
 }
 
-/// Knocks on the doors at the ends of links, and says on how many of them it was refused. Somebody is at home at
-/// every end, so only a link can refuse.
+/// Connects over each link, and counts the refusals. Every end has a listener, so only a link can refuse.
 pub(super) async fn probe_refusal(netns: &Netns, links: &BTreeSet<Link>) -> Evidence {
     let begun: Vec<_> = links.iter().map(|link| netns.start_connect(*link)).collect();
     let mut refused = 0;
-    for knocked in begun {
-        refused += usize::from(knocked.await == Ok(true));
+    for connected in begun {
+        refused += usize::from(connected.await == Ok(true));
     }
-    let prober = netns.prober();
-    // Another probe may hold it for seconds.
-    let drain_connections = move || {
-        let prober = prober.lock();
-        prober.drain_connections();
-    };
-    let shown_out = tokio::task::spawn_blocking(drain_connections).await.is_ok();
+    let drained = netns
+        .with_prober(|prober| prober.drain_connections())
+        .await
+        .is_ok();
     let count = links.len();
     Evidence::new(
-        refused == count && shown_out,
+        refused == count && drained,
         format!("on {refused} of {count} links a new connection was refused at once"),
     )
 }

@@ -1,4 +1,4 @@
-//! Finds out, by datagrams of its own, which links carry and which don't, and what becomes of what they carry.
+//! Sends UDP datagrams over links, to see which carry them and with what delay, loss and order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -19,13 +19,13 @@ const ROUND: Duration = Duration::from_millis(25);
 const CLOSE_ROUND: Duration = Duration::from_millis(5);
 const POLL: Duration = Duration::from_millis(1);
 
-/// What the probe has at one end. A socket stays in the namespace it was made in, whoever uses it.
+/// The probe's sockets at one end. A socket stays in the namespace that it was made in, whichever thread uses it.
 #[derive(Debug)]
 pub(crate) struct End {
     address: Ipv4Addr,
     socket: UdpSocket,
     /// Takes up connections of those who knock.
-    door: TcpListener,
+    listener: TcpListener,
 }
 
 #[derive(Debug)]
@@ -50,12 +50,12 @@ pub(crate) fn open_end(address: Ipv4Addr) -> io::Result<End> {
     let place = SocketAddrV4::new(address, PORT);
     let socket = UdpSocket::bind(place)?;
     socket.set_nonblocking(true)?;
-    let door = TcpListener::bind(place)?;
-    door.set_nonblocking(true)?;
+    let listener = TcpListener::bind(place)?;
+    listener.set_nonblocking(true)?;
     Ok(End {
         address,
         socket,
-        door,
+        listener,
     })
 }
 
@@ -191,7 +191,7 @@ impl Prober {
     /// Lets go of those who knocked.
     pub(crate) fn drain_connections(&self) {
         for end in self.ends.values() {
-            while end.door.accept().is_ok() {}
+            while end.listener.accept().is_ok() {}
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What this machine allows, and how to get more.
+//! Checks what this machine allows, and says how to enable the rest.
 
 use std::path::Path;
 
@@ -24,7 +24,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    fn well(name: &'static str, detail: impl Into<String>) -> Self {
+    fn passed(name: &'static str, detail: impl Into<String>) -> Self {
         Finding {
             name,
             ok: true,
@@ -33,7 +33,7 @@ impl Finding {
         }
     }
 
-    fn lacking(name: &'static str, detail: impl Into<String>, remedy: impl Into<String>) -> Self {
+    fn failed(name: &'static str, detail: impl Into<String>, remedy: impl Into<String>) -> Self {
         Finding {
             name,
             ok: false,
@@ -48,7 +48,7 @@ impl Finding {
 pub fn probe(search: &SearchPath) -> Vec<Finding> {
     namespaces::reset_sigchld();
     if !namespaces::is_possible() {
-        return vec![Finding::lacking(
+        return vec![Finding::failed(
             "namespaces",
             "can't be tried while threads run",
             "call this before threads are started",
@@ -74,31 +74,31 @@ fn network_of_runs(search: &SearchPath) -> Finding {
         Ok(decision) => {
             let kind = kind(decision.backend.as_ref());
             match kind {
-                NetworkKind::Proxy => Finding::lacking(
+                NetworkKind::Proxy => Finding::failed(
                     NETWORK,
                     "proxy: nodes share loopback, with a forwarder between them",
                     decision.why,
                 ),
-                _ => Finding::well(NETWORK, format!("{kind}: {}", decision.why)),
+                _ => Finding::passed(NETWORK, format!("{kind}: {}", decision.why)),
             }
         }
-        Err(error) => Finding::lacking(NETWORK, error.to_string(), ""),
+        Err(error) => Finding::failed(NETWORK, error.to_string(), ""),
     }
 }
 
 fn network_namespaces() -> Finding {
     const NAME: &str = "network namespaces";
     match namespaces::isolation(true) {
-        Ok(isolation) if isolation.user => Finding::well(NAME, "without root, in a user namespace"),
-        Ok(_) => Finding::well(NAME, "as root"),
-        Err(Unsupported { why, remedy }) => Finding::lacking(NAME, why, remedy),
+        Ok(isolation) if isolation.user => Finding::passed(NAME, "without root, in a user namespace"),
+        Ok(_) => Finding::passed(NAME, "as root"),
+        Err(Unsupported { why, remedy }) => Finding::failed(NAME, why, remedy),
     }
 }
 
 fn program(search: &SearchPath, name: &'static str, package: &str) -> Finding {
     match search.find(name) {
-        Some(path) => Finding::well(name, path.display().to_string()),
-        None => Finding::lacking(name, "not installed", format!("apt-get install {package}")),
+        Some(path) => Finding::passed(name, path.display().to_string()),
+        None => Finding::failed(name, "not installed", format!("apt-get install {package}")),
     }
 }
 
@@ -106,8 +106,8 @@ fn network(search: &SearchPath) -> Finding {
     const NAME: &str = "a network that can be cut";
     let attempt = namespaces::isolation(true).and_then(|isolation| trials::network(isolation, search));
     match attempt {
-        Ok(tools) => Finding::well(NAME, format!("bridge, veth and {} work", tools.restore_name())),
-        Err(Unsupported { why, remedy }) => Finding::lacking(NAME, why, remedy),
+        Ok(tools) => Finding::passed(NAME, format!("bridge, veth and {} work", tools.restore_name())),
+        Err(Unsupported { why, remedy }) => Finding::failed(NAME, why, remedy),
     }
 }
 
@@ -117,24 +117,24 @@ fn switch() -> Finding {
     let attempt = namespaces::isolation(true)
         .and_then(|isolation| trials::switch(isolation).map(|()| trials::fast_path(isolation)));
     match attempt {
-        Ok(Ok(())) => Finding::well(
+        Ok(Ok(())) => Finding::passed(
             NAME,
             format!("{CAN}; links without a fault are as fast as a bridge"),
         ),
-        Ok(Err(Unsupported { why, remedy })) => Finding::lacking(
+        Ok(Err(Unsupported { why, remedy })) => Finding::failed(
             NAME,
             format!("{CAN}; but links without a fault are slower than a bridge: {why}"),
             remedy,
         ),
-        Err(Unsupported { why, remedy }) => Finding::lacking(NAME, why, remedy),
+        Err(Unsupported { why, remedy }) => Finding::failed(NAME, why, remedy),
     }
 }
 
 fn process_namespace() -> Finding {
     const NAME: &str = "process namespace";
     match namespaces::isolation(false) {
-        Ok(_) => Finding::well(NAME, "nothing can outlive a run"),
-        Err(Unsupported { why, remedy }) => Finding::lacking(
+        Ok(_) => Finding::passed(NAME, "nothing can outlive a run"),
+        Err(Unsupported { why, remedy }) => Finding::failed(
             NAME,
             format!("{why}: a process that detaches itself may outlive its run, until `partita clean`"),
             remedy,
@@ -146,17 +146,17 @@ fn back_off(search: &SearchPath) -> Finding {
     const NAME: &str = "recovery of TCP after a cut";
     const SILENT: &str = "after a cut, connections may stay silent for as long as the cut lasted";
     if Path::new(BACK_OFF).exists() {
-        return Finding::well(NAME, "within a second (tcp_rto_max_ms)");
+        return Finding::passed(NAME, "within a second (tcp_rto_max_ms)");
     }
     let Some(ss) = search.find("ss") else {
-        return Finding::lacking(NAME, SILENT, "apt-get install iproute2, or Linux 6.15");
+        return Finding::failed(NAME, SILENT, "apt-get install iproute2, or Linux 6.15");
     };
     match namespaces::isolation(true).and_then(|isolation| trials::reset(isolation, &ss)) {
-        Ok(()) => Finding::well(
+        Ok(()) => Finding::passed(
             NAME,
             "connections over healed links are reset (ss -K), as this kernel has no tcp_rto_max_ms",
         ),
-        Err(Unsupported { why, remedy }) => Finding::lacking(NAME, format!("{why}: {SILENT}"), remedy),
+        Err(Unsupported { why, remedy }) => Finding::failed(NAME, format!("{why}: {SILENT}"), remedy),
     }
 }
 
@@ -164,10 +164,10 @@ fn disks() -> Finding {
     const NAME: &str = "disks that can be made to fail";
     let own_mounts = namespaces::isolation(false).is_ok();
     match disk::detect(own_mounts) {
-        (_, None) => Finding::well(NAME, "our own file system can hold the nodes' data (/dev/fuse)"),
+        (_, None) => Finding::passed(NAME, "our own file system can hold the nodes' data (/dev/fuse)"),
         (support, Some(Unsupported { why, remedy })) => {
             let syncs = support.map(|support| format!("; only fsync can fail, by {}", support.means()));
-            Finding::lacking(NAME, why + &syncs.unwrap_or_default(), remedy)
+            Finding::failed(NAME, why + &syncs.unwrap_or_default(), remedy)
         }
     }
 }
@@ -177,9 +177,9 @@ fn other_processes() -> Finding {
     const NAME: &str = "/proc";
     let readable = |path: &str| std::fs::read_to_string(path).is_ok();
     if readable("/proc/self/net/tcp") && std::fs::read_dir("/proc/self/fd").is_ok() {
-        Finding::well(NAME, "shows sockets and who holds them")
+        Finding::passed(NAME, "shows sockets and who holds them")
     } else {
-        Finding::lacking(
+        Finding::failed(
             NAME,
             "does not show sockets: the proxy can't tell nodes apart",
             "mount -t proc proc /proc",
@@ -191,9 +191,9 @@ fn clocks() -> Finding {
     const NAME: &str = "clocks of single processes";
     match clock::mechanism() {
         Ok(clock::Mechanism::Vdso) => {
-            Finding::well(NAME, "can be changed and restored, without touching the host's")
+            Finding::passed(NAME, "can be changed and restored, without touching the host's")
         }
-        Ok(means) => Finding::well(NAME, format!("can be changed by {means}")),
-        Err(Unsupported { why, remedy }) => Finding::lacking(NAME, why, remedy),
+        Ok(means) => Finding::passed(NAME, format!("can be changed by {means}")),
+        Err(Unsupported { why, remedy }) => Finding::failed(NAME, why, remedy),
     }
 }

@@ -36,7 +36,7 @@ pub enum NetworkChoice {
     Netns,
     /// A network namespace for each node, joined by our own switch; an error if that is not possible.
     Switch,
-    /// Plain processes on loopback, with a forwarder in between.
+    /// Plain processes on loopback, with a proxy in between.
     Proxy,
     /// None of ours: the cluster already runs.
     Attached,
@@ -83,7 +83,7 @@ pub enum NetworkKind {
     Netns,
     /// A network namespace for each node, joined by our own switch.
     Switch,
-    /// Plain processes on loopback, with a forwarder in between.
+    /// Plain processes on loopback, with a proxy in between.
     Proxy,
     /// None of ours: the cluster already runs.
     Attached,
@@ -119,10 +119,10 @@ pub enum EnterError {
         remedy: String,
     },
     /// The caller has already started threads.
-    #[error("enter the lab before starting threads")]
+    #[error("enter the sandbox before starting threads")]
     Threads,
     /// The system refused what had just worked in a trial.
-    #[error("enter the lab: {step}: {error}")]
+    #[error("enter the sandbox: {step}: {error}")]
     Refused {
         /// What was being done.
         step: String,
@@ -161,7 +161,7 @@ impl Sandbox {
         &self.why
     }
 
-    /// The mark that every process started in this lab carries.
+    /// The mark that every process started in this sandbox carries.
     pub fn mark(&self) -> &Mark {
         &self.mark
     }
@@ -317,10 +317,10 @@ fn move_into(isolation: Isolation) -> Result<(), EnterError> {
     let mask = namespaces::hold_signals()?;
     let side = namespaces::split(isolation);
     match side {
-        Ok(Side::Outer { child, life_line }) => namespaces::stand_by(child, life_line),
+        Ok(Side::Outer { child, life_line }) => namespaces::supervise(child, life_line),
         Ok(Side::Inner) => {
             namespaces::release_signals(&mask)?;
-            Ok(namespaces::settle_in(isolation)?)
+            Ok(namespaces::finish_isolation(isolation)?)
         }
         Err(refused) => {
             namespaces::release_signals(&mask)?;

@@ -1,4 +1,4 @@
-//! The programs that a lab uses, and where they lie.
+//! Finds the programs that a sandbox uses, such as iptables.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
@@ -35,8 +35,8 @@ impl SearchPath {
     }
 }
 
-/// In the order of preference. The legacy one takes 1 ms, the other tens: it waits for the kernel to let go of
-/// the old rules.
+/// In order of preference. The legacy one takes 1 ms; the others take tens, because they wait for the kernel to free the old
+/// rules.
 const RESTORERS: [&str; 3] = [
     "iptables-legacy-restore",
     "iptables-restore",

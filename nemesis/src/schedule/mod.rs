@@ -1,4 +1,4 @@
-//! Carries out a planned schedule of faults, and heals all of them whatever happens.
+//! Runs a schedule of faults, and heals all of them whatever happens.
 
 mod trigger;
 
@@ -18,16 +18,16 @@ use crate::cluster::Cluster;
 pub use crate::deprecated::{Conductor, clean_bill};
 use crate::fault::{self, Context, Fault};
 
-/// Takes the phases of faults as they happen: the fault's name, and what happened.
+/// Receives each phase of a fault as it happens: the fault's name, and what happened.
 pub type Sink = Arc<dyn Fn(&str, FaultValue) + Send + Sync>;
 
 /// Nanoseconds since the start of the run.
 pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
-/// What a schedule is carried out with.
+/// Everything that is needed to run a schedule.
 #[derive(Clone)]
 pub struct Nemesis {
-    /// The nodes, and who knows their roles.
+    /// The cluster, and the means to observe and administer it.
     pub context: Context,
     /// Where the phases of faults go.
     pub sink: Sink,
@@ -38,10 +38,10 @@ pub struct Nemesis {
 /// Why a schedule was not carried out to its end.
 #[derive(Debug, thiserror::Error)]
 pub enum ScheduleError {
-    /// The schedule names a fault that there is not.
+    /// The schedule names an unknown fault.
     #[error("there is no fault `{0}`")]
     Unknown(String),
-    /// The settings of a fault are not to be had.
+    /// The settings of a fault are invalid.
     #[error("the settings of fault number {0}: {1}")]
     Settings(u64, String),
     /// A fault's code panicked; everything was healed.
@@ -79,7 +79,7 @@ pub async fn run(
     let mut result = Ok(());
     while let Some(ended) = tasks.join_next().await {
         if let Err(error) = ended {
-            // The other faults are not to go on: the net below heals them all, once each has let go.
+            // Cancel the other faults. The safety net heals everything once they have all ended.
             tasks.abort_all();
             result = result.and(Err(ScheduleError::Panicked(error.to_string())));
         }
@@ -105,8 +105,8 @@ fn check(
     Ok(())
 }
 
-/// Heals everything when the last who holds it lets go, unless all went well. Every fault in progress holds it: it
-/// must not heal while one of them still does harm.
+/// Heals everything when its last holder drops it, unless all went well. Every fault in progress holds it, so it does not
+/// heal while one is still being injected.
 struct SafetyNet {
     cluster: Arc<Cluster>,
     all_went_well: AtomicBool,
@@ -273,21 +273,20 @@ impl ScheduledFault {
     }
 }
 
-/// Waits for the time, or for the stop if that comes first; says whether it came.
+/// Waits for the time, or for the stop if that comes first; returns whether it came.
 async fn stopped_before(stop: &mut watch::Receiver<bool>, time: Instant) -> bool {
     tokio::time::timeout_at(time, stopped(stop)).await.is_ok()
 }
 
-/// Waits for the stop. If nobody is left who could give it, that is for ever.
+/// Waits for the stop. If nobody is left who could give it, that is forever.
 async fn stopped(stop: &mut watch::Receiver<bool>) {
     if stop.wait_for(|stop| *stop).await.is_err() {
         std::future::pending::<()>().await;
     }
 }
 
-/// Whether nothing of any fault is left: every link open and carrying, every disk with power, no process stopped or
-/// with a clock or a program that is not its own, every node alive.
-/// The error lists what is amiss.
+/// Checks that no fault is left: every link carries traffic, every disk works, and every started node runs, with its own
+/// clock and program. The error lists what is left.
 pub async fn verify_healed(cluster: &Cluster) -> Result<(), Vec<String>> {
     let mut leftovers = Vec::new();
     let cut = cluster.cut_links();

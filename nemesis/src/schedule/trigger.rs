@@ -1,4 +1,4 @@
-//! What a fault waits for when its time has come.
+//! Waits for a fault's `when` condition: a leader, no leader, or a line in a log.
 
 use std::time::Duration;
 

@@ -1,12 +1,12 @@
-//! Links named by hand: `n1>n2+n3` is what n1 sends to n2 and n3, `n1<>n2` both ways, `clients` are an end too, and `;`
-//! stands between several.
+//! Parses grudges: links named by hand. `n1>n2+n3` is what n1 sends to n2 and n3, `n1<>n2` is both ways, `clients` is a valid
+//! end, and `;` separates several.
 
 use std::collections::BTreeSet;
 
 use super::Victims;
 use crate::network::{Endpoint, Link};
 
-/// What the clients are called where links are named by hand.
+/// The name of the clients in a grudge.
 pub const CLIENTS: &str = "clients";
 
 /// Is it links named by hand, or the name of a shape?

@@ -19,7 +19,7 @@ const SECOND: i128 = 1_000_000_000;
 pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
     let stage = &Stage::set_with_clocks(sandbox, run_dir).await;
     if let Some(why) = fault::find("clock-jump").unwrap().impossible() {
-        println!("clocks can't be bent: {why}");
+        println!("clocks can't be changed: {why}");
         return;
     }
     let host = own_code();
@@ -328,7 +328,7 @@ async fn healed_in_haste(stage: &Stage) {
     drop(stage.inject("clock-jump", "all", 1, 9).await);
     let done = stage.cluster().final_heal().unwrap();
     assert_eq!(done.len(), NODES, "{done:?}");
-    assert!(done[0] == "put the clocks of n1 right", "{done:?}");
+    assert!(done[0] == "restored the clocks of n1", "{done:?}");
     assert!(stage.cluster().final_heal().unwrap().is_empty());
     verify_healed(stage.cluster()).await.unwrap();
     for (node, before) in before.iter().enumerate() {

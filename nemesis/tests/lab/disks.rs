@@ -276,7 +276,7 @@ async fn slow_fsyncs(stage: &Stage) {
             .await
             .is_err()
     );
-    assert!(verify_healed(stage.cluster()).await.unwrap_err()[0].contains("troubled"));
+    assert!(verify_healed(stage.cluster()).await.unwrap_err()[0].contains("still has a fault"));
     stage.heal(injected).await;
     assert_eq!(syncing.await, "done");
     tokio::task::spawn_blocking(|| writes.into_iter().for_each(|write| write.join().unwrap()))

@@ -109,7 +109,7 @@ impl Stage {
     pub(crate) async fn set_with_clocks(sandbox: &Sandbox, run_dir: &Path) -> Stage {
         let prepare = |cluster: &Cluster| {
             if let Some(means) = cluster.prepare_clocks().expect("clocks") {
-                println!("    clocks are bent by {means}");
+                println!("    clocks are changed by {means}");
             }
         };
         Stage::set_with(sandbox, run_dir, prepare).await

@@ -1,4 +1,4 @@
-//! A schedule of faults.
+//! Draws a random schedule of faults.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -18,7 +18,7 @@ use crate::settings::Settings;
 pub struct FaultKind {
     /// Its name: `partition`, `kill`, ...
     pub name: String,
-    /// Whom or how it hits: `one`, `leader`, `halves`, ...
+    /// Its shapes: `one`, `leader`, `halves`, ...
     pub shapes: Vec<String>,
     /// How long it is in force, in milliseconds: one of these ranges is drawn, then a time within it.
     pub lengths_ms: Vec<RangeInclusive<u64>>,
@@ -39,10 +39,10 @@ impl FaultKind {
     }
 }
 
-/// Given the names of a fault and of one of its shapes, says whether that hits the leader.
+/// Given the names of a fault and of one of its shapes, returns whether that hits the leader.
 pub type HitsLeader<'a> = &'a dyn Fn(&str, &str) -> bool;
 
-/// What a fault waits for when its time has come.
+/// A condition that a fault waits for, once it is due.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum When {
@@ -107,15 +107,15 @@ pub struct PlannedFault {
     pub fault: String,
     /// Its shape.
     pub shape: String,
-    /// Whether this very one has to take, and not only some fault like it, for the run to count as exercised.
+    /// Whether this particular fault must take effect for the run to count as exercised.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub required: bool,
-    /// What it waits for when its time has come.
+    /// The condition that it waits for, once it is due.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<When>,
     /// Seeds what is left to choose when it is injected: which node is `one`, which ones are a minority.
     pub seed: u64,
-    /// What of it is not left to the seed.
+    /// The values that are set, instead of being drawn from its seed.
     #[serde(default, skip_serializing_if = "Settings::is_empty")]
     pub settings: Settings,
 }
@@ -132,9 +132,9 @@ pub(crate) const SEED_SPARE_BITS: u32 = 12;
 
 /// Draws a schedule that fits into `load_ms` milliseconds.
 ///
-/// Every combination of fault and shape is used once before any is used again, fault by fault in turn, so that
-/// a short run sees as many different ones as it can; and of a fault's shapes every other one is named after the leader
-/// while there are such, because most bugs show when a leader is hit. Faults of the same name never overlap.
+/// Faults take turns, and each uses all its shapes before it repeats one, so a short run sees as many as possible. Every
+/// other shape hits the leader while there are such shapes, because that exposes most bugs. Faults of the same name never
+/// overlap.
 pub fn draw(seed: u64, kinds: &[FaultKind], load_ms: u64, hits_leader: HitsLeader<'_>) -> Vec<PlannedFault> {
     let mut rng = random(seed, "faults");
     let mut rounds = Rounds::new(kinds, hits_leader);
@@ -212,7 +212,8 @@ impl<'a> Rounds<'a> {
     }
 }
 
-/// Has every other shape be one that hits the leader, beginning with the last, until there are no more.
+/// Interleaves the shapes that hit the leader with the others. They are popped from the end, and one that hits the leader
+/// comes first.
 fn leaders_first(shapes: &mut Vec<String>, hits_leader: impl Fn(&str) -> bool) {
     let (mut leaders, mut others): (Vec<String>, Vec<String>) =
         shapes.drain(..).partition(|shape| hits_leader(shape));

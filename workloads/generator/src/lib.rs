@@ -4,7 +4,7 @@
 //! - [`pace`]: when they do it.
 //! - [`faults`]: the schedule of faults, drawn from the seed before the run begins, so that it can be
 //!   recorded, replayed and shrunk.
-//! - [`tracks`]: schedules that somebody has thought out.
+//! - [`tracks`]: schedules that the user has written.
 
 mod deprecated;
 pub mod faults;
@@ -19,8 +19,7 @@ pub use rand_chacha::ChaCha12Rng as Random;
 
 pub use operations::{Client, Generator, Op, UntilOk};
 
-/// Randomness for one purpose from a run's one seed, so that drawing more for one purpose does not disturb
-/// another.
+/// A random stream for one purpose, derived from the run's seed. Drawing more for one purpose does not change another.
 pub fn random(seed: u64, purpose: &str) -> Random {
     // FNV-1a: all that is asked of it is to tell the few purposes apart.
     let purpose = purpose.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {

@@ -1,4 +1,4 @@
-//! Sources of operations.
+//! Generators of client operations.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -28,25 +28,24 @@ impl Op {
     }
 }
 
-/// Who asks for an operation.
+/// The client that asks for an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Client {
     /// The logical client.
     pub process: u64,
-    /// Which of the clients of its node it is, from 0: so that a workload can see to it that every node has
-    /// clients of every kind.
+    /// Its index among the clients of its node, from 0. With it a workload can give every node clients of every kind.
     pub seat: u32,
 }
 
 impl Client {
-    /// Every second client of a node only reads, where a workload has it so. One that writes waits from the moment
-    /// its node is cut off; it takes one that reads to see what a deposed leader still answers.
+    /// Whether it only reads, in workloads that have readers: every second client of a node does. A writer blocks once its
+    /// node is cut off, so only a reader sees what a deposed leader still answers.
     pub fn only_reads(self) -> bool {
         self.seat % 2 == 1
     }
 }
 
-/// A source of operations. It learns of every event, and so may follow what clients saw.
+/// A source of operations. It receives every event, so it can depend on what clients saw.
 ///
 /// Pure: the same calls with the same randomness give the same operations, in a real run and in a simulated
 /// one.
@@ -57,11 +56,11 @@ pub trait Generator: Send {
     /// An operation was invoked, or completed.
     fn update(&mut self, event: &OpEvent);
 
-    /// What is to be done once all faults are healed: to look at what was done.
+    /// The generator of the final reads, which run after all faults are healed.
     fn finally(self: Box<Self>) -> Box<dyn Generator>;
 }
 
-/// Operations each of which is to end ok so many times: what fails is asked for again.
+/// Repeats each operation until it has ended `ok` a given number of times.
 #[derive(Clone, Debug)]
 pub struct UntilOk {
     left: VecDeque<(Op, u32)>,

@@ -1,4 +1,4 @@
-//! When operations begin.
+//! Spreads the starts of operations over time.
 
 use rand::RngExt;
 
@@ -7,8 +7,8 @@ use crate::{Random, random};
 /// Spreads operations over time at a mean rate, with irregular gaps (uniform between nothing and twice the
 /// mean), so that operations meet in ever new ways.
 ///
-/// When nobody is free to begin an operation at its time, later ones are not bunched up to make good: a target
-/// that can't keep up is seen in the achieved rate, not in a load that nobody asked for.
+/// If no client is free at an operation's time, later ones are not bunched up to compensate. A slow target shows in the
+/// achieved rate, not in bursts.
 #[derive(Clone, Debug)]
 pub struct Pace {
     mean_gap_ns: f64,

@@ -1,4 +1,4 @@
-//! How strong a fault is, where somebody says so: values by name. What they mean is for each fault to say.
+//! The settings of a fault: values by name, which each fault interprets.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -72,9 +72,7 @@ impl Visitor<'_> for AnyValue {
         if number.is_finite() {
             Ok(Value::Fraction(number))
         } else {
-            Err(E::custom(format_args!(
-                "{number} is no number to set anything to"
-            )))
+            Err(E::custom(format_args!("{number} is not a finite number")))
         }
     }
 

@@ -1,8 +1,8 @@
-//! Schedules that somebody has thought out: faults that follow one another on tracks, which go on side by side.
+//! Schedules that the user writes, as tracks: sequences of faults that run side by side.
 //!
-//! One track says *what* (one fault, or several, in turn or drawn by lot), *when* (once, or every so often; at a time,
-//! or when something holds), and *for how long*. All else is made of several: what is to overlap lies on two tracks,
-//! and a flip-flop is a track with two faults in turn.
+//! A track says *what* (one fault or several, in order or at random), *when* (once or periodically; at a time or on a
+//! condition), and *for how long*. Faults overlap if they are on different tracks, and a flip-flop is one track with two
+//! faults in turn.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -18,7 +18,7 @@ use crate::settings::Settings;
 /// In which order the faults of a track come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
-    /// By lot; all come once before any comes again.
+    /// At random; all come once before any repeats.
     #[default]
     Mix,
     /// One after the other, as they are listed.
@@ -30,7 +30,7 @@ pub enum Order {
 pub struct Track {
     /// The faults. Their lengths hold where the track has none.
     pub kinds: Vec<FaultKind>,
-    /// The positions of those that may be left out for want of time.
+    /// The positions of those that may be left out for lack of time.
     pub spare: BTreeSet<usize>,
     /// The order in which they come.
     pub order: Order,
@@ -43,13 +43,13 @@ pub struct Track {
     pub until_ms: u64,
     /// How long each is in force, in milliseconds.
     pub for_ms: Option<RangeInclusive<u64>>,
-    /// What each waits for when its time has come.
+    /// The condition that each waits for, once it is due.
     pub when: Option<When>,
-    /// What of each is not left to its seed.
+    /// The settings of each.
     pub settings: Settings,
 }
 
-/// A fault that must come, and for which a track has no time.
+/// A required fault that does not fit on its track.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoTime {
     /// The track's position.
@@ -61,8 +61,8 @@ pub struct NoTime {
 /// The faults of all tracks, in the order of their times.
 ///
 /// # Errors
-/// When a track has no time for a fault that must come: in a mix that goes on every so often one must, whichever; else
-/// all that are not spare.
+/// When a required fault does not fit on its track. A periodic mix requires any one fault; other tracks require all that are
+/// not spare.
 pub fn draw(seed: u64, tracks: &[Track], hits_leader: HitsLeader<'_>) -> Result<Vec<PlannedFault>, NoTime> {
     let mut planned = Vec::new();
     for (number, track) in tracks.iter().enumerate() {

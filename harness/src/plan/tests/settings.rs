@@ -77,7 +77,7 @@ fn settings_that_cannot_be_are_refused_with_their_table_and_what_there_is() {
             "percent = 2.5: it must be a whole number",
         ),
         ("\"loss\"", "percent = true", "expected a number or a text"),
-        ("\"loss\"", "percent = nan", "NaN is no number to set anything to"),
+        ("\"loss\"", "percent = nan", "NaN is not a finite number"),
         (
             "\"loss\"",
             "share = 2",
@@ -106,12 +106,12 @@ fn settings_that_cannot_be_are_refused_with_their_table_and_what_there_is() {
         (
             "\"clock-jump\"",
             "by_ms = 0, clock = \"wall\"",
-            "by_ms = 0: so little can't be told",
+            "by_ms = 0: too small to measure",
         ),
         (
             "\"clock-skew\"",
             "rate = 1",
-            "rate = 1: the clock would go as it does",
+            "rate = 1: too close to 1 to measure",
         ),
         (
             "\"clock-skew\"",

@@ -1,6 +1,5 @@
-//! How the kernel has a file system served by a program: requests are read from a device, and answers written to it
-//! (`fuse(4)`, `linux/fuse.h`). This speaks the part of the protocol that a disk of ours needs. A crate for all of it
-//! would bring eleven others, and seven percent more compiling.
+//! The FUSE protocol: requests are read from a device, and replies written to it (`fuse(4)`, `linux/fuse.h`). This implements
+//! only what our disk needs. A crate for all of it would add eleven dependencies and seven percent of compile time.
 
 mod reply;
 mod request;
@@ -14,7 +13,7 @@ use nix::errno::Errno;
 pub(crate) use reply::{
     Attributes, DirectoryEntry, Reply, directory, file_system, handle, position, written,
 };
-pub(crate) use request::{Changes, Operation, Request, UNSUPPORTED_CALLS};
+pub(crate) use request::{FuseRequest, Operation, SetAttributes, UNSUPPORTED_CALLS};
 
 /// The version that we speak: that of Linux 5.4. Older kernels take it, if they know the long answer to INIT.
 const VERSION: (u32, u32) = (7, 31);
@@ -26,10 +25,10 @@ const PAGE: usize = 4096;
 
 /// A file system.
 pub(crate) trait FileSystem: Send + Sync + 'static {
-    /// The kernel was told of an inode so many times and will not mention it again, until it is told anew.
+    /// The kernel drops this many lookups of an inode.
     fn forget(&self, inode: u64, lookups: u64);
     /// Answers now, or later from another thread.
-    fn answer(&self, request: &Request<'_>, reply: Reply);
+    fn answer(&self, request: &FuseRequest<'_>, reply: Reply);
 }
 
 /// A file system that is being served.
@@ -53,7 +52,7 @@ impl Session {
         Ok(Session(device))
     }
 
-    /// Has the kernel forget what it has kept of a file: pages and attributes. It may wait for somebody who reads.
+    /// Drops the kernel's cached pages and attributes of a file. It may wait for a reader.
     pub(crate) fn forget_pages(&self, inode: u64) -> io::Result<()> {
         reply::invalidate(&self.0, inode)
     }
@@ -66,7 +65,7 @@ fn receive<'a>(mut device: &File, buffer: &'a mut [u8]) -> io::Result<Option<&'a
             Ok(length) => return Ok(Some(&buffer[..length])),
             Err(error) => match error.raw_os_error().map(Errno::from_raw) {
                 Some(Errno::ENODEV) => return Ok(None),
-                // Whoever asked has been interrupted before we read it.
+                // The caller was interrupted before we read the request.
                 Some(Errno::ENOENT | Errno::EINTR | Errno::EAGAIN) => {}
                 _ => return Err(error),
             },
@@ -82,7 +81,7 @@ fn buffer() -> Vec<u8> {
 fn greet(mut device: &File) -> io::Result<()> {
     let mut buffer = buffer();
     let message = receive(device, &mut buffer)?.ok_or(Errno::ENODEV)?;
-    let request = Request::parse(message).ok_or(Errno::EPROTO)?;
+    let request = FuseRequest::parse(message).ok_or(Errno::EPROTO)?;
     let Operation::Init(kernel) = request.operation else {
         return Err(Errno::EPROTO.into());
     };
@@ -98,7 +97,7 @@ fn greet(mut device: &File) -> io::Result<()> {
 fn serve(device: &Arc<File>, served: &impl FileSystem) -> io::Result<()> {
     let mut buffer = buffer();
     while let Some(message) = receive(device, &mut buffer)? {
-        let request = Request::parse(message).ok_or(Errno::EPROTO)?;
+        let request = FuseRequest::parse(message).ok_or(Errno::EPROTO)?;
         if let Operation::Forget(forgotten) = &request.operation {
             // The kernel waits for no answer.
             for &(inode, lookups) in forgotten {

@@ -1,4 +1,4 @@
-//! What the kernel is told. The layouts are those of `linux/fuse.h`, in the byte order of the machine.
+//! Encodes FUSE replies. The layouts are those of `linux/fuse.h`, in native byte order.
 
 use std::ffi::OsString;
 use std::fs::{File, Metadata};
@@ -13,7 +13,7 @@ use nix::sys::statvfs::Statvfs;
 use super::request::Kernel;
 use super::{MAX_WRITE, PAGE, VERSION};
 
-/// How the answer to one request is given. If it is dropped, the answer is EIO, so that nobody waits for ever.
+/// How the answer to one request is given. If it is dropped, the answer is EIO, so that nobody waits forever.
 #[derive(Debug)]
 pub(crate) struct Reply {
     device: Arc<File>,
@@ -73,7 +73,7 @@ pub(super) fn init(unique: u64, kernel: &Kernel) -> Vec<u8> {
     const ASYNC_READ: u32 = 1 << 0;
     const BIG_WRITES: u32 = 1 << 5;
     const MAX_PAGES: u32 = 1 << 22;
-    /// Requests that nobody waits for, and how many of them slow down whoever makes more.
+    /// The most background requests, and how many count as congestion.
     const BACKGROUND: [u16; 2] = [16, 12];
     /// Of times, in nanoseconds.
     const GRANULARITY: u32 = 1;
@@ -112,7 +112,7 @@ impl Attributes {
         self.append(Words::default().u64s(&[0, 0])).0
     }
 
-    /// The answer to whoever looked up or made a name.
+    /// The answer to LOOKUP, and to requests that make a name.
     pub(crate) fn entry(&self) -> Vec<u8> {
         self.append(Words::default().u64s(&[self.inode, 0, 0, 0, 0])).0
     }

@@ -1,4 +1,4 @@
-//! What the kernel asks. The layouts are those of `linux/fuse.h`, in the byte order of the machine.
+//! Decodes FUSE requests. The layouts are those of `linux/fuse.h`, in native byte order.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
@@ -14,12 +14,12 @@ pub(crate) const UNSUPPORTED_CALLS: [&str; 4] = [TMPFILE, CHATTR, REMOVEXATTR, S
 
 /// One request.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Request<'a> {
+pub(crate) struct FuseRequest<'a> {
     /// The answer names it.
     pub(crate) unique: u64,
     /// The inode that is asked about; where a name is given, its directory.
     pub(crate) inode: u64,
-    /// Who asks.
+    /// The caller's user and group.
     pub(crate) user: u32,
     pub(crate) group: u32,
     pub(crate) operation: Operation<'a>,
@@ -34,7 +34,7 @@ pub(crate) enum Operation<'a> {
     /// Inodes, and how often each was looked up.
     Forget(Vec<(u64, u64)>),
     GetAttr,
-    SetAttr(Changes),
+    SetAttr(SetAttributes),
     ReadLink,
     Symlink {
         name: &'a OsStr,
@@ -108,7 +108,7 @@ pub(crate) enum Operation<'a> {
     },
     /// One that a program asked for and is refused, by a name that its author knows.
     Unsupported(&'static str),
-    /// One that we don't know; the kernel manages without it, or tells whoever asked.
+    /// An unknown one. The kernel does without it, or returns an error to the caller.
     Other,
 }
 
@@ -123,7 +123,7 @@ pub(crate) struct Kernel {
 
 /// Which attributes are to become what.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Changes {
+pub(crate) struct SetAttributes {
     pub(crate) mode: Option<u32>,
     pub(crate) user: Option<u32>,
     pub(crate) group: Option<u32>,
@@ -133,15 +133,15 @@ pub(crate) struct Changes {
     pub(crate) modified: TimeSpec,
 }
 
-impl<'a> Request<'a> {
+impl<'a> FuseRequest<'a> {
     /// `None` if the message ends too early.
-    pub(super) fn parse(message: &'a [u8]) -> Option<Request<'a>> {
+    pub(super) fn parse(message: &'a [u8]) -> Option<FuseRequest<'a>> {
         let mut fields = Fields(message);
         let (_length, opcode) = (fields.u32()?, fields.u32()?);
         let (unique, inode) = (fields.u64()?, fields.u64()?);
         let (user, group) = (fields.u32()?, fields.u32()?);
         let _process = fields.u64()?;
-        Some(Request {
+        Some(FuseRequest {
             unique,
             inode,
             user,
@@ -159,7 +159,7 @@ impl<'a> Operation<'a> {
             1 => Operation::Lookup { name: fields.name()? },
             2 => Operation::Forget(vec![(inode, fields.u64()?)]),
             3 => Operation::GetAttr,
-            4 => Operation::SetAttr(Changes::parse(fields)?),
+            4 => Operation::SetAttr(SetAttributes::parse(fields)?),
             5 => Operation::ReadLink,
             6 => Operation::Symlink {
                 name: fields.name()?,
@@ -283,9 +283,9 @@ impl<'a> Operation<'a> {
     }
 }
 
-impl Changes {
+impl SetAttributes {
     /// A bit for each attribute that is to change (`FATTR_*`) comes first.
-    fn parse(fields: &mut Fields<'_>) -> Option<Changes> {
+    fn parse(fields: &mut Fields<'_>) -> Option<SetAttributes> {
         let [valid, _] = fields.u32s()?;
         let has = |bit: u32| valid & (1 << bit) != 0;
         let _handle = fields.u64()?;
@@ -298,7 +298,7 @@ impl Changes {
             (true, true) => TimeSpec::UTIME_NOW,
             (true, false) => TimeSpec::new(seconds.cast_signed(), nanoseconds.into()),
         };
-        Some(Changes {
+        Some(SetAttributes {
             mode: has(0).then_some(mode),
             user: has(1).then_some(user),
             group: has(2).then_some(group),
@@ -375,7 +375,7 @@ mod tests {
         body.extend([1, 0, 0, 0, 0, 0, 0, 0]);
         body.extend(b"old\0new\0");
         let whole = message(45, &body);
-        let request = Request::parse(&whole).unwrap();
+        let request = FuseRequest::parse(&whole).unwrap();
         assert_eq!(
             (request.unique, request.inode, request.user, request.group),
             (5, 7, 1000, 100)
@@ -388,12 +388,15 @@ mod tests {
         };
         assert_eq!(request.operation, expected);
         for length in 0..whole.len() {
-            assert_eq!(Request::parse(&whole[..length]), None, "{length} bytes");
+            assert_eq!(FuseRequest::parse(&whole[..length]), None, "{length} bytes");
         }
         // Neither is one that says it has more bytes to write than it has.
         let mut write = [0_u8; 40];
         write[16] = 2;
-        assert_eq!(Request::parse(&message(16, &[&write[..], b"x"].concat())), None);
-        assert!(Request::parse(&message(16, &[&write[..], b"xy"].concat())).is_some());
+        assert_eq!(
+            FuseRequest::parse(&message(16, &[&write[..], b"x"].concat())),
+            None
+        );
+        assert!(FuseRequest::parse(&message(16, &[&write[..], b"xy"].concat())).is_some());
     }
 }

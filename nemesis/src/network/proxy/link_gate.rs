@@ -1,4 +1,4 @@
-//! What a directed link of the forwarder does with bytes, and how many it has seen.
+//! One directed link of the proxy: whether and when bytes may pass, and how many have.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -44,7 +44,7 @@ impl GateMode {
     }
 }
 
-/// What a forwarder of streams can't do, if that is what is asked for.
+/// What a proxy of streams can't do, if that is what is asked for.
 pub(super) fn obstacle(interference: Interference) -> Option<String> {
     let of_packets = matches!(
         interference,
@@ -84,7 +84,7 @@ pub(crate) struct Traffic {
     pub(crate) slowed: u64,
     /// Bytes that came while the link was cut.
     pub(crate) held: u64,
-    /// Connections that were begun while the link was cut.
+    /// Connections that were opened while the link was cut.
     pub(crate) held_connections: u64,
 }
 
@@ -149,7 +149,7 @@ impl LinkGate {
         (!passage.cut).then(work)
     }
 
-    /// When bytes that arrive now may go on at the earliest.
+    /// The earliest time at which bytes that arrive now may be forwarded.
     pub(super) fn due(&self, length: usize) -> Instant {
         let passage = self.passage.borrow().clone();
         let mut pace = self.pace.lock();
@@ -201,7 +201,7 @@ impl LinkGate {
         }
     }
 
-    /// A connection has been begun through this gate; it counts as held if it is cut.
+    /// Counts a new connection as held if the gate is cut.
     pub(super) fn count_connection(&self) {
         if self.is_cut() {
             self.held_connections.fetch_add(1, Relaxed);

@@ -1,8 +1,7 @@
-//! Plain processes on loopback, and a forwarder between them.
+//! A network without namespaces: nodes listen on loopback, and a TCP proxy in the controller stands between them.
 //!
-//! Every node has two fronts in the controller: one that peers dial and one that clients dial. Behind them a
-//! connection is relayed to the port that the node really listens on, through a gate for each direction and
-//! pair of ends.
+//! Each node has two front ports, one for peers and one for clients. A connection is relayed to the node's real port, through
+//! one gate for each directed link.
 
 mod link_gate;
 mod relay;
@@ -12,7 +11,7 @@ mod socket_owner;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -51,7 +50,8 @@ struct Front {
     role: PortRole,
     target: SocketAddr,
     gates: Arc<Gates>,
-    processes: Arc<Vec<Arc<dyn Node>>>,
+    /// Weak, because a front ends some time after the cluster, and must not keep its disks mounted.
+    members: Arc<Vec<Weak<dyn Node>>>,
 }
 
 fn loopback(port: u16) -> SocketAddr {
@@ -60,17 +60,17 @@ fn loopback(port: u16) -> SocketAddr {
 
 impl Proxy {
     /// Opens the fronts. They are served by the runtime that this is called in.
-    pub(crate) async fn build(processes: Vec<Arc<dyn Node>>) -> io::Result<Proxy> {
+    pub(crate) async fn build(members: Vec<Weak<dyn Node>>) -> io::Result<Proxy> {
         // Two for each connection, and connections that are held pile up.
         fd_limit::allow_many();
-        let nodes = processes.len();
+        let nodes = members.len();
         let gates: Arc<Gates> = Arc::new(
             all_links(nodes)
                 .into_iter()
                 .map(|link| (link, LinkGate::open()))
                 .collect(),
         );
-        let processes = Arc::new(processes);
+        let members = Arc::new(members);
         let mut proxy = Proxy {
             gates: Arc::clone(&gates),
             faults: Mutex::default(),
@@ -93,7 +93,7 @@ impl Proxy {
                     role,
                     target: listen[role as usize],
                     gates: Arc::clone(&gates),
-                    processes: Arc::clone(&processes),
+                    members: Arc::clone(&members),
                 };
                 proxy.tasks.push(tokio::spawn(front.serve()).abort_handle());
             }
@@ -166,7 +166,7 @@ impl Drop for Proxy {
 }
 
 impl Front {
-    /// Serves for ever. When it is aborted its connections end with it.
+    /// Serves forever. When it is aborted its connections end with it.
     async fn serve(self) {
         let front = Arc::new(self);
         let mut connections = JoinSet::new();
@@ -206,15 +206,15 @@ impl Front {
     }
 
     async fn identify(&self, dialler: SocketAddr) -> Option<Endpoint> {
-        let (front, processes) = (self.address, Arc::clone(&self.processes));
+        let (front, members) = (self.address, Arc::clone(&self.members));
         let search = move || {
-            let pids = processes.iter().enumerate();
+            let pids = members.iter().enumerate();
             let leaders = pids
-                .filter_map(|(node, process)| Some((node, process.state().pid()?)))
+                .filter_map(|(node, member)| Some((node, member.upgrade()?.state().pid()?)))
                 .collect();
             socket_owner::who(dialler, front, &leaders)
         };
-        // Whoever is not (yet) known to be a node is not let in among them; a node dials again.
+        // A connection that can't be attributed to a node yet is closed; a node will reconnect.
         tokio::task::spawn_blocking(search)
             .await
             .ok()?

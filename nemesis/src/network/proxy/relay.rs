@@ -1,4 +1,4 @@
-//! One connection through the forwarder: bytes in both directions, each through its gate.
+//! One connection through the proxy: bytes in both directions, each through its gate.
 
 use std::io;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ const CHUNK: usize = 16 * 1024;
 /// over a link that does not acknowledge.
 const CHUNKS: usize = 16;
 
-/// Bytes, and when they may go on at the earliest.
+/// Bytes, and the earliest time at which they may be forwarded.
 type Chunk = (Instant, Vec<u8>);
 
 /// Carries a connection until both sides have ended it or a gate breaks it.
@@ -34,7 +34,7 @@ pub(super) async fn relay(dialler: TcpStream, target: SocketAddr, there: &LinkGa
         ended = carry(&dialler, target, there, back) => ended,
     };
     if ended.is_err() {
-        // The dialler is to see a broken connection and not an orderly end.
+        // The client is to see a broken connection and not an orderly end.
         let _ = dialler.set_zero_linger();
     }
 }
@@ -58,7 +58,7 @@ async fn carry(dialler: &TcpStream, target: SocketAddr, there: &LinkGate, back: 
     };
     let carrying = async {
         if there.is_cut() {
-            // Over a cut link nothing is heard of a dialler that gives up.
+            // Over a cut link nothing is heard of a client that gives up.
             let gave_up = async {
                 while given_up.strong_count() > 1 {
                     tokio::time::sleep(std::time::Duration::from_millis(20)).await;

@@ -1,4 +1,4 @@
-//! Ports of loopback for nodes to listen on, kept for one run.
+//! Reserves loopback ports for nodes to listen on, for the length of a run.
 
 use std::fs;
 use std::io;

@@ -1,6 +1,6 @@
-//! Who dialled: from the source port of a connection over loopback to the process that holds its other end.
+//! Finds the node whose process owns the other end of a loopback connection.
 //!
-//! All nodes of a black-box target dial one advertised address, so the address can't tell them apart.
+//! All nodes of a black-box target connect to one advertised address, so the address does not identify them.
 
 use std::collections::BTreeMap;
 use std::fs;

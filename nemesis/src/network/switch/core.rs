@@ -1,5 +1,4 @@
-//! What becomes of each frame: a function of the frames, their times and the seeds of the faults, and nothing
-//! else. No sockets, no clock.
+//! Decides what happens to each frame, as a pure function of the frames, their times and the faults' seeds.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -24,19 +23,21 @@ const KEPT_MAX: usize = 256 << 20;
 /// What is to be done with a frame that has arrived.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Action {
-    /// It goes on at once.
+    /// It is forwarded at once.
     PassOn,
-    /// It is kept, to go on later, or dropped.
+    /// It is queued, held or dropped.
     Taken,
     /// It is dropped, and this is sent back at once.
     SendBack(Vec<u8>),
 }
 
+type Queue = BTreeMap<(Time, u64), (Link, Vec<u8>)>;
+
 #[derive(Debug, Default)]
 pub(super) struct Core {
     lanes: BTreeMap<Link, Lane>,
-    /// What is under way, by the time at which it goes on, and by its number: first come, first served.
-    queue: BTreeMap<(Time, u64), (Link, Vec<u8>)>,
+    /// The queued frames, by due time and then in order of arrival.
+    queue: Queue,
     numbered: u64,
     kept: usize,
     /// A link may have ceased to be busy.
@@ -50,7 +51,7 @@ struct Lane {
     conditions: Vec<Condition>,
     /// How many of the link's frames are in the queue.
     waiting: usize,
-    /// When the last frame that keeps to the order goes on.
+    /// When the last frame that is not reordered is due.
     last_due: Time,
     held: VecDeque<Vec<u8>>,
     tally: Counters,
@@ -118,7 +119,7 @@ impl Core {
         Action::Taken
     }
 
-    /// The next frame that is to go on by now, and where to.
+    /// The next frame that is due, and its destination.
     pub(super) fn take_due(&mut self, now: Time) -> Option<(Endpoint, Vec<u8>)> {
         let first = self.queue.first_entry().filter(|first| first.key().0 <= now)?;
         let (link, frame) = first.remove();
@@ -130,7 +131,7 @@ impl Core {
         Some((link.to, frame))
     }
 
-    /// When the next frame is to go on.
+    /// When the next frame is due.
     pub(super) fn next_due(&self) -> Option<Time> {
         self.queue.first_key_value().map(|(&(due, _), _)| due)
     }
@@ -160,7 +161,7 @@ impl Core {
         std::mem::take(&mut self.idled)
     }
 
-    /// The links to which something is done, or of which something waits.
+    /// The links that have a fault or queued frames.
     pub(super) fn busy(&self) -> BTreeSet<Link> {
         let busy = self.lanes.iter().filter(|(_, lane)| lane.is_busy());
         busy.map(|(link, _)| *link).collect()
@@ -168,6 +169,14 @@ impl Core {
 
     pub(super) fn tally(&self, link: Link) -> Counters {
         self.lanes.get(&link).map(|lane| lane.tally).unwrap_or_default()
+    }
+
+    /// Takes the frames of such links out of the queue, in order.
+    fn take_queued(&mut self, is_such: fn(&Lane) -> bool) -> Queue {
+        let taken = self
+            .queue
+            .extract_if(.., |_, (link, _)| self.lanes.get(link).is_some_and(is_such));
+        taken.collect()
     }
 
     fn enqueue(&mut self, due: Time, link: Link, frame: Vec<u8>) {
@@ -185,16 +194,7 @@ impl Core {
     /// What is under way when a link is cut does not arrive: from then on nothing does. What is under way when it is
     /// held is held, before all that comes later.
     fn seize(&mut self) {
-        let stopped: Vec<(Time, u64)> = self
-            .queue
-            .iter()
-            .filter(|(_, (link, _))| self.lanes.get(link).is_some_and(Lane::is_cut))
-            .map(|(key, _)| *key)
-            .collect();
-        for key in stopped {
-            let Some((link, frame)) = self.queue.remove(&key) else {
-                continue;
-            };
+        for (_, (link, frame)) in self.take_queued(Lane::is_cut) {
             let lane = self.lanes.entry(link).or_default();
             lane.waiting -= 1;
             if lane.strongest() == Some(Interference::Hold) {
@@ -207,24 +207,15 @@ impl Core {
         }
     }
 
-    /// What waits on links that make nothing wait any more goes on, in its order.
+    /// Makes the queued frames of links that no longer delay due now, in order.
     fn hurry(&mut self, now: Time) {
-        let free: Vec<(Time, u64)> = self
-            .queue
-            .iter()
-            .filter(|(_, (link, _))| self.lanes.get(link).is_some_and(Lane::is_prompt))
-            .map(|(key, _)| *key)
-            .collect();
-        for key in free {
-            let Some(entry) = self.queue.remove(&key) else {
-                continue;
-            };
+        for (key, entry) in self.take_queued(Lane::is_prompt) {
             self.queue.insert((now.min(key.0), self.numbered), entry);
             self.numbered += 1;
         }
     }
 
-    /// What was held on links that hold nothing any more goes on.
+    /// Queues the held frames of links that no longer hold.
     fn release(&mut self, now: Time) {
         let released: Vec<(Link, VecDeque<Vec<u8>>)> = self
             .lanes
@@ -257,7 +248,7 @@ impl Lane {
         self.strongest().is_some_and(Interference::is_cut)
     }
 
-    /// Does it let go on at once whatever it lets go on?
+    /// Whether it forwards frames without delay, if at all.
     fn is_prompt(&self) -> bool {
         !self.conditions.iter().any(|condition| {
             matches!(
@@ -328,7 +319,7 @@ impl Lane {
                     tally.reordered += 1;
                     journey.held_up += by;
                 }
-                // A token bucket, told by the time at which it will be full again.
+                // A token bucket, represented by the time at which it will be full again.
                 Interference::Rate(bytes_per_second) => {
                     if free_at.saturating_sub(journey.due) > QUEUE {
                         tally.overflowed += 1;

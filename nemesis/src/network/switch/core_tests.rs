@@ -32,7 +32,7 @@ fn under(interferences: &[Interference]) -> Core {
     core
 }
 
-/// A frame that can be told from others: its number in the IP header is not spoilt by what we do here.
+/// A frame that can be told from others: its number in the IP header is not corrupted by what we do here.
 fn numbered(number: u32) -> Vec<u8> {
     let mut frame = tcp_frame(16);
     let end = frame.len() - 4;

@@ -1,4 +1,4 @@
-//! What a directed link of the switch has done, counted in frames.
+//! Counts what happened to the frames of a directed link.
 
 use std::fmt;
 use std::iter::Sum;
@@ -23,7 +23,7 @@ pub(crate) struct Counters {
     pub(crate) duplicated: u64,
     /// Went on with a bit flipped.
     pub(crate) corrupted: u64,
-    /// Were dropped by lot.
+    /// Were dropped at random.
     pub(crate) lost: u64,
     /// Were dropped because too much waited.
     pub(crate) overflowed: u64,

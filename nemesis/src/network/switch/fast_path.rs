@@ -1,6 +1,6 @@
-//! What the kernel passes on by itself: the packets of links to which nothing is done, and what the controller asks
-//! from the address that no fault cuts. So a switch without faults costs what a bridge costs. A link is taken from the
-//! kernel before something is done to it, and given back when nothing is and nothing of it waits.
+//! Lets the kernel forward the links without a fault, and the controller's status requests, so that an idle switch is as fast
+//! as a bridge. A link is taken from the kernel before a fault begins, and given back once it is healed and its queue is
+//! empty.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

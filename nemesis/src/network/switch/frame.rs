@@ -1,4 +1,4 @@
-//! What the switch has to know of a frame, and what it may do to one.
+//! Parses, corrupts and refuses Ethernet frames.
 //!
 //! A frame is as `AF_PACKET` gives it with `PACKET_VNET_HDR`: a header by which the kernel tells what was left to
 //! the network card (checksums, segmentation: a frame may hold 64 KiB), then Ethernet, then IPv4. Everything of a
@@ -49,12 +49,12 @@ pub(super) fn kind(frame: &[u8]) -> Option<FrameKind> {
     }
 }
 
-/// The bytes of the IP header that can be spoilt without the packet being taken for another kind of packet
+/// The bytes of the IP header that can be corrupted without the packet being taken for another kind of packet
 /// before its checksum is looked at: its number, its time to live, the checksum itself.
 const CORRUPTIBLE: [usize; 5] = [4, 5, 8, 10, 11];
 
 /// Flips a bit of the IP header. Of all checksums that is the one which is always computed between virtual
-/// cards, so it is what makes sure that the packet is dropped and never delivered spoilt.
+/// cards, so it is what makes sure that the packet is dropped and never delivered corrupted.
 pub(super) fn corrupt(frame: &mut [u8], choice: u32) {
     let at = IP + CORRUPTIBLE[choice as usize / 8 % CORRUPTIBLE.len()];
     if let Some(byte) = frame.get_mut(at) {

@@ -1,13 +1,12 @@
-//! A switch of our own: every node's cable ends in one namespace, in a socket that one thread serves.
+//! A userspace Ethernet switch: each node's veth pair ends in one namespace, in a packet socket that one thread serves.
 //!
 //! ```text
 //! node i: eth0 ====== v<i>  hub namespace  vc ====== eth0: controller (clients, control)
 //!                       \___ this thread ___/
 //! ```
-//! So what becomes of a frame is ours to say, per directed link, from one frame to the next: [`core`] decides, and
-//! this module has the sockets, the clock and the thread. Questions after hardware addresses and what the
-//! controller asks for itself pass whatever is in force, as they do where packet filters cut. Links to which nothing
-//! is done are left to the kernel, where it can ([`fast_path`]).
+//! So each frame can be handled separately, per directed link: [`core`] decides, and this module has the sockets, the clock
+//! and the thread. ARP and the controller's status requests always pass, as they do with packet filters. Links without a
+//! fault are left to the kernel where possible ([`fast_path`]).
 
 mod core;
 mod counters;
@@ -54,9 +53,9 @@ pub(crate) struct Switch {
 #[derive(Debug)]
 struct Shared {
     ports: BTreeMap<Endpoint, Port>,
-    /// Or why the kernel does none of our work. Whoever holds it decides which links are ours. Locked before the core.
+    /// The error says why there is no fast path. Its lock decides which links are ours, and is taken before the core's.
     fast_path: Mutex<Result<FastPath, String>>,
-    /// Whoever holds it decides what is in force; while a frame is sent the thread holds it.
+    /// Its lock decides which faults are in force. The thread holds it while it sends a frame.
     core: Mutex<Core>,
     began: Instant,
     ended: AtomicBool,
@@ -123,7 +122,7 @@ impl Switch {
         self.shared.fast_path.lock().as_ref().err().cloned()
     }
 
-    /// Whether the kernel serves all these links just now.
+    /// Whether the kernel serves all these links now.
     pub(crate) fn leaves(&self, links: &BTreeSet<Link>) -> bool {
         let fast_path = self.shared.fast_path.lock();
         fast_path
@@ -208,7 +207,7 @@ impl Service {
         drop(core);
         let idle: Vec<Link> = fast_path.taken().difference(&busy).copied().collect();
         for link in idle {
-            // What came before goes on before what the kernel is going to pass on.
+            // Forward the frames that we hold before the kernel forwards newer ones.
             self.serve(link.from, DRAIN);
             if let Err(error) = fast_path.give_back(link) {
                 return tracing::warn!(

@@ -36,7 +36,7 @@ pub(super) struct Process {
     changed: Condvar,
 }
 
-/// How we have a process end.
+/// How we caused a process to end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Ending {
     /// It was asked to by this signal, which it may answer with any exit code.
@@ -46,8 +46,8 @@ enum Ending {
 }
 
 impl Ending {
-    /// Is it what the process ended of? What ended by itself just before our signal was not killed by it, and what
-    /// crashes when it is asked to end has crashed.
+    /// Whether this explains the exit. A process that exited just before our signal was not killed by it, and one that
+    /// crashes when asked to exit has crashed.
     fn explains(self, exit: Exit) -> bool {
         let killed = exit.signal() == Some(Signal::SIGKILL as i32);
         match self {
@@ -108,7 +108,7 @@ impl Process {
         self.inner.lock().expected.end(fault, Instant::now() + GRACE);
     }
 
-    /// Starts the process in the room, with the node's other program or its own. `None` if it runs already.
+    /// Starts the process in the namespace, with the node's other program or its own. `None` if it runs already.
     pub(super) fn spawn(
         self: &Arc<Self>,
         netns_thread: &NetnsThread,
@@ -166,7 +166,7 @@ impl Process {
     pub(super) fn kill(&self) -> Option<i32> {
         let mut inner = self.inner.lock();
         let pid = self.state().pid()?;
-        // One that had been asked to end may be doing so just now.
+        // One that had been asked to end may be doing so now.
         inner.ending.get_or_insert(Ending::Killed);
         signal_family(pid, Signal::SIGKILL);
         Some(pid)
@@ -181,8 +181,8 @@ impl Process {
         Some(pid)
     }
 
-    /// Has a running process stand still, or go on, for a moment: it counts as running all the while, and one that
-    /// is paused stays so. Only its group is signalled, as this is done many times a second.
+    /// Stops or continues a running process briefly. It still counts as running, and a paused one stays paused. Only its
+    /// group is signalled, because this happens many times a second.
     pub(super) fn hold(&self, pid: i32, still: bool) {
         let _inner = self.inner.lock();
         if self.state() == (ProcessState::Running { pid }) {
@@ -240,14 +240,14 @@ fn wait_for_end(pid: i32) {
         match waitid(Id::Pid(Pid::from_raw(pid)), end) {
             Ok(WaitStatus::Exited(..) | WaitStatus::Signaled(..)) | Err(Errno::ECHILD) => return,
             Err(Errno::EINTR) => {}
-            // It stands still for a tracer, which is this very process when it bends clocks: wait(2) tells of that
-            // whether it is asked to or not, and EINVAL is a signal that has no name.
+            // It is stopped for a tracer, which is this process when it changes clocks: wait(2) reports that even if not
+            // asked to. EINVAL is a signal without a name.
             Ok(_) | Err(_) => std::thread::sleep(TRACED),
         }
     }
 }
 
-/// Signals the whole group at one stroke, then those that have left it but still descend from it.
+/// Signals the whole group atomically, then those that have left it but still descend from it.
 fn signal_family(leader: i32, signal: Signal) {
     let family = procfs::family(leader);
     let _ = killpg(Pid::from_raw(leader), signal);
@@ -267,7 +267,7 @@ pub(super) fn reap_group(leader: i32) {
     }
 }
 
-/// The command that starts a node, in words for the kernel: marked, logged, in a process group of its own.
+/// The command that starts a node: marked, logged, and in a process group of its own.
 pub(super) fn command(spec: &CommandSpec, folder: &Path, log: &Path, mark: &Mark) -> io::Result<Command> {
     fs::create_dir_all(folder)?;
     let log = OpenOptions::new().create(true).append(true).open(log)?;
@@ -284,8 +284,7 @@ pub(super) fn command(spec: &CommandSpec, folder: &Path, log: &Path, mark: &Mark
     Ok(command)
 }
 
-/// Has the kernel kill the child when the thread that starts it ends, for whatever reason, and gives it the limits that
-/// we had before we needed more.
+/// Makes the kernel kill the child when the thread that starts it ends, and gives it our original limit on open files.
 fn tied_to_thread(mut command: Command) -> Command {
     let parent = getpid();
     let descriptors = fd_limit::given();

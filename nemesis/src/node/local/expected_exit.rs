@@ -1,4 +1,4 @@
-//! Why a process may end by itself without being to blame: what faults did to it.
+//! Reasons that faults give a process to exit, so that its exit is not reported as a crash.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,21 +6,21 @@ use std::time::Instant;
 
 use crate::disk::Disk;
 
-/// What was done to a process that it may well end of by itself: an answer of its disk, or what it reads there.
+/// Something that a fault did to a process, and that it may exit because of.
 #[derive(Debug)]
 pub(super) enum ExpectedExit {
-    /// It was met by the fault's trouble of its disk, if it was.
+    /// An I/O fault, which counts once it has hit a call.
     IoFault(Arc<Disk>, String),
-    /// It was met by something, but a process that is started later will not be.
+    /// Applies to the current process, not to one that is started later.
     ThisProcess(String),
-    /// It was met by something that is over, and may yet stumble over it until then.
+    /// A fault that is healed, but may still take effect until then.
     Until(String, Instant),
-    /// Whatever process is started meets it, until the excuse is taken back.
+    /// Applies to every process, until it is withdrawn.
     Lasting(String),
 }
 
 impl ExpectedExit {
-    /// What to say of an end at this moment, if it holds.
+    /// The reason, if it applies at this moment.
     fn reason(&self, fault: u64, now: Instant) -> Option<&str> {
         let (reason, holds) = match self {
             ExpectedExit::IoFault(disk, reason) => {
@@ -37,12 +37,12 @@ impl ExpectedExit {
     }
 }
 
-/// The excuses that a process has, by fault: faults overlap, and each gives and takes back its own.
+/// The reasons by fault: faults overlap, and each sets and withdraws its own.
 #[derive(Debug, Default)]
 pub(super) struct ExpectedExits(BTreeMap<u64, ExpectedExit>);
 
 impl ExpectedExits {
-    /// Gives the fault's excuse, instead of the one that it gave before, or takes it back.
+    /// Sets, replaces or withdraws a fault's reason.
     pub(super) fn set(&mut self, fault: u64, expected: Option<ExpectedExit>) {
         match expected {
             Some(expected) => drop(self.0.insert(fault, expected)),
@@ -50,7 +50,7 @@ impl ExpectedExits {
         }
     }
 
-    /// What is only for the process that it was given for, and that process is still there, holds until then.
+    /// Makes a reason for the current process expire at this time.
     pub(super) fn end(&mut self, fault: u64, end: Instant) {
         if let Some(expected) = self.0.get_mut(&fault)
             && let ExpectedExit::ThisProcess(reason) = expected
@@ -64,7 +64,7 @@ impl ExpectedExits {
         self.0.retain(|_, expected| expected.outlives_process());
     }
 
-    /// What to say of an end at this moment, if there is an excuse for it.
+    /// A reason for an exit at this moment, if there is one.
     pub(super) fn reason(&self, now: Instant) -> Option<&str> {
         self.0
             .iter()

@@ -106,7 +106,7 @@ impl LocalNode {
     }
 }
 
-/// What a process had, and what was left of it.
+/// A process's limit before and during the fault.
 #[derive(Clone, Copy, Debug)]
 struct Before {
     /// With the pid it names the process for good.
@@ -122,7 +122,7 @@ impl Before {
     }
 }
 
-/// The soft limits that processes had. Dropped, it gives them back.
+/// The limits that one fault lowered. Dropping this restores them.
 #[derive(Debug)]
 pub(super) struct Lowered {
     limit: Limit,
@@ -147,8 +147,8 @@ impl Lowered {
         Ok(now)
     }
 
-    /// Those of our processes that still have what was left to them, with what they had. A child that was begun
-    /// meanwhile has its parent's limits, and is to have what the parent had.
+    /// The processes that still have a lowered limit, each with its original one. A child that was forked meanwhile inherited
+    /// its parent's limit, and gets the parent's original.
     fn still_lowered(&self) -> BTreeMap<i32, u64> {
         let alive = self.before.iter().filter(|&(&pid, before)| before.is_of(pid));
         let families = alive.flat_map(|(&pid, before)| {

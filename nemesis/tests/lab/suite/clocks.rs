@@ -37,7 +37,7 @@ pub(super) fn without_tracing() -> Result<(), String> {
             return Err("libfaketime is missing (apt-get install libfaketime)".into());
         }
         need_clocks(&output)?;
-        assert!(output.contains("clocks are bent by libfaketime"), "{output}");
+        assert!(output.contains("clocks are changed by libfaketime"), "{output}");
         assert!(output.contains("has not loaded libfaketime"), "{output}");
     }
     assert_eq!(shared(), before);
@@ -57,6 +57,6 @@ fn shared() -> Vec<std::ffi::OsString> {
 fn need_clocks(output: &str) -> Result<(), String> {
     let skipped = output
         .lines()
-        .find_map(|line| line.strip_prefix("clocks can't be bent: "));
+        .find_map(|line| line.strip_prefix("clocks can't be changed: "));
     skipped.map_or(Ok(()), |why| Err(format!("{KERNEL}{why}")))
 }
