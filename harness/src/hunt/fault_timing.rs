@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use partita_generator::Random;
+use partita_nemesis::fault::{Category, Fault};
 use rand::RngExt;
 
 /// How long a fault lasts: too short for an election, or long enough.
@@ -29,10 +30,10 @@ pub(super) enum Track {
 }
 
 impl Track {
-    pub(super) fn of(fault: &str) -> Track {
-        match fault {
-            "partition" | "reject" => Track::Cuts,
-            "kill" | "pause" | "power-cut" | "membership" => Track::Outages,
+    pub(super) fn of(fault: &dyn Fault) -> Track {
+        match fault.category() {
+            Category::Partition => Track::Cuts,
+            _ if fault.is_outage() => Track::Outages,
             _ => Track::Others,
         }
     }
@@ -85,6 +86,18 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn cuts_and_outages_have_tracks_of_their_own() {
+        let on = |track| {
+            let faults = partita_nemesis::fault::ALL
+                .iter()
+                .filter(|it| Track::of(**it) == track);
+            faults.map(|fault| fault.name()).collect::<Vec<_>>()
+        };
+        assert_eq!(on(Track::Cuts), ["partition", "reject"]);
+        assert_eq!(on(Track::Outages), ["kill", "pause", "power-cut", "membership"]);
     }
 
     #[test]

@@ -5,45 +5,48 @@
 
 use std::ops::Range;
 
-use partita_generator::faults::FaultKind;
+use partita_nemesis::fault::{Category, Fault};
 
-/// Faults and shapes in order of preference: the first possible one is injected.
-const CUT: &[(&str, &str)] = &[
-    ("partition", "handover"),
-    ("partition", "isolate-leader"),
-    ("partition", "halves"),
-];
-const CRASH: &[(&str, &str)] = &[("power-cut", "all"), ("kill", "all")];
+use super::search_space::PossibleFault;
 
-/// Each fault with its shape and its time in milliseconds, as far as it is among `kinds`.
+/// Each fault with its shape and its time in milliseconds, as far as such a fault is possible.
 pub(super) fn first_faults(
-    kinds: &[FaultKind],
+    possible: &[PossibleFault],
     load_ms: u64,
-) -> impl Iterator<Item = (&'static str, &'static str, Range<u64>)> {
-    let is_possible = |(fault, shape): &&(&str, &str)| {
-        let kind = kinds.iter().find(|kind| kind.name == *fault);
-        kind.is_some_and(|kind| kind.shapes.iter().any(|it| it == shape))
+) -> impl Iterator<Item = (&'static str, &str, Range<u64>)> {
+    // Rank 0 does not count. Ties go to a standard fault.
+    let best = |rank: fn(&dyn Fault, &str) -> u8| {
+        let all = possible
+            .iter()
+            .flat_map(|it| it.shapes.iter().map(|shape| (it.fault, shape.as_str())));
+        let ranked = all.filter(|&(fault, shape)| rank(fault, shape) > 0);
+        ranked.max_by_key(|&(fault, shape)| (rank(fault, shape), fault.is_standard()))
     };
+    let cut = best(|fault, shape| match fault.category() {
+        Category::Partition => fault.shape_facts(shape).election_rank,
+        _ => 0,
+    });
+    let crash = best(|fault, shape| match fault.shape_facts(shape).hits_all {
+        true => fault.crash_rank(),
+        false => 0,
+    });
     // Times are in percent of the load, because a system with slow elections gets longer episodes. The winner of an
     // election is random, so there are two cuts.
-    let steps = [(CUT, 3, 21), (CRASH, 42, 43), (CUT, 68, 86)];
-    steps.into_iter().filter_map(move |(choices, from, to)| {
-        let &(fault, shape) = choices.iter().find(is_possible)?;
-        Some((fault, shape, load_ms / 100 * from..load_ms / 100 * to))
+    let steps = [(cut, 3, 21), (crash, 42, 43), (cut, 68, 86)];
+    steps.into_iter().filter_map(move |(choice, from, to)| {
+        let (fault, shape) = choice?;
+        Some((fault.name(), shape, load_ms / 100 * from..load_ms / 100 * to))
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::corpus::named;
+    use super::super::search_space::tests::possible;
     use super::*;
 
     fn opened(kinds: &[(&str, &[&str])]) -> Vec<String> {
-        let kinds = kinds.iter().map(|&(name, shapes)| FaultKind {
-            name: name.into(),
-            shapes: shapes.iter().map(|&shape| shape.into()).collect(),
-            lengths_ms: vec![100..=700],
-        });
+        let kinds = kinds.iter().map(|&(name, shapes)| possible(name, shapes));
         first_faults(&kinds.collect::<Vec<_>>(), 10_000)
             .map(|(fault, shape, _)| named(fault, shape))
             .collect()
@@ -55,7 +58,8 @@ mod tests {
             opened(&[
                 ("kill", &["all"]),
                 ("power-cut", &["all"]),
-                ("partition", &["halves", "handover"])
+                ("partition", &["halves", "handover"]),
+                ("reject", &["handover"])
             ]),
             ["partition:handover", "power-cut:all", "partition:handover"]
         );
@@ -64,13 +68,5 @@ mod tests {
             ["kill:all"]
         );
         assert_eq!(opened(&[("pause", &["all"])]), [""; 0]);
-    }
-
-    #[test]
-    fn its_faults_and_shapes_exist() {
-        for (fault, shape) in CUT.iter().chain(CRASH) {
-            let shapes = partita_nemesis::fault::find(fault).unwrap().shapes();
-            assert!(shapes.iter().any(|it| it.name == *shape), "{fault}:{shape}");
-        }
     }
 }

@@ -183,7 +183,7 @@ impl Hunt {
     /// The possible faults that never took effect.
     fn never_took(&self) -> Vec<&str> {
         let kinds = self.space.clusters.iter().flat_map(|(_, kinds)| kinds);
-        let names: BTreeSet<&str> = kinds.map(|kind| kind.name.as_str()).collect();
+        let names: BTreeSet<&str> = kinds.map(|kind| kind.fault.name()).collect();
         let took = |name: &str| {
             let mut faults = self.dir.corpus.faults.iter();
             faults.any(|(fault, tally)| tally.took > 0 && fault.split(':').next() == Some(name))

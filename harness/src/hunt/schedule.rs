@@ -5,16 +5,17 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use partita_generator::faults::{self, FaultKind, PlannedFault};
+use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Value;
 use partita_generator::{Random, random};
+use partita_nemesis::fault::ShapeFacts;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::corpus::{Corpus, Schedule, named};
 use super::fault_timing::{self, Track};
 use super::first_schedule::first_faults;
-use super::search_space::SearchSpace;
+use super::search_space::{PossibleFault, SearchSpace};
 
 /// One in this many schedules slows something down all the time.
 const SLOW_ONE_IN: u32 = 4;
@@ -48,11 +49,11 @@ fn draw(rng: &mut Random, corpus: &Corpus, space: &SearchSpace) -> Schedule {
     let starved = corpus.starved as f64 / (1 + corpus.episodes) as f64;
     let mut faults = Vec::new();
     for (track, ms) in fault_timing::times(rng, space.load_ms, starved) {
-        let kinds = all.iter().filter(|kind| Track::of(&kind.name) == track);
+        let kinds = all.iter().filter(|kind| Track::of(kind.fault) == track);
         faults.extend(draw_fault(rng, corpus, kinds.collect(), ms));
     }
     if rng.random_ratio(1, SLOW_ONE_IN) {
-        faults.extend(draw_slowness(rng, corpus, space, all));
+        faults.extend(draw_slowness(rng, corpus, all, space.load_ms));
     }
     // The default workload comes as often as all others together.
     let others = if rng.random() { &space.workloads[..] } else { &[] };
@@ -70,17 +71,24 @@ fn draw(rng: &mut Random, corpus: &Corpus, space: &SearchSpace) -> Schedule {
 fn draw_slowness(
     rng: &mut Random,
     corpus: &Corpus,
-    space: &SearchSpace,
-    mut kinds: Vec<FaultKind>,
+    mut kinds: Vec<PossibleFault>,
+    load_ms: u64,
 ) -> Option<PlannedFault> {
-    kinds.retain(|kind| space.slowing.contains_key(&kind.name));
-    for kind in &mut kinds {
+    kinds.retain(|kind| kind.fault.slows());
+    for PossibleFault { fault, shapes } in &mut kinds {
         // On all nodes if possible: a race has two sides.
-        kind.shapes = preferring(std::mem::take(&mut kind.shapes), |shape| faults::hits_all(shape));
+        *shapes = preferring(shapes.clone(), |shape| fault.shape_facts(shape).hits_all);
     }
-    let fault = draw_fault(rng, corpus, kinds.iter().collect(), 0..space.load_ms)?;
-    let times = space.slowing[&fault.fault].iter();
-    let times = times.map(|&name| (name, Value::Whole(rng.random_range(SLOWER_MS))));
+    let fault = draw_fault(rng, corpus, kinds.iter().collect(), 0..load_ms)?;
+    let settings = kinds
+        .iter()
+        .find(|kind| kind.fault.name() == fault.fault)?
+        .fault
+        .settings();
+    let times = settings
+        .iter()
+        .filter(|it| it.name.rsplit('_').next() == Some("ms"));
+    let times = times.map(|it| (it.name, Value::Whole(rng.random_range(SLOWER_MS))));
     Some(PlannedFault {
         settings: times.collect(),
         ..fault
@@ -92,17 +100,20 @@ fn draw_slowness(
 fn draw_fault(
     rng: &mut Random,
     corpus: &Corpus,
-    kinds: Vec<&FaultKind>,
+    kinds: Vec<&PossibleFault>,
     ms: Range<u64>,
 ) -> Option<PlannedFault> {
-    let is_untried = |kind: &FaultKind, shape: &str| !corpus.faults.contains_key(&named(&kind.name, shape));
+    let is_untried =
+        |kind: &PossibleFault, shape: &str| !corpus.faults.contains_key(&named(kind.fault.name(), shape));
     let kinds = preferring(kinds, |kind| kind.shapes.iter().all(|it| is_untried(kind, it)));
     let kind = kinds.choose(rng)?;
-    let leader: fn(&str) -> bool = |shape| faults::hits_leader(shape) || shape == "handover";
-    let hits = *[leader, leader, faults::hits_all, |_: &str| true].choose(rng)?;
-    let shapes = preferring(kind.shapes.iter().collect(), |shape| hits(shape));
+    let leader: fn(ShapeFacts) -> bool = ShapeFacts::deposes_leader;
+    let hits = *[leader, leader, |facts| facts.hits_all, |_| true].choose(rng)?;
+    let shapes = preferring(kind.shapes.iter().collect(), |it| {
+        hits(kind.fault.shape_facts(it))
+    });
     let shape = *preferring(shapes, |shape| is_untried(kind, shape)).choose(rng)?;
-    Some(planned(rng, &kind.name, shape, ms))
+    Some(planned(rng, kind.fault.name(), shape, ms))
 }
 
 /// The preferred items, or all if none is.
@@ -138,17 +149,13 @@ fn numbered(mut faults: Vec<PlannedFault>) -> Vec<PlannedFault> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
+    use std::collections::BTreeSet;
 
     use super::super::corpus::tests::{corpus, result};
+    use super::super::search_space::tests::possible;
     use super::*;
 
     fn space() -> SearchSpace {
-        let kind = |name: &str, shapes: &[&str]| FaultKind {
-            name: name.into(),
-            shapes: shapes.iter().map(|&shape| shape.into()).collect(),
-            lengths_ms: vec![100..=700, 1_000..=3_000],
-        };
         let names = [
             "partition",
             "pause",
@@ -159,16 +166,18 @@ mod tests {
             "hold",
             "freeze",
         ];
-        let mut kinds: Vec<_> = names.iter().map(|name| kind(name, &["one", "leader"])).collect();
+        let mut kinds: Vec<_> = names
+            .iter()
+            .map(|name| possible(name, &["one", "leader"]))
+            .collect();
         let few = kinds.clone();
-        kinds.push(kind("kill", &["one", "leader", "majority"]));
+        kinds.push(possible("kill", &["one", "leader", "majority"]));
         SearchSpace {
             clusters: vec![(3, few), (5, kinds)],
             concurrency: vec![3, 10],
             rates: vec![100.0, 500.0],
             snapshot_entries: vec![None],
             workloads: vec!["list-append".into()],
-            slowing: BTreeMap::from([("delay".into(), vec!["delay_ms"])]),
             load_ms: 10_000,
         }
     }
@@ -228,7 +237,7 @@ mod tests {
                         fault.id == id && fault.at_ms + fault.for_ms <= space.load_ms,
                         "{fault:?}"
                     );
-                    let kind = kinds.iter().find(|kind| kind.name == fault.fault);
+                    let kind = kinds.iter().find(|kind| kind.fault.name() == fault.fault);
                     assert!(kind.unwrap().shapes.contains(&fault.shape), "{fault:?}");
                 }
             }

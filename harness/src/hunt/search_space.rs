@@ -1,9 +1,9 @@
 //! The ways in which the episodes of a hunt may differ.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use partita_generator::faults::FaultKind;
-use partita_nemesis::fault;
+use anyhow::Context;
+use partita_nemesis::fault::{self, Fault};
 
 use crate::names;
 use crate::plan::{Options, Plan, node_names};
@@ -20,18 +20,23 @@ const SNAPSHOT_ENTRIES: u64 = 20;
 /// The options that a hunt varies unless they are given.
 pub(crate) const VARIED: [&str; 5] = ["nodes", "concurrency", "rate", "snapshot_entries", "workload"];
 
+/// A fault, and those of its shapes that a cluster can have.
+#[derive(Clone)]
+pub(crate) struct PossibleFault {
+    pub(crate) fault: &'static dyn Fault,
+    pub(crate) shapes: Vec<String>,
+}
+
 /// The choices for an episode.
 pub(crate) struct SearchSpace {
     /// The possible numbers of nodes, each with the faults and shapes that such a cluster can have.
-    pub(crate) clusters: Vec<(usize, Vec<FaultKind>)>,
+    pub(crate) clusters: Vec<(usize, Vec<PossibleFault>)>,
     /// Numbers of clients, and rates; the defaults first.
     pub(crate) concurrency: Vec<u32>,
     pub(crate) rates: Vec<f64>,
     pub(crate) snapshot_entries: Vec<Option<u64>>,
     /// Workloads besides the default one.
     pub(crate) workloads: Vec<String>,
-    /// The faults that only slow things down, each with its settings in milliseconds.
-    pub(crate) slowing: BTreeMap<String, Vec<&'static str>>,
     /// The length of an episode's load.
     pub(crate) load_ms: u64,
 }
@@ -51,7 +56,14 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         if nodes != usual {
             options.nodes = node_names(nodes);
         }
-        Ok((nodes, Plan::new(options)?.kinds()?))
+        let faults = Plan::new(options)?.kinds()?.into_iter().map(|kind| {
+            let fault = fault::find_with(plan.target.faults(), &kind.name).context("an unknown fault")?;
+            Ok(PossibleFault {
+                fault,
+                shapes: kind.shapes,
+            })
+        });
+        Ok((nodes, faults.collect::<anyhow::Result<_>>()?))
     });
     let scaled = |name: &str, by: [f64; 4]| if is_varied(name) { by.to_vec() } else { vec![1.0] };
     let clients = scaled("concurrency", CLIENTS).into_iter();
@@ -67,18 +79,9 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         let options = Options::clone(plan);
         Plan::new(Options { workload, ..options }).is_ok()
     });
-    let clusters: Vec<_> = clusters.collect::<anyhow::Result<_>>()?;
-    let kinds = clusters.iter().flat_map(|(_, kinds)| kinds);
-    let faults = kinds.filter_map(|kind| fault::find_with(plan.target.faults(), &kind.name));
-    let slowing = faults.filter(|fault| fault.slows()).map(|fault| {
-        let settings = fault.settings().iter().map(|setting| setting.name);
-        let times = settings.filter(|name| name.rsplit('_').next() == Some("ms"));
-        (fault.name().to_owned(), times.collect())
-    });
     Ok(SearchSpace {
-        slowing: slowing.collect(),
         workloads: others.map(|workload| workload.name().to_owned()).collect(),
-        clusters,
+        clusters: clusters.collect::<anyhow::Result<_>>()?,
         concurrency: clients
             .map(|by| (f64::from(plan.concurrency) * by).ceil() as u32)
             .collect(),
@@ -89,4 +92,16 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         snapshot_entries,
         load_ms: plan.time_limit_ms,
     })
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    pub(crate) fn possible(name: &str, shapes: &[&str]) -> PossibleFault {
+        PossibleFault {
+            fault: fault::find(name).unwrap(),
+            shapes: shapes.iter().map(|&shape| shape.into()).collect(),
+        }
+    }
 }

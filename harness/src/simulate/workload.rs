@@ -266,18 +266,32 @@ mod tests {
     }
 
     #[test]
-    fn the_checker_finds_a_defect_with_every_type_of_object() {
-        for name in ["set", "counter", "queue", "lock", "unique-ids"] {
-            let violation = |seed| {
-                run_of(name, seed, Some("early-acks"), false)
-                    .recorded
-                    .report
-                    .violation
-            };
-            assert!(
-                (0..200).filter_map(violation).any(|it| it.property == PROPERTY),
-                "{name}"
-            );
+    fn stale_reads_of_sets_and_counters_are_found() {
+        for name in ["set", "counter"] {
+            let simulation = Simulation::new("raft", Some(name)).unwrap();
+            let options = simulation.options(Some("stale-reads")).unwrap();
+            let run = |seed| simulation.run(seed, &options.guided(seed), Overrides::default());
+            let found = (0..100).find_map(|seed| run(seed).unwrap().recorded.report.violation);
+            assert_eq!(found.expect(name).property, PROPERTY, "{name}");
+        }
+    }
+
+    /// With a defect, an invariant fails before the clients of these workloads see anything, so a result is falsified instead.
+    #[test]
+    fn an_item_a_token_or_an_id_that_is_given_twice_is_found() {
+        for (name, f) in [
+            ("queue", "dequeue"),
+            ("lock", "acquire"),
+            ("unique-ids", "generate"),
+        ] {
+            let mut events = run_of(name, 1, None, false).operations;
+            let has_result = |it: &&mut OpEvent| it.f == f && it.kind == EventType::Ok && !it.value.is_null();
+            let mut results = events.iter_mut().filter(has_result);
+            let first = results.next().unwrap();
+            results.find(|it| it.key == first.key).unwrap().value = first.value.clone();
+            let history = History::from_events(events.into_iter().map(Event::Op)).unwrap();
+            let checks = check(partita_workloads::find(name).unwrap(), &history).unwrap();
+            assert_eq!(checks[0].verdict, Verdict::Invalid, "{name}");
         }
     }
 
