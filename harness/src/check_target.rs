@@ -80,8 +80,8 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         other: None,
     };
     let folder = std::env::temp_dir().join(format!("partita-check-target-{}", std::process::id()));
-    let lab = sandbox::enter(plan.wishes()).map_err(|error| Failure::Harness(error.into()))?;
-    let run = RunContext::new(&plan, programs, lab, &folder, began, true, |_| OnInterrupt {
+    let sandbox = sandbox::enter(plan.sandbox_options()).map_err(|error| Failure::Harness(error.into()))?;
+    let run = RunContext::new(&plan, programs, sandbox, &folder, began, true, |_| OnInterrupt {
         early: "ending early",
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     })?;
@@ -141,7 +141,7 @@ fn advice(tried: &[Attempt]) -> &'static str {
 
 /// What the clients' programs complained of.
 fn complaints(run: &Path) -> String {
-    let Some(text) = broken_clients::complaints(run) else {
+    let Some(text) = broken_clients::client_stderr(run) else {
         return String::new();
     };
     let lines: Vec<_> = text

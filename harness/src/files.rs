@@ -36,7 +36,7 @@ pub(crate) fn error_at(path: &Path, text: &str, span: Range<usize>, what: &str) 
     anyhow!("{}:{line}: {what}", path.display())
 }
 
-/// Writes a file so that it is never seen half written.
+/// Writes a file atomically.
 pub(crate) fn write(directory: &Path, name: &str, contents: &str) -> anyhow::Result<()> {
     let new = directory.join(format!(".{name}"));
     fs::write(&new, contents)
@@ -66,10 +66,10 @@ pub(crate) fn point_latest(runs: &Path, directory: &Path) -> io::Result<()> {
     fs::rename(&new, runs.join("latest"))
 }
 
-/// Removes a file, or a directory with all that nodes have left in it. Links are not followed.
+/// Removes a file or a directory tree. Links are not followed.
 ///
 /// # Errors
-/// When something stays.
+/// When something can't be removed.
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
     let deadline = Instant::now() + DYING;
     let mut is_unlocked = false;
@@ -92,10 +92,10 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Lets us change a directory and those in it, as far as they are ours: some systems make their snapshots read-only.
+/// Makes a directory tree writable, as far as we own it: some systems make their snapshots read-only.
 fn unlock(directory: &Path) {
     if fs::symlink_metadata(directory).is_ok_and(|found| found.is_dir()) {
-        // Who removes it hears of what stays.
+        // The caller reports what can't be removed.
         let _ = fs::set_permissions(directory, fs::Permissions::from_mode(0o700));
         for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
             unlock(&entry.path());
@@ -103,8 +103,8 @@ fn unlock(directory: &Path) {
     }
 }
 
-/// What all files in a directory take, in bytes, but for their holes. Links are not followed, and what can't be looked at in it
-/// counts as nothing.
+/// The size of a directory tree in bytes, without the holes of sparse files. Links are not followed, and unreadable entries
+/// count as 0.
 pub(crate) fn size(directory: &Path) -> io::Result<u64> {
     let of = |entry: fs::DirEntry| match entry.metadata().ok()? {
         found if found.is_dir() => size(&entry.path()).ok(),
@@ -113,5 +113,5 @@ pub(crate) fn size(directory: &Path) -> io::Result<u64> {
     Ok(fs::read_dir(directory)?.flatten().filter_map(of).sum())
 }
 
-/// What `stat` counts in, whatever the file system (stat(2)).
+/// The unit of `st_blocks` on every file system (stat(2)).
 pub(crate) const BLOCK_BYTES: u64 = 512;

@@ -7,13 +7,11 @@
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, whose
 //!   values [`schedule_values`] reads.
 //! - [`file`]: plans that are read from files.
-//! - [`network`]: the network that a plan needs.
 
 mod attach;
 mod command_line;
 mod file;
 mod nemesis;
-mod network;
 mod options;
 mod schedule_tables;
 mod schedule_values;
@@ -27,18 +25,18 @@ use anyhow::{Context, bail};
 use partita_checker::Model;
 use partita_generator::faults::{FaultKind, PlannedFault};
 use partita_nemesis::fault::{self, Fault};
-use partita_nemesis::sandbox::NetworkChoice;
+use partita_nemesis::sandbox::{NetworkChoice, NetworkKind, SandboxOptions};
 use partita_protocols::Defect;
 use partita_targets::{CommandFault, Reads, Target};
 use partita_workloads::Workload;
 use serde::Serialize;
 
-pub(crate) use self::attach::Attached;
+pub(crate) use self::attach::AttachedNode;
 pub(crate) use self::command_line::words;
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::options::{OnViolation, Options, node_names, seed};
-pub(crate) use self::schedule_tables::Track;
+pub(crate) use self::schedule_tables::ScheduleTable;
 use crate::names::{self, unknown};
 use crate::registry;
 
@@ -59,7 +57,7 @@ const INTERVALS_MS: std::ops::RangeInclusive<u64> = 100..=3_600_000;
 /// A longer run is surely a mistake: 24 hours.
 const TIME_LIMIT_MS_MAX: u64 = 24 * 3600 * 1000;
 
-/// Options whose names are resolved to the registered entries, and a schedule of faults.
+/// Validated options, with their names resolved to registered entries, and a schedule of faults.
 #[derive(Clone, Serialize)]
 #[serde(transparent)]
 pub(crate) struct Plan {
@@ -78,11 +76,11 @@ pub(crate) struct Plan {
     /// The entry of each of the planned faults.
     #[serde(skip)]
     entries: Vec<&'static dyn Fault>,
-    /// Whether the run fits the times of the faults to the system. Those of a file or of `--nemesis-interval` hold as they are.
+    /// Whether the run adapts the times of the faults to the system. Times from a file or from `--nemesis-interval` are kept.
     #[serde(skip)]
     pub(crate) is_paced: bool,
     #[serde(skip)]
-    pub(crate) open: target_defaults::Open,
+    pub(crate) unset: target_defaults::Unset,
 }
 
 impl Deref for Plan {
@@ -145,7 +143,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Checks the options, and decides what they leave open, except for the schedule.
+    /// Validates the options and fills in their defaults, but draws no schedule.
     ///
     /// # Errors
     /// When something is unknown or out of range.
@@ -158,12 +156,17 @@ impl Plan {
         }
         options.lease_reads |= plan.defect.is_some_and(Defect::needs_leases);
         if let Some(file) = &options.schedule_file {
-            options.schedule = Track::read(file)?;
+            options.schedule = ScheduleTable::read(file)?;
         }
         if options.schedule.is_empty() {
             options.nemesis.retain(|name| name != nemesis::NONE);
         } else {
-            options.nemesis = options.schedule.iter().flat_map(Track::faults).cloned().collect();
+            options.nemesis = options
+                .schedule
+                .iter()
+                .flat_map(ScheduleTable::faults)
+                .cloned()
+                .collect();
         }
         Ok(plan)
     }
@@ -176,7 +179,7 @@ impl Plan {
         if options.nodes.is_empty() {
             options.nodes = node_names(target.usual_nodes());
         }
-        let open = target_defaults::settle(&mut options, target);
+        let unset = target_defaults::settle(&mut options, target);
         let isolation = isolation(options.isolation.as_deref(), target)?;
         options.isolation = isolation.map(str::to_owned);
         let workload = workload(options.workload.as_deref(), target)?;
@@ -232,16 +235,26 @@ impl Plan {
             },
             entries: entries(&options.faults, target)?,
             is_paced: false,
-            open,
+            unset,
             options,
         })
     }
 
     /// How long the load may last if the system sets the pace, in milliseconds.
     pub(crate) fn longest_ms(&self) -> u64 {
-        match self.open.time_limit {
+        match self.unset.time_limit {
             true => target_defaults::LONGEST_MS.max(self.time_limit_ms),
             false => self.time_limit_ms,
+        }
+    }
+
+    /// The network to build.
+    pub(crate) fn sandbox_options(&self) -> SandboxOptions {
+        let mut faults = self.planned().map(|(fault, _)| fault);
+        SandboxOptions {
+            network: self.network,
+            prefer_switch: faults.any(|fault| !fault.networks().contains(&NetworkKind::Netns)),
+            tcp: self.tcp,
         }
     }
 
@@ -304,7 +317,7 @@ impl Plan {
             .filter_map(|asked| fault::find_with(self.target.faults(), nemesis::named(asked).0))
     }
 
-    /// The faults that were asked for but did not fit into the time limit, in words.
+    /// Describes the faults that were asked for but did not fit into the time limit, if there are any.
     pub(crate) fn no_time(&self) -> Option<String> {
         let mut names: Vec<String> = self
             .asked()
@@ -416,7 +429,7 @@ fn isolation(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<Option<
         .with_context(|| unknown(&what, asked, known.iter().copied()))
 }
 
-/// Refuses settings that the workload would not heed, and those that make no sense.
+/// Refuses settings that the workload would ignore, and those out of range.
 fn check_settings(options: &Options, workload: &dyn Workload) -> anyhow::Result<()> {
     let settings = options.settings();
     if let Some(name) = settings.given().find(|name| !workload.settings().contains(name)) {

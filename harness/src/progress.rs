@@ -1,4 +1,4 @@
-//! What a person sees while a run goes on: a line that renews itself on a terminal, plain lines elsewhere.
+//! Shows the progress of a run (one updating line on a terminal, plain lines elsewhere), and handles Ctrl-C.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use crate::console;
 use crate::units;
 
-/// Tells how a run goes, on standard error; knows whether it was asked to end.
+/// Prints progress on standard error, and knows whether the run was interrupted.
 #[derive(Clone)]
 pub(crate) struct Progress(Arc<Inner>);
 
@@ -33,9 +33,9 @@ pub(crate) struct Counts {
 
 /// What Ctrl-C does.
 pub(crate) struct OnInterrupt {
-    /// What the first one does, in words.
+    /// Describes what the first Ctrl-C does.
     pub(crate) early: &'static str,
-    /// What is to be done on the second, before everything ends; gives the exit code.
+    /// Runs on the second Ctrl-C, just before the process exits, and returns the exit code.
     pub(crate) at_once: Box<dyn Fn() -> u8 + Send>,
 }
 
@@ -44,10 +44,10 @@ impl Progress {
     /// once. What else they do may change ([`Progress::on_interrupt`]).
     ///
     /// # Errors
-    /// When signals can't be listened for.
+    /// When the signal handlers can't be installed.
     pub(crate) fn new(quiet: bool, ending: OnInterrupt) -> io::Result<Self> {
         use tokio::signal::unix::{SignalKind, signal};
-        let (told, interrupted) = watch::channel(false);
+        let (signalled, interrupted) = watch::channel(false);
         let terminal = io::stderr().is_terminal();
         let ending = Arc::new(Mutex::new(ending));
         let asked = Arc::clone(&ending);
@@ -62,7 +62,7 @@ impl Progress {
                     _ = hang_up.recv() => {}
                 }
                 let ending = asked.lock().unwrap_or_else(PoisonError::into_inner);
-                if told.send_replace(true) {
+                if signalled.send_replace(true) {
                     std::process::exit(i32::from((ending.at_once)()));
                 }
                 if !quiet {
@@ -84,7 +84,7 @@ impl Progress {
         *self.0.ending.lock().unwrap_or_else(PoisonError::into_inner) = ending;
     }
 
-    /// Has this done first when Ctrl-C ends everything at once, until that is [changed](Progress::on_interrupt).
+    /// Also runs `work` before a second Ctrl-C exits, until the handler is [replaced](Progress::on_interrupt).
     pub(crate) fn before_exit(&self, work: impl Fn() + Send + 'static) {
         let mut ending = self.0.ending.lock().unwrap_or_else(PoisonError::into_inner);
         let at_once = std::mem::replace(&mut ending.at_once, Box::new(|| 0));
@@ -112,8 +112,7 @@ impl Progress {
         self.line(&format!("{phase} ..."));
     }
 
-    /// Something short goes on, which nobody wants to know of when it is over: on a terminal the next line takes its
-    /// place.
+    /// Shows a transient status. On a terminal the next line replaces it.
     pub(crate) fn for_now(&self, text: &str) {
         if self.0.terminal && !self.0.quiet {
             let _ = write!(io::stderr().lock(), "\r\x1b[K{}", console::line(text));
@@ -122,14 +121,14 @@ impl Progress {
         }
     }
 
-    /// The same, where it would only be in the way of what stays.
+    /// Shows a transient status only on a terminal, because elsewhere it would interrupt the results.
     pub(crate) fn on_terminal(&self, text: &str) {
         if self.0.terminal {
             self.for_now(text);
         }
     }
 
-    /// Makes room for what is printed on standard output.
+    /// Clears the transient status before something is printed on standard output.
     pub(crate) fn make_room(&self) {
         if self.0.terminal && !self.0.quiet {
             let _ = write!(io::stderr().lock(), "\r\x1b[K");
@@ -138,8 +137,8 @@ impl Progress {
 
     /// A fault has entered a phase, at this time in nanoseconds.
     pub(crate) fn fault(&self, time: u64, fault: &str, value: &FaultValue) {
-        if let Some(told) = of_fault(time, fault, value) {
-            self.line(&told);
+        if let Some(text) = describe_fault(time, fault, value) {
+            self.line(&text);
         }
     }
 
@@ -155,11 +154,11 @@ impl Progress {
         loop {
             ticks.tick().await;
             let (time, counts) = counts();
-            self.for_now(&of_work(time, &counts));
+            self.for_now(&describe_counts(time, &counts));
         }
     }
 
-    /// Says something that stays.
+    /// Prints a permanent line.
     pub(crate) fn line(&self, text: &str) {
         if !self.0.quiet {
             line(self.0.terminal, text);
@@ -167,16 +166,16 @@ impl Progress {
     }
 }
 
-/// A line in the place of what the terminal shows for now.
+/// Prints a line over the transient status.
 fn line(terminal: bool, text: &str) {
     let start = if terminal { "\r\x1b[K" } else { "" };
     let _ = writeln!(io::stderr().lock(), "{start}{}", console::line(text));
 }
 
-/// What happened to a fault, and when. Nothing if it is only planned.
-fn of_fault(time: u64, fault: &str, value: &FaultValue) -> Option<String> {
+/// Describes what happened to a fault, and when. Returns `None` if it is only planned.
+fn describe_fault(time: u64, fault: &str, value: &FaultValue) -> Option<String> {
     let (what, evidence, nodes) = (&value.what, &value.evidence, value.nodes.join(", "));
-    let told = match (value.phase, value.outcome) {
+    let text = match (value.phase, value.outcome) {
         (FaultPhase::Planned, _) => return None,
         (FaultPhase::Injected, Some(FaultOutcome::Took)) => format!("injected: {what}"),
         (FaultPhase::Injected, Some(FaultOutcome::Skipped)) => format!("skipped: {evidence}"),
@@ -185,11 +184,11 @@ fn of_fault(time: u64, fault: &str, value: &FaultValue) -> Option<String> {
         (FaultPhase::Healed, _) => format!("healed, but not confirmed: {nodes} ({evidence})"),
     };
     let at = clock(time, 1);
-    Some(format!("{at:>7}: {fault} {told}"))
+    Some(format!("{at:>7}: {fault} {text}"))
 }
 
-/// How much was done until a time, in nanoseconds.
-fn of_work(time: u64, counts: &Counts) -> String {
+/// Describes the counts at a time, in nanoseconds.
+fn describe_counts(time: u64, counts: &Counts) -> String {
     format!(
         "{:>5}: {} ok, {} failed, {} unknown; {} injected",
         clock(time, 0),
@@ -227,9 +226,9 @@ mod tests {
             (FaultPhase::Healed, Some(Took)),
             (FaultPhase::Healed, Some(Uncertain)),
         ];
-        let lines = lines
-            .into_iter()
-            .filter_map(|(phase, outcome)| of_fault(12_340_000_000, "partition", &fault(phase, outcome)));
+        let lines = lines.into_iter().filter_map(|(phase, outcome)| {
+            describe_fault(12_340_000_000, "partition", &fault(phase, outcome))
+        });
         let counts = Counts {
             invoked: 110,
             ok: 90,
@@ -237,7 +236,7 @@ mod tests {
             info: 3,
             faults_took: 2,
         };
-        let lines = lines.chain([of_work(12_340_000_000, &counts)]);
+        let lines = lines.chain([describe_counts(12_340_000_000, &counts)]);
         insta::assert_snapshot!(lines.collect::<Vec<_>>().join("\n"));
     }
 }

@@ -1,8 +1,8 @@
-//! Runs in `cargo test`.
+//! Runs Partita from a `#[test]`.
 //!
-//! The controller of a run enters namespaces, which only a process without other threads can do, and a test has threads. So
-//! [`Test::run`] starts the test program again, for this one test (see [`starter`]). There the same call finds the command line that
-//! it is to carry out, and [forks](carry_out): a forked process has one thread.
+//! The controller of a run enters namespaces, which only a single-threaded process can do, and a test has threads. So
+//! [`Test::run`] starts the test program again, for this one test (see [`starter`]). There the same call finds its command
+//! line, and [forks](carry_out): a forked process has one thread.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -32,15 +32,15 @@ use crate::program;
 use crate::program::quoted;
 use crate::registry::{self, Added};
 
-/// Begins each word of our command line among the arguments of a test program. These are names of tests to it, and no test
-/// has such a name.
+/// Prefixes each word of our command line among the arguments of a test program, which takes them for test names that match
+/// nothing.
 const MARK: u8 = b'=';
-/// The descriptor by which a test program gets the real standard output, as it prints about itself on its own.
+/// The descriptor on which a test program gets the real standard output, because it prints its own messages on descriptor 1.
 const RESULTS: i32 = 3;
-/// How wide the story of a run is, in columns.
+/// The width of a run's description, in columns.
 const WIDTH: usize = 100;
 
-/// A run to be carried out in a `#[test]`: see the [front page](crate). Whatever isn't set has the default of `partita run`.
+/// Configures a run for a `#[test]`: see the [front page](crate). Options that aren't set have the defaults of `partita run`.
 ///
 /// A test may run several times, but with one target, and should do little else: it is started again for each run.
 pub fn test(target: &'static dyn Target) -> Test {
@@ -55,7 +55,7 @@ pub fn test(target: &'static dyn Target) -> Test {
     }
 }
 
-/// A run to be carried out: see [`test()`].
+/// The configuration of a run: see [`test()`].
 #[must_use = "`run` carries it out"]
 pub struct Test {
     target: &'static str,
@@ -114,7 +114,7 @@ impl Test {
         self
     }
 
-    /// Carries out the run, in a process of its own. All that it starts ends with it, even if the test is killed.
+    /// Performs the run in a separate process. Everything that it starts ends with it, even if the test is killed.
     ///
     /// # Panics
     /// When there is no verdict: the system can't be started, or an option is wrong.
@@ -148,8 +148,8 @@ impl Test {
             .chain(given)
             .collect();
         let options = Options::parse(&words)?;
-        // By the shell's own name: another test that starts a process may still hold the new file open for a moment, and the
-        // system starts no file that somebody may write to.
+        // Run through `/bin/sh`: another test that starts a process may briefly hold the new file open, and the kernel refuses
+        // to execute a file that is open for writing.
         let mut command = child::ours(Command::new("/bin/sh"), &[starter.as_os_str()]);
         command
             .args(words)
@@ -164,7 +164,7 @@ impl Test {
     }
 }
 
-/// Where runs and their starters are kept: `target/partita`, beside what else cargo makes.
+/// Where runs and their starters are kept: `target/partita`, beside cargo's other output.
 fn folder(program: &Path) -> PathBuf {
     let built = program.ancestors().find(|folder| folder.ends_with("deps"));
     let target = built.and_then(|deps| deps.parent()?.parent());
@@ -189,7 +189,7 @@ fn starter(folder: &Path, program: &Path, test: &str) -> anyhow::Result<PathBuf>
             return Ok(());
         }
         fs::create_dir_all(starter.parent().unwrap_or(folder))?;
-        // Put in place at once, since the same test may be running elsewhere.
+        // Replaced atomically, since the same test may be running elsewhere.
         let new = starter.with_extension(std::process::id().to_string());
         fs::write(&new, &text)?;
         fs::set_permissions(&new, fs::Permissions::from_mode(0o755))?;
@@ -207,7 +207,7 @@ fn carry_out(added: Added, mut words: Vec<OsString>) -> ! {
     let starter = std::path::absolute(&words[0]).expect("a path");
     program::set_starter(starter);
     program::set_name(words[0].to_string_lossy().into_owned());
-    // Faults aim at the very process that was started as a node, so that one goes on itself.
+    // Faults aim at the process that was started as a node, so a node must not fork.
     if !cli::is_internal(&words) {
         let ours = std::process::id();
         if let Some(at) = words.iter().position(|word| word == "--with-parent") {
@@ -229,7 +229,7 @@ fn carry_out(added: Added, mut words: Vec<OsString>) -> ! {
     std::process::exit(cli::main(words).into())
 }
 
-/// Ends as the child ends.
+/// Waits for the child, and exits with its status.
 fn stand_by(child: Pid) -> ! {
     #[expect(unsafe_code, reason = "ignores a signal; no handler of ours is ever run")]
     // The terminal sends it to the child as well, which then ends early, with a verdict.
@@ -245,8 +245,8 @@ fn stand_by(child: Pid) -> ! {
     std::process::exit(code)
 }
 
-/// A run that has ended with a verdict. It is displayed as `partita run` tells it: what happened, where the report is, and how to
-/// repeat the run.
+/// A finished run with a verdict. It displays as `partita run` prints it: what happened, where the report is, and how to repeat
+/// the run.
 #[derive(Debug)]
 pub struct Run {
     outcome: Outcome,

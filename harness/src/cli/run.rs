@@ -59,7 +59,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         .init();
 
     // From here on this may be another process, in its own namespaces; there are no threads yet.
-    let lab = sandbox::enter(plan.wishes()).map_err(|error| match error {
+    let sandbox = sandbox::enter(plan.sandbox_options()).map_err(|error| match error {
         EnterError::Impossible { .. } => Failure::usage(error),
         error => Failure::Harness(error.into()),
     })?;
@@ -67,7 +67,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let run = RunContext::new(
         &plan,
         programs,
-        lab,
+        sandbox,
         &arguments.runs_dir,
         began,
         quiet,

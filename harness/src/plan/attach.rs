@@ -1,4 +1,4 @@
-//! A cluster that already runs.
+//! The option `--attach`: the nodes of a cluster that already runs, and which other options go with it.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -14,12 +14,12 @@ use super::{Options, nemesis, node_names};
 /// A node that already runs, as in `n1=127.0.0.1:2379`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub(crate) struct Attached {
+pub(crate) struct AttachedNode {
     pub(crate) node: String,
     pub(crate) address: SocketAddr,
 }
 
-impl FromStr for Attached {
+impl FromStr for AttachedNode {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -28,14 +28,14 @@ impl FromStr for Attached {
         let Some((node, address)) = parts else {
             return Err("expected a name, an IP address and a port, as in n1=127.0.0.1:2379".into());
         };
-        Ok(Attached {
+        Ok(AttachedNode {
             node: node.to_owned(),
             address,
         })
     }
 }
 
-impl TryFrom<String> for Attached {
+impl TryFrom<String> for AttachedNode {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
@@ -43,14 +43,14 @@ impl TryFrom<String> for Attached {
     }
 }
 
-impl fmt::Display for Attached {
+impl fmt::Display for AttachedNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}={}", self.node, self.address)
     }
 }
 
-impl From<Attached> for String {
-    fn from(attached: Attached) -> String {
+impl From<AttachedNode> for String {
+    fn from(attached: AttachedNode) -> String {
         attached.to_string()
     }
 }
@@ -63,7 +63,7 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     if options.attach.is_empty() {
         let defined = target.attached().iter().cloned();
         options.attach = defined
-            .map(|(node, address)| Attached { node, address })
+            .map(|(node, address)| AttachedNode { node, address })
             .collect();
     }
     if options.attach.is_empty() {
@@ -156,8 +156,8 @@ mod tests {
             ),
             ("--nodes 4", "cannot be used with"),
         ] {
-            let told = refused(&format!("{THREE} {more}"));
-            assert!(told.contains(why), "{more}: {told}");
+            let error = refused(&format!("{THREE} {more}"));
+            assert!(error.contains(why), "{more}: {error}");
         }
         assert!(refused("nats --attach n1=127.0.0.1:4222").contains("target `nats` can't be tested"));
         assert!(refused("etcd --attach n1=localhost:2379").contains("an IP address and a port"));

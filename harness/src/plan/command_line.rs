@@ -1,4 +1,4 @@
-//! From options back to the command line that they came from.
+//! Turns options back into a command line that repeats the run.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use anyhow::Context;
 use clap::CommandFactory;
 use toml::{Table, Value};
 
-use super::options::Line;
+use super::options::RunCommand;
 use super::{Options, Plan};
 use crate::program::command;
 
@@ -17,7 +17,7 @@ impl Plan {
             let again = Options::parse(words).and_then(Plan::new);
             again.is_ok_and(|again| again == *self)
         };
-        let words = words(&self.open.left_out(self), file).ok().filter(repeats);
+        let words = words(&self.unset.left_out(self), file).ok().filter(repeats);
         // A plan that was edited, or made on another machine, may have faults that its options don't give here.
         let words = words.unwrap_or_else(|| vec!["run".into(), "--plan".into(), file.display().to_string()]);
         command(&words)
@@ -37,14 +37,14 @@ pub(crate) fn words(options: &Options, file: &Path) -> anyhow::Result<Vec<String
         plan.options.faults.clear();
         let mut table = Table::try_from(&plan)?;
         // A value that is given holds strictly, so it is not the same as an equal default.
-        for key in plan.open.keys() {
+        for key in plan.unset.keys() {
             table.remove(key);
         }
         Ok(table)
     };
     let wanted = table(options.clone())?;
     let mut words = vec!["run".to_owned(), options.target.clone()];
-    for argument in Line::command().get_arguments() {
+    for argument in RunCommand::command().get_arguments() {
         let key = argument.get_id().as_str();
         let implied = |words: &[String]| {
             let given = Options::parse(words).and_then(table);

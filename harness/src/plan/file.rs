@@ -1,4 +1,4 @@
-//! Plans from files, so that a run can be repeated, also with some of its faults removed.
+//! Reads and validates a `plan.toml`, so that a run can be repeated, also with some of its faults removed.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,7 +12,7 @@ use super::{FAULTS_MAX, Options, Plan};
 use crate::registry;
 
 impl Options {
-    /// Parses a `plan.toml`, whatever it asks for.
+    /// Parses a `plan.toml` without validating it.
     ///
     /// # Errors
     /// When it is not a plan (with the line), or has another format.
@@ -175,8 +175,8 @@ mod tests {
             "the fault with the id 0: settings: fault `kill` has no setting `percent`; it has none";
         assert!(of_settings.contains(expected), "{of_settings}");
         assert!(refused(|plan| plan.nodes[0] = "../n1".into()).contains("the nodes must be n1, "));
-        let told = written("format = 1\nseed = \"x\"\n");
-        assert!(told.contains("line 2"), "{told}");
+        let error = written("format = 1\nseed = \"x\"\n");
+        assert!(error.contains("line 2"), "{error}");
     }
 
     /// Why a file with this text is refused.
@@ -184,9 +184,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("plan.toml");
         std::fs::write(&path, text).unwrap();
-        let told = format!("{:#}", Plan::read(&path).unwrap_err());
-        assert!(told.contains("plan.toml`: "), "it tells the file: {told}");
-        told
+        let error = format!("{:#}", Plan::read(&path).unwrap_err());
+        assert!(error.contains("plan.toml`: "), "it tells the file: {error}");
+        error
     }
 
     #[test]
@@ -203,10 +203,10 @@ mod tests {
             "the fault with the id 0, `kill:leader`, would begin at 8000 ms (at_ms), and the load ends at 8000 ms \
              (time_limit_ms)"
         );
-        let told = written(&with(2_000, 6_001));
+        let error = written(&with(2_000, 6_001));
         assert!(
-            told.contains("would end at 8001 ms (at_ms + for_ms), and the load ends at 8000 ms"),
-            "{told}"
+            error.contains("would end at 8001 ms (at_ms + for_ms), and the load ends at 8000 ms"),
+            "{error}"
         );
         let endless = written(&with(2_000, i64::MAX as u64));
         assert!(endless.contains("would end at "), "{endless}");
@@ -218,13 +218,13 @@ mod tests {
     fn faults_that_cannot_be_told_apart_and_too_many_are_refused() {
         let mut twice = plan("kill");
         twice.faults[1].id = twice.faults[0].id;
-        let told = written(&toml::to_string(&twice).unwrap());
-        assert!(told.contains("two faults have the id 0"), "{told}");
+        let error = written(&toml::to_string(&twice).unwrap());
+        assert!(error.contains("two faults have the id 0"), "{error}");
         let mut many = plan("kill");
         many.faults = vec![many.faults[0].clone(); FAULTS_MAX + 1];
-        let told = Plan::of(Options::clone(&many)).unwrap_err().to_string();
+        let error = Plan::of(Options::clone(&many)).unwrap_err().to_string();
         assert_eq!(
-            told,
+            error,
             "a plan may have at most 100000 faults, and this one has 100001"
         );
     }
@@ -237,13 +237,13 @@ mod tests {
         for (key, misspelt) in [("rate = ", "rates = "), ("for_ms = ", "fors_ms = ")] {
             // Beside the right one, so that nothing is missing.
             let text = good.replacen(key, &format!("{misspelt}1\n{key}"), 1);
-            let told = written(&text);
+            let error = written(&text);
             let name = misspelt.trim_end_matches(" = ");
-            assert!(told.contains(&format!("unknown field `{name}`")), "{told}");
+            assert!(error.contains(&format!("unknown field `{name}`")), "{error}");
             let at = line(&text, misspelt);
             // An error in a fault has the line of the fault or of the key.
-            let near = (at.saturating_sub(3)..=at).any(|line| told.contains(&format!("line {line},")));
-            assert!(near, "{told}");
+            let near = (at.saturating_sub(3)..=at).any(|line| error.contains(&format!("line {line},")));
+            assert!(near, "{error}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The schedule that is drawn from the faults of `--nemesis`.
+//! Resolves the faults of `--nemesis`, checks that they are possible, and draws a schedule from them.
 
 use std::collections::BTreeMap;
 
@@ -10,17 +10,17 @@ use partita_targets::{Capability, Target};
 
 use super::{Options, TIME_LIMIT_MS_MAX, unknown};
 
-/// What `--nemesis` says for no faults.
+/// The value of `--nemesis` for no faults.
 pub(super) const NONE: &str = "none";
-/// What `--nemesis` is if it is not given.
+/// The default of `--nemesis`.
 pub(super) const DEFAULT: &str = "standard";
-/// Why that holds no kills for a target whose nodes need not be durable.
+/// Why the default has no kills for a target whose nodes need not be durable.
 const SPARED: &str = "these nodes need not keep files; if yours do, say --nemesis standard,kill";
 
 /// The mean time from one fault to the next in a schedule as it is drawn, in milliseconds.
 pub(crate) const DRAWN_INTERVAL_MS: u64 = 2_000;
 
-/// Tells why this machine can't inject a fault, if it can't.
+/// Returns why this machine can't inject a fault, if it can't.
 pub(crate) type Obstacle = fn(&dyn Fault) -> Option<String>;
 
 /// What decides which faults are possible.
@@ -317,12 +317,12 @@ mod tests {
             let plan = asked(&format!("--nemesis {nemesis} --time-limit {seconds}s"));
             plan.unwrap().no_time()
         };
-        let told = no_time("all", 6).unwrap();
+        let error = no_time("all", 6).unwrap();
         assert!(
-            told.starts_with("the time limit of 6 s left no time for `"),
-            "{told}"
+            error.starts_with("the time limit of 6 s left no time for `"),
+            "{error}"
         );
-        assert!(told.contains(" and `"), "{told}");
+        assert!(error.contains(" and `"), "{error}");
         assert_eq!(no_time("all", 240), None);
         assert_eq!(no_time("kill", 6), None);
     }
@@ -555,7 +555,7 @@ mod tests {
         let plan = ask("raft", &["partition:n1>n2+n3", "delay:clients<>n1"], |_| None).unwrap();
         let shapes: BTreeSet<_> = plan.faults.iter().map(|fault| fault.shape.as_str()).collect();
         assert_eq!(shapes, BTreeSet::from(["n1>n2+n3", "clients<>n1"]));
-        assert!(plan.wishes().prefer_switch);
+        assert!(plan.sandbox_options().prefer_switch);
         let command = command(&plan);
         assert!(
             command.contains("--nemesis 'partition:n1>n2+n3,delay:clients<>n1'"),

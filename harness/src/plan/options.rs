@@ -20,7 +20,7 @@ use partita_workloads::Settings;
 use serde::{Deserialize, Serialize};
 
 use super::target_defaults::{USUAL, concurrency, rate, time};
-use super::{Attached, NODES_MAX, Track, nemesis};
+use super::{AttachedNode, NODES_MAX, ScheduleTable, nemesis};
 use crate::names;
 use crate::program::first_line;
 use crate::units;
@@ -64,8 +64,8 @@ pub(crate) struct Options {
         conflicts_with = "nodes"
     )]
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) attach: Vec<Attached>,
-    /// Number of nodes [default: what is usual for the target, mostly 5]
+    pub(crate) attach: Vec<AttachedNode>,
+    /// Number of nodes [default: depends on the target, mostly 5]
     #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = nodes)]
     pub(crate) nodes: Nodes,
     /// What clients do (see `partita list workloads`) [default: the first that fits the target]
@@ -74,7 +74,7 @@ pub(crate) struct Options {
     /// The most reads and writes in a transaction [default: 4]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100))]
     pub(crate) txn_length: Option<u32>,
-    /// How many of a hundred reads and writes are reads [default: what suits the workload]
+    /// The percentage of reads among reads and writes [default: depends on the workload]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(1..=99))]
     pub(crate) read_percent: Option<u32>,
     /// How many times as often each key is used as the next one; 1 is equally often [default: 2]
@@ -170,7 +170,7 @@ pub(crate) struct Options {
     /// The tables of `schedule_file`.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) schedule: Vec<Track>,
+    pub(crate) schedule: Vec<ScheduleTable>,
     /// The schedule that was drawn.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -179,7 +179,7 @@ pub(crate) struct Options {
 
 /// A command line with these options and no others.
 #[derive(Parser)]
-pub(super) struct Line {
+pub(super) struct RunCommand {
     #[command(flatten)]
     options: Options,
 }
@@ -187,7 +187,7 @@ pub(super) struct Line {
 impl Default for Options {
     /// The options of `partita run` alone.
     fn default() -> Options {
-        Line::parse_from(["run"]).options
+        RunCommand::parse_from(["run"]).options
     }
 }
 
@@ -204,11 +204,11 @@ impl Options {
     pub(crate) fn parse(
         words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
     ) -> anyhow::Result<Options> {
-        let line = Line::try_parse_from(words).map_err(|error| anyhow!("{}", first_line(&error)))?;
+        let line = RunCommand::try_parse_from(words).map_err(|error| anyhow!("{}", first_line(&error)))?;
         Ok(line.options)
     }
 
-    /// What is set of the workload's operations.
+    /// The settings of the workload's operations.
     pub(crate) fn settings(&self) -> Settings {
         Settings {
             txn_length: self.txn_length,

@@ -18,13 +18,13 @@ use super::{FAULTS_MAX, Options};
 /// One table: a sequence of faults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Track {
+pub(crate) struct ScheduleTable {
     /// The faults: `kill`, `kill:leader`, or a set.
     #[serde(deserialize_with = "faults")]
     faults: Vec<String>,
     /// In the order listed, or random.
     #[serde(default, skip_serializing_if = "is_default")]
-    order: Turns,
+    order: TableOrder,
     /// When the first begins, in milliseconds since the load began.
     #[serde(
         default,
@@ -60,14 +60,14 @@ pub(crate) struct Track {
 /// The order of a track.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Turns {
+enum TableOrder {
     #[default]
     Mix,
     Sequence,
 }
 
-fn is_default(order: &Turns) -> bool {
-    *order == Turns::Mix
+fn is_default(order: &TableOrder) -> bool {
+    *order == TableOrder::Mix
 }
 
 /// A file with such tables only.
@@ -75,25 +75,25 @@ fn is_default(order: &Turns) -> bool {
 #[serde(deny_unknown_fields)]
 struct File {
     #[serde(default)]
-    schedule: Vec<Track>,
+    schedule: Vec<ScheduleTable>,
 }
 
-impl Track {
+impl ScheduleTable {
     /// Reads the tables of a file, which may be the plan of a run.
     ///
     /// # Errors
     /// When it can't be read, has no tables, or has an invalid one (with the line).
-    pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Track>> {
+    pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<ScheduleTable>> {
         let cannot = || format!("`{}`", path.display());
         let text = std::fs::read_to_string(path).with_context(cannot)?;
-        let schedule = Track::parse(&text).with_context(cannot)?;
+        let schedule = ScheduleTable::parse(&text).with_context(cannot)?;
         if schedule.is_empty() {
             bail!("`{}` has no table [[schedule]]", path.display());
         }
         Ok(schedule)
     }
 
-    fn parse(text: &str) -> anyhow::Result<Vec<Track>> {
+    fn parse(text: &str) -> anyhow::Result<Vec<ScheduleTable>> {
         let whole: toml::Table = toml::from_str(text)?;
         if whole.contains_key("format") {
             let options =
@@ -116,7 +116,7 @@ impl Track {
 /// When a track asks for something unknown or impossible, or for more time than there is.
 pub(super) fn draw(
     seed: u64,
-    asked: &[Track],
+    asked: &[ScheduleTable],
     file: Option<&Path>,
     constraints: &Constraints<'_>,
     load_ms: u64,
@@ -154,7 +154,7 @@ pub(super) fn draw(
     Ok(drawn)
 }
 
-impl Track {
+impl ScheduleTable {
     /// The faults as they are listed.
     pub(super) fn faults(&self) -> &[String] {
         &self.faults
@@ -224,8 +224,8 @@ impl Track {
             kinds,
             spare,
             order: match self.order {
-                Turns::Mix => Order::Mix,
-                Turns::Sequence => Order::Sequence,
+                TableOrder::Mix => Order::Mix,
+                TableOrder::Sequence => Order::Sequence,
             },
             at_ms,
             every_ms: self.every_ms,
@@ -302,7 +302,7 @@ mod tests {
         let text = toml::to_string(&plan).unwrap();
         assert_eq!(toml::from_str::<Options>(&text).unwrap(), *plan);
         // A plan is a file with tables, too.
-        assert_eq!(Track::parse(&text).unwrap(), plan.schedule);
+        assert_eq!(ScheduleTable::parse(&text).unwrap(), plan.schedule);
     }
 
     #[test]
@@ -483,38 +483,38 @@ mod tests {
         let path = folder.path().join("schedule.toml");
         let read = |text: &str| {
             std::fs::write(&path, text).unwrap();
-            Track::read(&path).map_err(|error| format!("{error:#}"))
+            ScheduleTable::read(&path).map_err(|error| format!("{error:#}"))
         };
         assert_eq!(read(GOOD).unwrap().len(), 2);
         assert!(read("schedule = []").unwrap_err().contains("has no table"));
         assert!(read("").unwrap_err().contains("schedule.toml` has no table"));
         let typo = format!("{GOOD}\n[[schedul]]\nfaults = [\"kill\"]\n");
-        let told = read(&typo).unwrap_err();
+        let error = read(&typo).unwrap_err();
         assert!(
-            told.contains("unknown field `schedul`, expected `schedule`") && told.contains("line 14"),
-            "{told}"
+            error.contains("unknown field `schedul`, expected `schedule`") && error.contains("line 14"),
+            "{error}"
         );
         assert!(
-            told.contains("[[schedule]] tables and nothing else, or be a whole plan.toml"),
-            "{told}"
+            error.contains("[[schedule]] tables and nothing else, or be a whole plan.toml"),
+            "{error}"
         );
         let text = toml::to_string(&plan(GOOD).unwrap()).unwrap();
         assert_eq!(read(&text).unwrap().len(), 2);
-        let told = read(&text.replacen("rate = ", "rat = 1\nrate = ", 1)).unwrap_err();
+        let error = read(&text.replacen("rate = ", "rat = 1\nrate = ", 1)).unwrap_err();
         assert!(
-            told.contains("a whole plan.toml") && told.contains("unknown field `rat`"),
-            "{told}"
+            error.contains("a whole plan.toml") && error.contains("unknown field `rat`"),
+            "{error}"
         );
-        let told = read(&format!("format = 1\n{GOOD}")).unwrap_err();
-        assert!(told.contains("missing field"), "{told}");
-        let told = read(&text.replacen("format = 1", "format = 9", 1)).unwrap_err();
-        assert!(told.contains("is a plan of format 9"), "{told}");
+        let error = read(&format!("format = 1\n{GOOD}")).unwrap_err();
+        assert!(error.contains("missing field"), "{error}");
+        let error = read(&text.replacen("format = 1", "format = 9", 1)).unwrap_err();
+        assert!(error.contains("is a plan of format 9"), "{error}");
         assert!(
             read("\n[[schedule]]\nfaults = 3\n")
                 .unwrap_err()
                 .contains("line 3")
         );
-        assert!(Track::read(&folder.path().join("none")).is_err());
+        assert!(ScheduleTable::read(&folder.path().join("none")).is_err());
     }
 
     #[test]
@@ -532,8 +532,8 @@ mod tests {
                 "there is no time for `kill`",
             ),
         ] {
-            let told = refused(more);
-            assert!(told.contains(&format!("{where_}{what}")), "{told}");
+            let error = refused(more);
+            assert!(error.contains(&format!("{where_}{what}")), "{error}");
         }
     }
 }

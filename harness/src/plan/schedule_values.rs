@@ -1,4 +1,4 @@
-//! The values in a `[[schedule]]` table, with helpful errors for wrong ones.
+//! Parses the values in a `[[schedule]]` table, with helpful errors for wrong ones.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Options whose defaults depend on the target. Until the target is known, each has a value that no run can have.
+//! Options whose defaults depend on the target. Until the target is known, each holds a sentinel that no run can have.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::units;
 /// The value of an option that is left to the target.
 pub(super) const USUAL: &str = "usual";
 
-const OPEN_TIME: u64 = u64::MAX;
-const OPEN_CONCURRENCY: u32 = u32::MAX;
-const OPEN_RATE: f64 = f64::MAX;
+const UNSET_TIME: u64 = u64::MAX;
+const UNSET_CONCURRENCY: u32 = u32::MAX;
+const UNSET_RATE: f64 = f64::MAX;
 
 const TIME_LIMIT_MS: u64 = 30_000;
 const CONCURRENCY: u32 = 10;
@@ -26,7 +26,7 @@ pub(super) const LONGEST_MS: u64 = 120_000;
 /// A time in milliseconds, or `usual`.
 pub(super) fn time(text: &str) -> Result<u64, String> {
     match text {
-        USUAL => Ok(OPEN_TIME),
+        USUAL => Ok(UNSET_TIME),
         _ => units::milliseconds(text),
     }
 }
@@ -34,41 +34,43 @@ pub(super) fn time(text: &str) -> Result<u64, String> {
 /// A number of clients, or `usual`.
 pub(super) fn concurrency(text: &str) -> Result<u32, std::num::ParseIntError> {
     match text {
-        USUAL => Ok(OPEN_CONCURRENCY),
-        _ => text.parse().map(|clients: u32| clients.min(OPEN_CONCURRENCY - 1)),
+        USUAL => Ok(UNSET_CONCURRENCY),
+        _ => text
+            .parse()
+            .map(|clients: u32| clients.min(UNSET_CONCURRENCY - 1)),
     }
 }
 
 /// Operations per second, or `usual`.
 pub(super) fn rate(text: &str) -> Result<f64, std::num::ParseFloatError> {
     match text {
-        USUAL => Ok(OPEN_RATE),
+        USUAL => Ok(UNSET_RATE),
         _ => text.parse(),
     }
 }
 
-/// The options that neither the user nor the target has set. A run may fit them to the system.
+/// The options that neither the user nor the target has set. A run may adapt them to the system.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Open {
+pub(crate) struct Unset {
     pub(crate) time_limit: bool,
     pub(crate) rate: bool,
 }
 
 /// Gives each option that was left out the target's default, or else ours.
-pub(super) fn settle(options: &mut Options, target: &dyn Target) -> Open {
+pub(super) fn settle(options: &mut Options, target: &dyn Target) -> Unset {
     let defaults = target.run_defaults();
-    let open = Open {
-        time_limit: options.time_limit_ms == OPEN_TIME && defaults.time_limit.is_none(),
-        rate: options.rate == OPEN_RATE && defaults.rate.is_none(),
+    let unset = Unset {
+        time_limit: options.time_limit_ms == UNSET_TIME && defaults.time_limit.is_none(),
+        rate: options.rate == UNSET_RATE && defaults.rate.is_none(),
     };
     let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    if options.concurrency == OPEN_CONCURRENCY {
+    if options.concurrency == UNSET_CONCURRENCY {
         options.concurrency = defaults.concurrency.unwrap_or(CONCURRENCY);
     }
-    if options.rate == OPEN_RATE {
+    if options.rate == UNSET_RATE {
         options.rate = defaults.rate.unwrap_or(RATE);
     }
-    if options.operation_timeout_ms == OPEN_TIME {
+    if options.operation_timeout_ms == UNSET_TIME {
         options.operation_timeout_ms = defaults
             .operation_timeout
             .map_or(OPERATION_TIMEOUT_MS, milliseconds);
@@ -77,25 +79,25 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> Open {
     {
         options.nemesis_interval_ms = defaults.nemesis_interval.map(milliseconds);
     }
-    if options.time_limit_ms == OPEN_TIME {
+    if options.time_limit_ms == UNSET_TIME {
         // As many faults as at the usual interval.
         let interval = options.nemesis_interval_ms.unwrap_or(0).max(DRAWN_INTERVAL_MS);
         let ours = TIME_LIMIT_MS.saturating_mul(interval) / DRAWN_INTERVAL_MS;
         options.time_limit_ms = defaults.time_limit.map_or(ours, milliseconds);
     }
-    open
+    unset
 }
 
-impl Open {
+impl Unset {
     /// The same options, with these left out again.
     pub(super) fn left_out(self, options: &Options) -> Options {
         Options {
             time_limit_ms: if self.time_limit {
-                OPEN_TIME
+                UNSET_TIME
             } else {
                 options.time_limit_ms
             },
-            rate: if self.rate { OPEN_RATE } else { options.rate },
+            rate: if self.rate { UNSET_RATE } else { options.rate },
             ..options.clone()
         }
     }

@@ -86,8 +86,8 @@ fn a_plan_written_by_hand_may_leave_out_what_has_a_default() {
         plan,
         Options::parse("run zab --seed 7 --rate 20".split(' ')).unwrap()
     );
-    let told = Options::parse_file("format = 1\ntarget = \"zab\"\n").unwrap_err();
-    assert!(told.to_string().contains("missing field `seed`"), "{told}");
+    let error = Options::parse_file("format = 1\ntarget = \"zab\"\n").unwrap_err();
+    assert!(error.to_string().contains("missing field `seed`"), "{error}");
 }
 
 #[test]
@@ -108,8 +108,8 @@ fn unknown_names_are_refused_with_help() {
         ),
         ("--network x", "invalid value 'x' for '--network <NETWORK>'"),
     ] {
-        let told = refused(line);
-        assert!(told.starts_with(expected), "{line}: {told}");
+        let error = refused(line);
+        assert!(error.starts_with(expected), "{line}: {error}");
     }
 }
 
@@ -132,8 +132,8 @@ fn options_that_the_target_does_not_have_are_refused() {
             "unknown defect `volatile-promises`",
         ),
     ] {
-        let told = refused(line);
-        assert!(told.contains(expected), "{line}: {told}");
+        let error = refused(line);
+        assert!(error.contains(expected), "{line}: {error}");
     }
 }
 
@@ -223,8 +223,8 @@ fn bounds_are_kept() {
         "--time-limit 25h",
         "--nemesis-interval 0s",
     ] {
-        let told = refused(line);
-        assert!(told.contains("is out of range: "), "{line}: {told}");
+        let error = refused(line);
+        assert!(error.contains("is out of range: "), "{line}: {error}");
     }
 }
 

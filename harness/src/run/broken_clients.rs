@@ -1,4 +1,5 @@
-//! Clients that don't get through, or don't understand what they are told: what is known of why.
+//! Diagnoses clients that never succeed or don't understand the system's answers. This adds facts, and never changes the
+//! verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -17,15 +18,15 @@ use crate::verdict::EndReason;
 
 const UNCLEAR: &str = "answers not understood";
 const MOST_FREQUENT: &str = "most frequent error";
-const COMPLAINTS: &str = "end of the clients' standard error";
-/// The facts that are for the terminal, too.
-pub(crate) const FACTS: [&str; 3] = [UNCLEAR, MOST_FREQUENT, COMPLAINTS];
+const STDERR: &str = "end of the clients' standard error";
+/// The facts that are also printed on the terminal.
+pub(crate) const FACTS: [&str; 3] = [UNCLEAR, MOST_FREQUENT, STDERR];
 
-/// How much of what a client's program has complained of is shown.
-const COMPLAINT_LINES: usize = 15;
-const COMPLAINT_BYTES: u64 = 2_000;
+/// How much of a client program's standard error is shown.
+const STDERR_LINES: usize = 15;
+const STDERR_BYTES: u64 = 2_000;
 
-/// The seats of the clients that never succeeded under load.
+/// The numbers of the clients that never succeeded under load.
 pub(super) fn never_succeeded(plan: &Plan, history: &History, observed: &Observations) -> BTreeSet<u64> {
     let clients = u64::from(plan.concurrency);
     let mut succeeded: BTreeMap<u64, bool> = BTreeMap::new();
@@ -38,8 +39,7 @@ pub(super) fn never_succeeded(plan: &Plan, history: &History, observed: &Observa
     succeeded.into_keys().collect()
 }
 
-/// Adds to a summary that has its verdict how many answers were not understood and, where clients did not get through, what
-/// they said.
+/// Adds to a summary that has its verdict how many answers were not understood, and the errors of clients that got nowhere.
 pub(super) fn diagnose(
     summary: &mut Summary,
     plan: &Plan,
@@ -54,13 +54,13 @@ pub(super) fn diagnose(
     };
     let mut unclear = history.operations().filter(is_unclear);
     if let Some(first) = unclear.next() {
-        let told = format!(
+        let text = format!(
             "{}; the first was a `{}`: {}",
             counted(unclear.count() as u64 + 1, "operation"),
             first.f,
             first.error.unwrap_or_default()
         );
-        summary.facts.insert(UNCLEAR.to_owned(), told);
+        summary.facts.insert(UNCLEAR.to_owned(), text);
     }
 
     // A load that was cut short had no time to succeed.
@@ -84,11 +84,11 @@ pub(super) fn diagnose(
             .extend(error.map(|error| (MOST_FREQUENT.to_owned(), error)));
         summary
             .facts
-            .extend(complaints(run).map(|text| (COMPLAINTS.to_owned(), text)));
+            .extend(client_stderr(run).map(|text| (STDERR.to_owned(), text)));
     }
 }
 
-/// The error that came most often, and how often. Errors that differ only in ids, ports and keys are the same.
+/// The most frequent error, with its count. Errors that differ only in ids, ports and keys count as the same.
 fn most_frequent<'a>(errors: impl Iterator<Item = &'a str>) -> Option<String> {
     let mut kinds: BTreeMap<String, (u64, &str)> = BTreeMap::new();
     let mut all = 0;
@@ -105,8 +105,8 @@ fn most_frequent<'a>(errors: impl Iterator<Item = &'a str>) -> Option<String> {
     Some(format!("{error} ({count} of {all})"))
 }
 
-/// The end of what the clients' programs wrote to standard error, at the node where they last did.
-pub(crate) fn complaints(run: &Path) -> Option<String> {
+/// The end of the client programs' standard error, from the node where it was last written to.
+pub(crate) fn client_stderr(run: &Path) -> Option<String> {
     let nodes = std::fs::read_dir(run.join("nodes")).ok()?.flatten();
     let logs = nodes.filter_map(|node| {
         let log = File::open(node.path().join("clients.log")).ok()?;
@@ -114,14 +114,14 @@ pub(crate) fn complaints(run: &Path) -> Option<String> {
         Some((about.modified().ok()?, about.len(), log))
     });
     let (_, bytes, mut log) = logs.max_by_key(|(modified, ..)| *modified)?;
-    log.seek(SeekFrom::Start(bytes.saturating_sub(COMPLAINT_BYTES)))
+    log.seek(SeekFrom::Start(bytes.saturating_sub(STDERR_BYTES)))
         .ok()?;
     let mut end = Vec::new();
     log.read_to_end(&mut end).ok()?;
     let end = String::from_utf8_lossy(&end);
     let mut lines: Vec<_> = end.lines().collect();
     lines.dedup();
-    Some(lines[lines.len().saturating_sub(COMPLAINT_LINES)..].join("\n"))
+    Some(lines[lines.len().saturating_sub(STDERR_LINES)..].join("\n"))
 }
 
 #[cfg(test)]

@@ -78,8 +78,8 @@ impl Clients {
     }
 }
 
-/// Plays process `first + number`, and after each unknown outcome the one that is `concurrency` later. In the final
-/// reads it also plays one for each further node that it turns to.
+/// Plays process `first + number`, and after each unknown outcome the process `concurrency` higher. In the final reads it also
+/// plays one process for each further node that it tries.
 async fn worker(
     clients: Arc<Clients>,
     number: u32,
@@ -92,7 +92,7 @@ async fn worker(
     let mut home = number as usize % cluster.len();
     let seat = number / u32::try_from(cluster.len())?;
     let mut next = first + u64::from(number);
-    // The processes that can go on, by their node: a new client may have to start or to log in first.
+    // Reusable processes by their node, kept because a new client may have to start or log in first.
     let mut idle: BTreeMap<usize, (u64, Box<dyn Client>)> = BTreeMap::new();
     loop {
         if *stop.borrow() {
@@ -124,7 +124,7 @@ async fn worker(
         let group = Value::Str(factory.prefix.clone());
         let key = match &op.key {
             Some(key) => Some(prefixed(&factory.prefix, key)),
-            // Its objects are in its value; see `Request::key`.
+            // A transaction names its objects in its value; see `Request::key`.
             None => (!factory.prefix.is_empty()).then_some(Cow::Borrowed(&group)),
         };
         let request = Request {
@@ -140,11 +140,11 @@ async fn worker(
             completion.observed.is_some(),
             completion.error.is_some(),
         );
-        // The last client that has something left to read must not keep asking a node that serves nobody.
+        // In the final reads, the last client with something to read must not keep asking a node that serves nobody.
         let moves_on = !answered && operations.are_final();
         let recorded = operations.complete(process, op, node, completion);
         recorded.context(CANNOT_RECORD)?;
-        // Otherwise the operation may still take effect, so no other may be performed in the name of this process.
+        // After an unknown outcome the operation may still take effect, so its process must not perform another.
         if !unknown {
             idle.insert(home, (process, client));
         }

@@ -37,7 +37,7 @@ pub(crate) struct RunContext<'a> {
     pub(crate) runtime: Runtime,
     /// `plan.toml`, which is locked while the run goes on.
     _lock: File,
-    pub(crate) lab: Sandbox,
+    pub(crate) sandbox: Sandbox,
 }
 
 impl<'a> RunContext<'a> {
@@ -48,13 +48,13 @@ impl<'a> RunContext<'a> {
     pub(crate) fn new(
         plan: &'a Plan,
         programs: Programs,
-        lab: Sandbox,
+        sandbox: Sandbox,
         runs: &Path,
         began: Instant,
         quiet: bool,
         on_interrupt: impl FnOnce(&Path) -> OnInterrupt,
     ) -> Result<Self, Failure> {
-        check_possible(plan, &lab).map_err(Failure::Usage)?;
+        check_possible(plan, &sandbox).map_err(Failure::Usage)?;
         let times = Timings::new(began);
         let (directory, lock) = directory::create(runs, plan, times.started()).map_err(Failure::Usage)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -74,13 +74,13 @@ impl<'a> RunContext<'a> {
             progress: progress.context("can't handle signals")?,
             runtime,
             _lock: lock,
-            lab,
+            sandbox,
         })
     }
 
     /// The part of the summary that identifies the run.
     pub(crate) fn summary(&self) -> Summary {
-        let (plan, lab) = (self.plan, &self.lab);
+        let (plan, sandbox) = (self.plan, &self.sandbox);
         let name = self.directory.file_name().unwrap_or_default();
         Summary {
             format: partita_reports::run::FORMAT,
@@ -91,36 +91,36 @@ impl<'a> RunContext<'a> {
             workload: plan.workload.name().to_owned(),
             defect: plan.defect.map(|defect| defect.name.to_owned()),
             nodes: plan.nodes.clone(),
-            network: format!("{}: {}", lab.kind(), lab.why()),
+            network: format!("{}: {}", sandbox.kind(), sandbox.why()),
             started: format_rfc3339_seconds(self.times.started()).to_string(),
-            facts: lab.facts(),
+            facts: sandbox.facts(),
             ..Summary::default()
         }
     }
 }
 
 /// Checks that everything in the plan is possible on this machine.
-fn check_possible(plan: &Plan, lab: &Sandbox) -> anyhow::Result<()> {
+fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<()> {
     for fault in plan.asked_by_name() {
-        if !fault.networks().contains(&lab.kind()) {
+        if !fault.networks().contains(&sandbox.kind()) {
             bail!(
                 "fault `{}` is not possible here: {} ({}); or leave it out",
                 fault.name(),
-                fault::why_unsupported_network(fault, lab.kind()),
-                lab.why()
+                fault::why_unsupported_network(fault, sandbox.kind()),
+                sandbox.why()
             );
         }
     }
-    if plan.target.needs_own_addresses() && lab.kind() == NetworkKind::Proxy {
+    if plan.target.needs_own_addresses() && sandbox.kind() == NetworkKind::Proxy {
         bail!(
             "target `{}` needs an address for each node, which requires network namespaces, and here: {}",
             plan.target.name(),
-            lab.why()
+            sandbox.why()
         );
     }
     let disk_faults = plan.disk_faults();
     if !disk_faults.is_empty()
-        && let Some(obstacle) = lab.why_no_disk_faults()
+        && let Some(obstacle) = sandbox.why_no_disk_faults()
     {
         let names = disk_faults.into_iter().collect::<Vec<_>>().join(", ");
         bail!("{names}: not possible here: {obstacle}; or leave them out of --nemesis");

@@ -14,13 +14,11 @@ use crate::units::stamp;
 /// The definition of the target, if it has one.
 const DEFINITION: &str = "definition.toml";
 
-/// Makes a new run directory with its plan in it.
+/// Creates a run directory with its plan in it. The plan stays locked while the controller lives, which is how `clean` tells a
+/// running run from a killed one.
 ///
 /// # Errors
 /// When it can't be written.
-///
-/// The plan stays locked while the controller lives: that is how `clean` tells a run that goes on from one that
-/// was killed.
 pub(crate) fn create(runs: &Path, plan: &Plan, started: SystemTime) -> anyhow::Result<(PathBuf, File)> {
     let time = stamp(started);
     let name = format!(
@@ -31,7 +29,7 @@ pub(crate) fn create(runs: &Path, plan: &Plan, started: SystemTime) -> anyhow::R
     );
     let cannot = || {
         format!(
-            "a run directory can't be made in `{}`; name another with --runs-dir",
+            "can't create a run directory in `{}`; name another with --runs-dir",
             runs.display()
         )
     };
@@ -56,11 +54,11 @@ pub(crate) fn create(runs: &Path, plan: &Plan, started: SystemTime) -> anyhow::R
 
 /// `plan.toml` with these options.
 fn plan_text(plan: &Plan, mut options: Options) -> anyhow::Result<String> {
-    // The run keeps its own definition, whatever becomes of the original.
+    // The run keeps its own copy of the definition, in case the original changes.
     if plan.target.definition().is_some() {
         DEFINITION.clone_into(&mut options.target);
     }
-    toml::to_string(&options).context("the plan can't be put in words")
+    toml::to_string(&options).context("can't serialize the plan")
 }
 
 /// Replaces `plan.toml` by the plan as it was carried out.
@@ -86,11 +84,11 @@ pub(crate) fn node_directory(run: &Path, node: &str) -> PathBuf {
     run.join("nodes").join(node)
 }
 
-/// Removes what the nodes stored, but not their logs: it is of use only to find out why a run went wrong. Nodes and the
-/// commands of a definition may have left anything beside their folders: that stays, and links are not followed.
+/// Removes the nodes' data but not their logs; the data only helps to find out why a run went wrong. Other files that nodes or
+/// a definition's commands left stay, and links are not followed.
 ///
 /// # Errors
-/// The first, after all else was removed.
+/// The first error, after everything else was removed.
 pub(crate) fn remove_data(run: &Path) -> io::Result<()> {
     let entries = fs::read_dir(run.join("nodes"))?.flatten();
     let nodes = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
@@ -125,12 +123,12 @@ pub(crate) fn killed(runs: &Path) -> Vec<PathBuf> {
     killed
 }
 
-/// Removes what somebody began to write into a run's directory, and did not end. The nodes' files are their own.
+/// Removes half-written files from a run directory, but none of the nodes' files.
 pub(crate) fn remove_unfinished(run: &Path) {
     let is_unfinished = |name: &str| name.starts_with('.') || name.ends_with(".tmp");
     for entry in fs::read_dir(run).into_iter().flatten().flatten() {
         if entry.file_name().to_str().is_some_and(is_unfinished) {
-            // Whoever writes it may have ended it by now.
+            // Its writer may have renamed it by now.
             let _ = fs::remove_file(entry.path());
         }
     }

@@ -29,10 +29,8 @@ impl PendingExplanation {
         if let Ok(explained) = self.explained.await {
             self.online.agree(&explained)?;
             lint(summary, &self.history, &explained.model);
-            let mut checks = summary.checks.iter_mut();
-            if let Some(check) = checks.find(|check| check.checker == explained.checker) {
-                *check = explained;
-            }
+            // The check of the workload's model comes first.
+            summary.checks[0] = explained;
             summary.reason = verdict::reason(summary);
         } else {
             let text = "could not be explained, because the checker panicked; the verdict stands";

@@ -8,7 +8,7 @@ use partita_history::{EventType, History, OpEvent, Operation, Outcome, Value};
 /// How many keys are named.
 const KEYS_MAX: usize = 3;
 
-/// Follows the final reads.
+/// Tracks the failures among the final reads.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FailedReads {
     /// The failures since each key was last answered.
@@ -47,8 +47,8 @@ impl FailedReads {
         }
     }
 
-    /// Whether what fails now has never succeeded. Then the client is as likely to blame as the system: it may not
-    /// understand "no such key", for example.
+    /// Whether the calls that fail now have never succeeded. The client is then as likely to be at fault as the system: it may
+    /// not understand "no such key", for example.
     pub(super) fn never_succeeded(&self, history: &History) -> bool {
         let is_unread = |operation: &Operation<'_>| {
             let failures = self.keys.get(&operation.key.cloned());

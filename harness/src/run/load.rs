@@ -36,13 +36,13 @@ pub(super) async fn apply(
         let clients = Arc::clone(&live.clients);
         tokio::spawn(async move { clients.work(0, &stopped).await })
     };
-    let mut nemesis = FaultDriver::start(run, live, conductor(run, live));
+    let mut driver = FaultDriver::start(run, live, nemesis(run, live));
     let stops = run.plan.on_violation == OnViolation::Stop;
     let broken = OptionFuture::from(invariants.map(InvariantChecker::broken));
     let (mut saved, mut early) = (Ok(()), None);
     observed.ended = tokio::select! {
         () = run.progress.show(|| (recorder.now(), recorder.counts())) => unreachable!("progress is shown until the load ends"),
-        () = nemesis.until_the_end(online) => EndReason::TimeLimit,
+        () = driver.until_the_end(online) => EndReason::TimeLimit,
         () = run.progress.interrupted() => EndReason::Interrupted,
         Some(()) = broken, if stops => EndReason::Violation,
         alarm = online.alarm(), if stops => {
@@ -60,13 +60,13 @@ pub(super) async fn apply(
     observed.load_seconds = recorder.now() as f64 / 1e9;
     observed.load = recorder.counts();
     stop.send_replace(true);
-    let nemesis = nemesis.finish(observed).await;
+    let driver = driver.finish(observed).await;
     let next = match early {
         Some(ended) => ended,
         None => work.await,
     };
     let next = next.context("the clients panicked")??;
-    nemesis?;
+    driver?;
     saved?;
     if let Some(error) = recorder.broken() {
         bail!("can't write the history: {error}");
@@ -78,8 +78,8 @@ pub(super) async fn apply(
     Ok(next)
 }
 
-/// Injects faults into the cluster, and records and shows them.
-fn conductor(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
+/// The nemesis of the cluster, which records and shows each fault.
+fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
     let (progress, recorder) = (run.progress.clone(), Arc::clone(&live.recorder));
     let clock = Arc::clone(&live.recorder);
     schedule::Nemesis {

@@ -1,4 +1,4 @@
-//! A drawing of the messages around a violation, or at the end of a run, if the target recorded them.
+//! Builds the sequence diagram of the messages before a violation, or at the end of a run, if the target recorded them.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -32,21 +32,13 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
         + last.map_or(0, |operation| {
             operation.completed.unwrap_or(operation.invoked).time / 1_000
         });
-    // What was under way at the end may still have arrived.
+    // Messages in flight at the end may have arrived later.
     let window = end.saturating_sub(WINDOW_US)..=end + WINDOW_US;
-    let mut records = Vec::new();
-    for node in &summary.nodes {
-        let path = directory::node_directory(run, node).join(MESSAGES);
-        match File::open(path) {
-            Ok(file) => read(BufReader::new(file), |at| window.contains(&at), &mut records)?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error),
-        }
-    }
+    let mut records = read_nodes(run, &summary.nodes, &|at| window.contains(&at))?.concat();
     records.retain(|record| record.arrived || record.at_us <= end);
     let client = |&id: &OpId| Some(format!("c{}", history.get(id)?.process));
     let violation = anomaly.and_then(|anomaly| {
-        Some(Violation {
+        Some(MarkedViolation {
             name: &anomaly.name,
             client: client(&anomaly.culprit)?,
             others: anomaly.operations.iter().filter_map(client).collect(),
@@ -56,16 +48,16 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
 }
 
 /// A violation, with clients by the names under which nodes know them.
-struct Violation<'a> {
+struct MarkedViolation<'a> {
     name: &'a str,
-    /// Who was given the answer that made it certain.
+    /// The client that received the answer that proved it.
     client: String,
-    /// Whose operations that contradicts.
+    /// The clients whose operations that answer contradicts.
     others: Vec<String>,
 }
 
-impl Violation<'_> {
-    /// Whether a lane is a node's, a service's, or that of a client that took part. Others would only push those aside.
+impl MarkedViolation<'_> {
+    /// Whether a lane belongs to a node, a service, or a client that took part. Other clients would only crowd those out.
     fn concerns(&self, lane: &String) -> bool {
         let is_client = lane
             .strip_prefix('c')
@@ -79,11 +71,19 @@ impl Violation<'_> {
 /// # Errors
 /// When the records can't be read.
 pub(crate) fn of_nodes(run: &Path, nodes: &[String]) -> io::Result<Vec<Vec<RecordedMessage>>> {
+    read_nodes(run, nodes, &|_| true)
+}
+
+fn read_nodes(
+    run: &Path,
+    nodes: &[String],
+    is_wanted: &dyn Fn(u64) -> bool,
+) -> io::Result<Vec<Vec<RecordedMessage>>> {
     let mut all = Vec::new();
     for node in nodes {
         let mut records = Vec::new();
         match File::open(directory::node_directory(run, node).join(MESSAGES)) {
-            Ok(file) => read(BufReader::new(file), |_| true, &mut records)?,
+            Ok(file) => read(BufReader::new(file), is_wanted, &mut records)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => return Err(error),
         }
@@ -92,13 +92,13 @@ pub(crate) fn of_nodes(run: &Path, nodes: &[String]) -> io::Result<Vec<Vec<Recor
     Ok(all)
 }
 
-/// Reads the records of these times.
+/// Reads the messages that a node recorded at the wanted times.
 fn read(
     lines: impl BufRead,
     is_wanted: impl Fn(u64) -> bool,
     records: &mut Vec<RecordedMessage>,
 ) -> io::Result<()> {
-    // A node may have a file of its own by that name.
+    // A node may keep an unrelated file under that name.
     for line in lines.split(b'\n') {
         let Ok(line) = String::from_utf8(line?) else {
             continue;
@@ -118,7 +118,7 @@ fn draw(
     mut records: Vec<RecordedMessage>,
     zero: u64,
     nodes: &[String],
-    violation: Option<&Violation<'_>>,
+    violation: Option<&MarkedViolation<'_>>,
 ) -> Option<Diagram> {
     records.sort_by_key(|record| record.at_us);
     let key = |record: &RecordedMessage| (record.src.clone(), record.dest.clone(), record.id);
@@ -237,7 +237,7 @@ mod tests {
         let mut ways = vec![("n1", "c1"), ("c9", "n3")];
         ways.extend([("c2", "n2"); ARROWS_MAX]);
         ways.extend([("n3", "c9"), ("n1", "n2")]);
-        let violation = Violation {
+        let violation = MarkedViolation {
             name: "stale read",
             client: "c9".into(),
             others: vec!["c1".into()],

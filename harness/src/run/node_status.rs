@@ -1,4 +1,5 @@
-//! The status of the nodes: the metrics of a run, and the roles that faults are aimed at.
+//! Polls the status of the nodes: for the metrics of a run, for the roles that faults aim at, and to know when the cluster is
+//! healthy.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -131,7 +132,7 @@ impl StatusPoller {
     }
 
     /// Asks all nodes at once.
-    pub(crate) async fn look(&self) -> Vec<Result<Status, String>> {
+    pub(crate) async fn poll_all(&self) -> Vec<Result<Status, String>> {
         let answers = join_all((0..self.cluster.len()).map(|node| self.observer.status(node))).await;
         lock(&self.seen).last = answers.iter().map(|answer| answer.clone().ok()).collect();
         answers
@@ -139,7 +140,7 @@ impl StatusPoller {
 
     /// The current status of each node, as metrics.
     pub(crate) async fn statuses(&self, recorder: &Recorder) -> Vec<Metric> {
-        let answers = self.look().await;
+        let answers = self.poll_all().await;
         let nodes = self.cluster.iter().zip(answers);
         nodes
             .map(|(node, answer)| metric(recorder.now(), &node.name, answer.ok()))
@@ -202,7 +203,7 @@ impl StatusPoller {
     ) -> Result<(), String> {
         let deadline = tokio::time::Instant::now() + limit;
         loop {
-            let answers = self.look().await;
+            let answers = self.poll_all().await;
             match unhealthy(&self.cluster, &answers, self.has_leader) {
                 None => return Ok(()),
                 Some(unhealthy) if tokio::time::Instant::now() >= deadline => {
@@ -218,8 +219,8 @@ impl StatusPoller {
         }
     }
 
-    /// The role of every node that answered the last question. If several claim to lead, only the one with the highest term is
-    /// the leader.
+    /// The role of every node that answered the last poll. If several claim to lead, only the one with the highest term is the
+    /// leader.
     fn roles_known(&self) -> BTreeMap<String, String> {
         let last = &lock(&self.seen).last;
         let leading = last
@@ -257,7 +258,7 @@ impl fault::Observer for StatusPoller {
 
     fn look(&self) -> BoxFuture<'_, Vec<Option<Status>>> {
         Box::pin(async {
-            StatusPoller::look(self)
+            StatusPoller::poll_all(self)
                 .await
                 .into_iter()
                 .map(|answer| answer.ok().map(sorted))
@@ -331,8 +332,8 @@ pub(super) fn state(status: &Status) -> String {
         ("commit", status.commit),
         ("applied", status.applied),
     ];
-    let told = numbers.iter().filter(|(_, number)| *number > 0);
-    told.fold(role.to_owned(), |text, (name, number)| {
+    let given = numbers.iter().filter(|(_, number)| *number > 0);
+    given.fold(role.to_owned(), |text, (name, number)| {
         format!("{text}, {name} {number}")
     })
 }
@@ -402,27 +403,30 @@ mod tests {
     #[test]
     fn a_cluster_is_whole_when_all_know_one_leader_and_all_members() {
         let all = Some(&["n1", "n2", "n3"][..]);
-        let look = |answers: [Result<Status, String>; 3]| unhealthy(&cluster(), &answers, true);
-        assert_eq!(look([says("n1", all), says("n1", all), says("n1", all)]), None);
+        let poll_all = |answers: [Result<Status, String>; 3]| unhealthy(&cluster(), &answers, true);
         assert_eq!(
-            look([says("n1", None), says("n1", None), says("n1", None)]),
+            poll_all([says("n1", all), says("n1", all), says("n1", all)]),
+            None
+        );
+        assert_eq!(
+            poll_all([says("n1", None), says("n1", None), says("n1", None)]),
             None,
             "not every target tells"
         );
-        let told = |answers, expected: &str| {
-            let unhealthy = look(answers).unwrap_or_default();
+        let given = |answers, expected: &str| {
+            let unhealthy = poll_all(answers).unwrap_or_default();
             assert!(unhealthy.contains(expected), "{unhealthy}");
         };
         let fewer = Some(&["n1", "n3"][..]);
-        told(
+        given(
             [says("n1", all), says("n1", all), says("n1", fewer)],
             "n3 does not list n2 as a member",
         );
-        told(
+        given(
             [says("n1", all), says("n2", all), says("n1", all)],
             "n2 reports n2 as the leader",
         );
-        told(
+        given(
             [says("n1", all), Err("silent".into()), says("n1", all)],
             "n2 does not answer",
         );
@@ -433,7 +437,7 @@ mod tests {
                 ..Status::default()
             })
         };
-        told(
+        given(
             ["candidate", "follower", "candidate"].map(leaderless),
             "no leader is known",
         );
@@ -479,10 +483,10 @@ mod tests {
 
     #[test]
     fn two_leaders_of_one_term_are_seen_where_there_may_be_one() {
-        let seen = |target: &str, told: &[(&str, &str, u64)]| {
+        let seen = |target: &str, given: &[(&str, &str, u64)]| {
             let target = partita_targets::find(target).unwrap();
             let poller = StatusPoller::new(Box::new(Nobody), Arc::new(cluster()), target);
-            for &(node, role, term) in told {
+            for &(node, role, term) in given {
                 let status = Status {
                     role: role.into(),
                     term,

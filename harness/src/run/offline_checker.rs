@@ -1,5 +1,5 @@
-//! The history is judged as soon as the last client is done, while the nodes are still looked at and stopped. The verdict
-//! comes first; the explanation of a violation follows.
+//! The offline checker: judges the complete history on its own thread, while the nodes are still being inspected and stopped.
+//! The verdict comes first; the explanation of a violation follows.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -18,14 +18,14 @@ use super::timings::PhaseTimer;
 use crate::names;
 use crate::plan::Plan;
 
-/// How long a violation may be explained: as much as a person waits for who knows the verdict. What is not found in this
-/// time is told in short; `partita check` takes as long as it needs.
+/// How long to spend on explaining a violation: about what a person who already has the verdict will wait. After that the
+/// explanation is brief; `partita check` takes as long as it needs.
 const EXPLANATION_LIMIT: Duration = Duration::from_secs(3);
 
 /// The phase in which the verdict is found.
 pub(super) const CHECK: &str = "check";
 
-/// The thread that judges, from outside.
+/// A handle to the checker's thread.
 pub(crate) struct OfflineChecker {
     judged: oneshot::Receiver<anyhow::Result<(Arc<History>, Vec<Analysis>)>>,
     explained: oneshot::Receiver<Analysis>,
@@ -37,35 +37,35 @@ pub(crate) struct OfflineResult {
     pub(crate) history: Arc<History>,
     /// One for each check of the workload. The first is that of its model, and has no anomalies yet.
     pub(crate) analyses: Vec<Analysis>,
-    /// What is still to come from the checker.
+    /// The first analysis again, with its violations explained.
     pub(crate) explained: oneshot::Receiver<Analysis>,
-    /// Goes on from the last operation to the verdict of the run.
+    /// Times the wait from the last operation to the verdict of the run.
     pub(crate) waiting: PhaseTimer,
 }
 
 impl OfflineChecker {
-    /// Begins to judge what was recorded, which must be whole.
+    /// Starts to judge the recorded history, which must be complete.
     ///
     /// # Errors
-    /// When there can't be a thread for it.
+    /// When the thread can't be started.
     pub(crate) fn begin(run: &RunContext<'_>) -> anyhow::Result<OfflineChecker> {
         let waiting = run.times.lap("verdict");
-        let (tell_judged, judged) = oneshot::channel();
-        let (tell_explained, explained) = oneshot::channel();
+        let (send_judged, judged) = oneshot::channel();
+        let (send_explained, explained) = oneshot::channel();
         let models = models(run)?;
         let options = checker_options(run.plan);
-        let patience = Duration::from_millis(run.plan.checker_time_ms);
+        let limit = Duration::from_millis(run.plan.checker_time_ms);
         let path = run.directory.join("history.jsonl");
         let (progress, times) = (run.progress.clone(), run.times.clone());
         let work = move || {
             let lap = times.lap("reading back");
             let history = match read_history(&path) {
                 Ok(history) => Arc::new(history),
-                Err(error) => return drop(tell_judged.send(Err(error))),
+                Err(error) => return drop(send_judged.send(Err(error))),
             };
             drop(lap);
             let lap = times.lap(CHECK);
-            let in_time = until(patience);
+            let in_time = until(limit);
             let stop = || !in_time();
             let judged = partita_checker::judge(&history, models[0], &options, &stop);
             let first = judged
@@ -74,30 +74,30 @@ impl OfflineChecker {
                 .map_err(Clone::clone);
             let extra = models[1..].iter().map(|model| {
                 // Each has the whole budget, so that a slow check does not leave the next undecided.
-                let in_time = until(patience);
+                let in_time = until(limit);
                 partita_checker::check(&history, model, &options, &|| !in_time())
             });
             let all = std::iter::once(first).chain(extra).zip(&models);
             let analyses = match all.map(or_not_exercised).collect::<anyhow::Result<Vec<_>>>() {
                 Ok(analyses) => analyses,
-                Err(error) => return drop(tell_judged.send(Err(error))),
+                Err(error) => return drop(send_judged.send(Err(error))),
             };
             drop(lap);
             let unexplained = analyses[0].clone();
             let verdict = (Arc::clone(&history), analyses);
-            // If nobody listens any more, nobody wants to know why either.
-            if tell_judged.send(Ok(verdict)).is_err() {
+            // If the verdict is no longer wanted, neither is the explanation.
+            if send_judged.send(Ok(verdict)).is_err() {
                 return;
             }
             let lap = times.lap("explanation");
             let in_time = until(EXPLANATION_LIMIT);
-            // Whoever was asked to end before has still to tell what was found until then.
+            // A run that was interrupted earlier still explains what it found. Only a new interruption cuts that short.
             let was_interrupted = progress.is_interrupted();
             let stop = || !in_time() || (progress.is_interrupted() && !was_interrupted);
             let analysis = judged.map_or(unexplained, |judged| judged.explain(&stop).0);
             drop(lap);
             drop(history);
-            let _ = tell_explained.send(analysis);
+            let _ = send_explained.send(analysis);
         };
         thread::Builder::new()
             .name("checker".to_owned())
@@ -126,9 +126,9 @@ impl OfflineChecker {
 }
 
 /// Whether there is still time.
-fn until(patience: Duration) -> impl Fn() -> bool + Sync {
-    // A time too long to be counted is no limit.
-    let deadline = Instant::now().checked_add(patience);
+fn until(limit: Duration) -> impl Fn() -> bool + Sync {
+    // A deadline that overflows is no limit.
+    let deadline = Instant::now().checked_add(limit);
     move || deadline.is_none_or(|deadline| Instant::now() < deadline)
 }
 

@@ -1,7 +1,6 @@
-//! The online checker: follows the events of a run on a thread of its own, and says at once when there is a
-//! violation.
+//! The online checker: follows the events of a run on its own thread, and reports a violation as soon as it happens.
 //!
-//! The offline checker stays the judge. What this one says must agree with it, or one of them is wrong.
+//! The offline checker decides the verdict. If the two disagree, one of them is wrong.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_channel};
@@ -14,11 +13,9 @@ use partita_checker::{Analysis, Model, Options, Verdict};
 use partita_history::{OpEvent, Value, clock, counted};
 use tokio::sync::watch;
 
-/// Events that may wait to be followed. If there are more, the rest is left to the offline checker: the load does
-/// not wait.
+/// The length of the queue of events. If it overflows, the rest is left to the offline checker, so that the load never waits.
 const WAITING_MAX: usize = 1 << 14;
-/// How often waiting events are followed. To wake the thread for each of them would cost more than to follow it, and
-/// nobody can tell so short a delay.
+/// How often the queue is drained. Waking the thread for each event would cost more than checking it.
 const PERIOD: Duration = Duration::from_millis(5);
 
 /// A violation, and when it was noticed.
@@ -26,25 +23,25 @@ const PERIOD: Duration = Duration::from_millis(5);
 pub(crate) struct Alarm {
     /// What is violated.
     pub(crate) violation: Violation,
-    /// Nanoseconds since the start of the run: of the event that showed it.
+    /// The time of the event that showed it, in nanoseconds since the start of the run.
     pub(crate) time: u64,
 }
 
-/// Where the recorder tells of events.
+/// Sends events to the online checker.
 pub(crate) struct Tap {
     /// None once the checker was too slow.
     sender: Option<SyncSender<(u32, OpEvent)>>,
 }
 
 impl Tap {
-    /// An operation's event, and its position in the history.
-    pub(crate) fn tell(&mut self, position: u64, event: OpEvent) {
+    /// Sends an operation's event, with its position in the history.
+    pub(crate) fn send(&mut self, position: u64, event: OpEvent) {
         let Some(sender) = &self.sender else { return };
-        let told = match u32::try_from(position) {
+        let sent = match u32::try_from(position) {
             Ok(position) => sender.try_send((position, event)),
             Err(_) => Err(TrySendError::Disconnected((u32::MAX, event))),
         };
-        if told.is_err() {
+        if sent.is_err() {
             self.sender = None;
         }
     }
@@ -56,7 +53,7 @@ pub(crate) struct OnlineChecker {
     alarm: watch::Receiver<Option<Alarm>>,
 }
 
-/// What came of following.
+/// What the online checker found.
 #[derive(Debug, Default)]
 pub(crate) struct OnlineResult {
     /// How many operations' events were followed.
@@ -72,14 +69,14 @@ pub(crate) struct OnlineResult {
 /// Starts to follow a run.
 ///
 /// # Errors
-/// When there can't be a thread for it.
-pub(crate) fn follow(model: &Model, options: &Options) -> std::io::Result<(Tap, OnlineChecker)> {
+/// When the thread can't be started.
+pub(crate) fn start(model: &Model, options: &Options) -> std::io::Result<(Tap, OnlineChecker)> {
     let (sender, events) = sync_channel(WAITING_MAX);
-    let (tell, alarm) = watch::channel(None);
+    let (raise, alarm) = watch::channel(None);
     let online = Online::new(model, options);
     let thread = thread::Builder::new()
         .name("online checker".to_owned())
-        .spawn(move || work(online, &events, &tell))?;
+        .spawn(move || work(online, &events, &raise))?;
     let tap = Tap { sender: Some(sender) };
     Ok((tap, OnlineChecker { thread, alarm }))
 }
@@ -87,12 +84,12 @@ pub(crate) fn follow(model: &Model, options: &Options) -> std::io::Result<(Tap, 
 fn work(
     mut online: Online,
     events: &Receiver<(u32, OpEvent)>,
-    tell: &watch::Sender<Option<Alarm>>,
+    raise: &watch::Sender<Option<Alarm>>,
 ) -> OnlineResult {
-    let mut followed = OnlineResult::default();
+    let mut result = OnlineResult::default();
     loop {
         let (position, event) = match events.try_recv() {
-            Ok(told) => told,
+            Ok(next) => next,
             Err(TryRecvError::Empty) => {
                 thread::sleep(PERIOD);
                 continue;
@@ -103,22 +100,22 @@ fn work(
             Ok(None) => {}
             Ok(Some(violation)) => {
                 let time = event.time;
-                let alarm = followed.alarm.get_or_insert(Alarm { violation, time });
-                tell.send_if_modified(|told| {
-                    let is_first = told.is_none();
-                    told.get_or_insert_with(|| alarm.clone());
+                let alarm = result.alarm.get_or_insert(Alarm { violation, time });
+                raise.send_if_modified(|first| {
+                    let is_first = first.is_none();
+                    first.get_or_insert_with(|| alarm.clone());
                     is_first
                 });
             }
             Err(error) => {
-                followed.failed = Some(error.to_string());
+                result.failed = Some(error.to_string());
                 break;
             }
         }
-        followed.events += 1;
+        result.events += 1;
     }
-    followed.keys = online.finish();
-    followed
+    result.keys = online.finish();
+    result
 }
 
 impl OnlineChecker {
@@ -139,7 +136,7 @@ impl OnlineChecker {
         self.alarm.borrow().is_some()
     }
 
-    /// Waits until all is followed, given back the tap that told of it; but no longer than `patience`.
+    /// Waits until all events are checked, but no longer than `patience`. Dropping `tap` tells the thread that no more come.
     ///
     /// # Errors
     /// When the checker panicked.
@@ -156,43 +153,43 @@ impl OnlineChecker {
             }
             tokio::time::sleep(PERIOD).await;
         }
-        let mut followed = self
+        let mut result = self
             .thread
             .join()
             .ok()
             .context("the online checker panicked; the history is whole, and can be checked")?;
-        if fell_behind && followed.failed.is_none() {
-            followed.failed = Some(format!(
+        if fell_behind && result.failed.is_none() {
+            result.failed = Some(format!(
                 "more than {WAITING_MAX} events waited after {} were followed",
-                followed.events
+                result.events
             ));
         }
-        Ok(followed)
+        Ok(result)
     }
 }
 
 impl OnlineResult {
-    /// In words, for the facts of the run.
-    pub(crate) fn told(&self) -> String {
-        let mut told = match &self.alarm {
-            // It was not waited for, so it has not told how far it got.
+    /// Describes the result, for the facts of the run.
+    pub(crate) fn describe(&self) -> String {
+        let mut text = match &self.alarm {
+            // The thread was abandoned, so its count of events is unknown.
             alarm if self.events == 0 && self.failed.is_some() => {
-                alarm.as_ref().map_or("no violation".into(), Alarm::told)
+                alarm.as_ref().map_or("no violation".into(), Alarm::describe)
             }
             None => format!("no violation in {}", counted(self.events, "event")),
-            Some(alarm) => format!("{}, of {}", alarm.told(), counted(self.events, "event")),
+            Some(alarm) => format!("{}, of {}", alarm.describe(), counted(self.events, "event")),
         };
         let unknown = self.keys.iter().find_map(|(_, standing)| match standing {
             Standing::Unknown { from, why } => Some((from, why)),
             Standing::Linearizable | Standing::Violated(_) => None,
         });
         if let Some((from, why)) = unknown {
-            told.push_str(&format!("; unknown from event {from} on, because {why}"));
+            text.push_str(&format!("; unknown from event {from} on, because {why}"));
         }
         if let Some(failed) = &self.failed {
-            told.push_str(&format!("; not followed to the end: {failed}"));
+            text.push_str(&format!("; not followed to the end: {failed}"));
         }
-        told
+        text
     }
 
     /// Fails if the offline checker says otherwise.
@@ -205,15 +202,15 @@ impl OnlineResult {
         for (key, standing) in &self.keys {
             let anomaly = offline.anomalies.iter().find(|anomaly| anomaly.key == *key);
             let (online, disagree) = match (standing, verdicts.get(key)) {
-                // Of what came after, it knows nothing.
+                // If the online checker stopped early, the violation may have come later.
                 (Standing::Linearizable, Some(Verdict::Invalid)) => {
                     ("it is linearizable".to_owned(), self.failed.is_none())
                 }
                 (Standing::Violated(violation), Some(verdict)) => {
                     let events = violation.position + 1;
                     let is_late = anomaly.is_some_and(|anomaly| anomaly.prefix_events < events);
-                    let told = format!("the first {events} events are no longer linearizable");
-                    (told, is_late || *verdict == Verdict::Valid)
+                    let text = format!("the first {events} events are no longer linearizable");
+                    (text, is_late || *verdict == Verdict::Valid)
                 }
                 _ => continue,
             };
@@ -236,8 +233,8 @@ impl OnlineResult {
 }
 
 impl Alarm {
-    /// In words: `violation at 12.4 s on key r3`.
-    pub(crate) fn told(&self) -> String {
+    /// `violation at 12.4 s on key r3`.
+    pub(crate) fn describe(&self) -> String {
         format!("violation at {}{}", clock(self.time, 1), on(&self.violation.key))
     }
 }
@@ -284,11 +281,11 @@ mod tests {
 
     #[test]
     fn a_disagreement_between_the_checkers_is_never_hidden() {
-        let followed = |position| OnlineResult {
+        let result = |position| OnlineResult {
             keys: vec![(Some("x".into()), standing(position))],
             ..OnlineResult::default()
         };
-        let agree = |position, verdict, prefix| followed(position).agree(&analysis(verdict, prefix));
+        let agree = |position, verdict, prefix| result(position).agree(&analysis(verdict, prefix));
         assert!(agree(None, Verdict::Valid, 0).is_ok());
         assert!(agree(None, Verdict::Unknown, 0).is_ok());
         assert!(agree(Some(7), Verdict::Invalid, 8).is_ok());
@@ -309,7 +306,7 @@ mod tests {
             "{error}"
         );
         assert!(agree(Some(7), Verdict::Invalid, 6).is_err());
-        let mut behind = followed(None);
+        let mut behind = result(None);
         behind.failed = Some("too slow".into());
         assert!(behind.agree(&analysis(Verdict::Invalid, 8)).is_ok());
     }
@@ -318,18 +315,18 @@ mod tests {
     async fn a_verdict_does_not_wait_for_ever() {
         let model = Model::by_name("register").unwrap();
         // The thread goes on for as long as there is a tap.
-        let (_tap, online) = follow(model, &Options::default()).unwrap();
-        let followed = online.finish(None, Duration::ZERO).await.unwrap();
+        let (_tap, online) = start(model, &Options::default()).unwrap();
+        let result = online.finish(None, Duration::ZERO).await.unwrap();
         assert!(
-            followed
-                .told()
+            result
+                .describe()
                 .starts_with("no violation; not followed to the end")
         );
-        assert!(followed.agree(&analysis(Verdict::Invalid, 8)).is_ok());
+        assert!(result.agree(&analysis(Verdict::Invalid, 8)).is_ok());
     }
 
     #[tokio::test]
-    async fn who_is_too_slow_says_so_and_holds_nobody_up() {
+    async fn a_checker_that_is_too_slow_says_so_and_does_not_block_the_load() {
         let (sender, events) = sync_channel(1);
         let mut tap = Tap { sender: Some(sender) };
         let event = OpEvent {
@@ -344,22 +341,22 @@ mod tests {
             node: None,
             error: None,
         };
-        tap.tell(0, event.clone());
-        tap.tell(1, event.clone());
-        tap.tell(2, event);
-        let (tell, alarm) = watch::channel(None);
+        tap.send(0, event.clone());
+        tap.send(1, event.clone());
+        tap.send(2, event);
+        let (raise, alarm) = watch::channel(None);
         let model = Model::by_name("register").unwrap();
         let online = Online::new(model, &Options::default());
-        let thread = thread::spawn(move || work(online, &events, &tell));
-        let followed = OnlineChecker { thread, alarm }
+        let thread = thread::spawn(move || work(online, &events, &raise));
+        let result = OnlineChecker { thread, alarm }
             .finish(Some(tap), Duration::MAX)
             .await
             .unwrap();
-        assert_eq!(followed.events, 1);
+        assert_eq!(result.events, 1);
         assert!(
-            followed.told().contains("not followed to the end"),
+            result.describe().contains("not followed to the end"),
             "{}",
-            followed.told()
+            result.describe()
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Which operations clients perform, and when.
+//! Hands out the workload's operations to the clients at the planned rate, and records their results.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -15,8 +15,7 @@ use super::online_checker::Tap;
 use super::recorder::Recorder;
 use crate::plan::Plan;
 
-/// Gives operations to the clients, and reports what becomes of them to the recorder, the generator and the online
-/// checker.
+/// Hands out operations, and reports their events to the recorder, the generator and the online checker.
 ///
 /// One lock covers all of that, so that the generator and the checker see events in the order of the history.
 pub(crate) struct Operations {
@@ -49,7 +48,7 @@ impl Operations {
         }
     }
 
-    /// When the next operation is to begin.
+    /// When the next operation should begin.
     pub(super) fn next_begin(&self) -> Instant {
         let now = self.recorder.now();
         let begin = lock(&self.inner).pace.next(now);
@@ -109,7 +108,7 @@ impl Operations {
         lock(&self.inner).pace = pace;
     }
 
-    /// Looks at the final reads; `None` if they have not begun.
+    /// Inspects the failures of the final reads; `None` if those have not begun.
     pub(super) fn failed_reads<T>(&self, look: impl FnOnce(&FailedReads) -> T) -> Option<T> {
         lock(&self.inner).failed_reads.as_ref().map(look)
     }
@@ -119,7 +118,7 @@ impl Operations {
         lock(&self.inner).failed_reads.is_some()
     }
 
-    /// Ends the reports to the online checker, and returns the tap.
+    /// Stops sending events to the online checker, and returns the tap.
     pub(super) fn untap(&self) -> Option<Tap> {
         lock(&self.inner).tap.take()
     }
@@ -133,7 +132,7 @@ impl Inner {
             failed_reads.note(&event);
         }
         if let Some(tap) = &mut self.tap {
-            tap.tell(event.index, event);
+            tap.send(event.index, event);
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ const SYNCED: Duration = Duration::from_secs(2);
 /// How often to stop a node that another fault restarts at the same time.
 const ATTEMPTS: usize = 10;
 
-/// How the nodes of a run are started.
+/// Builds the commands that start the nodes of a run.
 pub(crate) struct Launcher {
     pub(crate) target: ClusterTarget,
     pub(crate) programs: Programs,
@@ -71,7 +71,7 @@ impl Launcher {
         })
     }
 
-    /// Has the target write the files that a node needs into its directory.
+    /// Lets the target write the files that a node needs into its directory.
     ///
     /// # Errors
     /// When they can't be written.
@@ -108,7 +108,7 @@ pub(crate) struct Operator {
 
 impl Operator {
     /// # Errors
-    /// When the client itself can't be made.
+    /// When the target's administration client can't be created.
     pub(crate) fn new(cluster: &Arc<Cluster>, launcher: Launcher) -> anyhow::Result<Operator> {
         let administrator = launcher
             .target

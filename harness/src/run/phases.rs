@@ -36,7 +36,7 @@ pub(crate) async fn execute(
     // 2. Hosts and network come up.
     let preparing = run.times.first("preparation");
     let cluster = startup::prepare_hosts(run, &mut observed).await?;
-    let (tap, online) = online_checker::follow(models(run)?[0], &checker_options(run.plan))
+    let (tap, online) = online_checker::start(models(run)?[0], &checker_options(run.plan))
         .context("can't start the online checker's thread")?;
     let invariants = InvariantChecker::start(run.plan, &run.directory)?;
     drop(preparing);
@@ -77,7 +77,7 @@ async fn test(
     };
     let metrics = live.status.start_recording(&run.directory, &live.recorder);
     let (alarm, progress) = (online.alarm(), run.progress.clone());
-    let announcing = tokio::spawn(async move { progress.line(&alarm.await.told()) });
+    let announcing = tokio::spawn(async move { progress.line(&alarm.await.describe()) });
 
     // 3. and 4. Clients work while the nemesis injects faults. All events go to the history and to the online checker.
     let next_process = load::apply(run, &live, online, invariants, observed).await?;
@@ -124,7 +124,7 @@ async fn judge(
             .facts
             .insert("checker time".into(), format!("{} ms", check.ms));
     }
-    summary.facts.insert("online checker".into(), online.told());
+    summary.facts.insert("online checker".into(), online.describe());
     let agreed = online.agree(&offline.analyses[0]);
     checks::judge(summary, run.plan, &offline.history, observed, offline.analyses);
     broken_clients::diagnose(summary, run.plan, &offline.history, observed, &run.directory);

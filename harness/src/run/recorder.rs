@@ -1,4 +1,4 @@
-//! Every event of a run, written to the history in the order in which it happened.
+//! Writes every event of a run to the history, in the order in which they happened.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -28,7 +28,7 @@ struct Inner {
     line: Vec<u8>,
     index: u64,
     counts: Counts,
-    service: OutageTracker,
+    outages: OutageTracker,
     broken: Option<String>,
 }
 
@@ -41,7 +41,7 @@ impl Recorder {
             line: Vec::new(),
             index: 0,
             counts: Counts::default(),
-            service: OutageTracker::default(),
+            outages: OutageTracker::default(),
             broken: None,
         };
         Ok(Recorder {
@@ -64,7 +64,7 @@ impl Recorder {
     pub(crate) fn operation(&self, mut event: OpEvent) -> io::Result<OpEvent> {
         let mut inner = lock(&self.inner);
         (event.index, event.time) = (inner.index, self.now());
-        inner.service.note(&event);
+        inner.outages.note(&event);
         let event = Event::Op(event);
         inner.write(&event)?;
         match event {
@@ -103,8 +103,8 @@ impl Recorder {
     }
 
     /// How writes were served so far.
-    pub(super) fn service(&self) -> OutageTracker {
-        lock(&self.inner).service.clone()
+    pub(super) fn outages(&self) -> OutageTracker {
+        lock(&self.inner).outages.clone()
     }
 }
 

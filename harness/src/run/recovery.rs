@@ -17,12 +17,12 @@ use super::startup::LiveCluster;
 use crate::plan::OnViolation;
 use crate::verdict::EndReason;
 
-/// How often nodes are restarted that ended because of what a fault left behind.
+/// How often to restart nodes that exited because of what a fault left behind.
 const RESTART_EVERY: Duration = Duration::from_secs(1);
 /// Final reads per second.
 const FINAL_RATE: f64 = 200.0;
-/// How long the cluster is waited for once the run is certainly invalid. A broken cluster would use up every time limit, but one that
-/// works is done by then, and what is read may explain the violation.
+/// How long to wait for the cluster once the run is certainly invalid. A broken cluster would use up every time limit; a
+/// working one is done by then, and its reads may explain the violation.
 const GRACE: Duration = Duration::from_secs(3);
 
 /// Lets the cluster recover, and reads everything. `next` is the number of the next process.
@@ -44,7 +44,7 @@ pub(super) async fn heal_and_read(
     final_reads(run, live, online, next, violated, observed).await
 }
 
-/// Ends soon after the run is certainly invalid, if it is to stop then. A cluster that others use must recover all the same.
+/// With `--on-violation stop`, completes soon after the run is certainly invalid. A shared cluster must recover regardless.
 async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) {
     if run.plan.on_violation != OnViolation::Stop || run.deployment.is_shared() {
         return std::future::pending().await;
@@ -93,11 +93,11 @@ async fn recover(
         ready = live.status.ready(limit, || None) => ready.err(),
         error = restarting => return Err(error.into()),
     };
-    // A node that ended by itself is a finding. Anything else that isn't as before is our own failure.
-    if let Err(amiss) = schedule::verify_healed(cluster).await
+    // A node that exited by itself is a finding. Any other leftover is a failure of the harness.
+    if let Err(leftovers) = schedule::verify_healed(cluster).await
         && cluster.unexpected_exits().is_empty()
     {
-        bail!("not everything was healed: {}", amiss.join("; "));
+        bail!("not everything was healed: {}", leftovers.join("; "));
     }
     let took = recovering.elapsed().as_millis();
     observed.fact("recovery time", format!("{took} ms"));
@@ -110,11 +110,11 @@ fn changes_members(fault: &str) -> bool {
 
 /// Why final reads end before all are answered.
 enum Unfinished {
-    /// The cluster had all its time.
+    /// The recovery limit has passed.
     Late,
     /// The verdict is certain, and no read succeeds.
     Stalled,
-    /// The run is to stop at a violation.
+    /// The run stops at its first violation.
     Violated,
 }
 

@@ -1,4 +1,4 @@
-//! What the user should know and no check tells: what the target noticed about its nodes, and what their disks refused.
+//! Remarks for the user that no check covers: what the target noticed about its nodes, and which calls their disks refused.
 
 use std::collections::BTreeSet;
 
@@ -10,17 +10,17 @@ use partita_targets::Remark;
 use super::explanation::DOUBT;
 use crate::verdict::BREACH;
 
-/// The facts that hold them.
+/// The names of the facts that hold remarks.
 const NOTE: &str = "note";
 const HINT: &str = "hint";
 
-/// Everything that is to be said of a cluster.
+/// The target's remarks, and those about the cluster's disks.
 pub(super) fn of(cluster: &Cluster, mut remarks: Vec<Remark>) -> Vec<Remark> {
     remarks.extend(refusals(cluster).map(Remark::Note));
     remarks
 }
 
-/// What may be why a cluster did not start, in lines.
+/// Possible reasons why a cluster did not start, one a line.
 pub(super) fn of_failed_start(cluster: &Cluster, remarks: &[Remark]) -> String {
     let lines = breach(remarks).into_iter().chain(refusals(cluster));
     lines.map(|line| line + "\n").collect()
@@ -52,7 +52,7 @@ fn joined(remarks: &[Remark], text: impl Fn(&Remark) -> Option<&String>) -> Opti
     (!texts.is_empty()).then(|| texts.join(" "))
 }
 
-/// Puts them among the facts of a run whose verdict is known.
+/// Adds notes and hints to the facts of a run whose verdict is known.
 pub(super) fn record(summary: &mut Summary, remarks: &[Remark]) {
     let notes = joined(remarks, |remark| match remark {
         Remark::Note(text) => Some(text),
@@ -67,7 +67,7 @@ pub(super) fn record(summary: &mut Summary, remarks: &[Remark]) {
     }
 }
 
-/// Those that the verdict's own sentence does not hold, for the terminal.
+/// The remarks to print on the terminal: those that the verdict's reason does not already contain.
 pub(crate) fn shown(summary: &Summary) -> impl Iterator<Item = (&'static str, &String)> {
     let facts = [BREACH, HINT, NOTE, DOUBT].into_iter();
     let facts = facts.filter_map(|name| Some((name, summary.facts.get(name)?)));

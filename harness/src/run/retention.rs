@@ -1,4 +1,4 @@
-//! What of old runs and nights is kept.
+//! Removes old runs and nights (`--keep`).
 
 use std::fs::{self, File};
 use std::io;
@@ -10,13 +10,13 @@ use serde::Deserialize;
 
 use crate::files;
 
-/// How much is kept.
+/// How many runs and nights to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
 pub(crate) struct Retention {
-    /// Keep only so many runs and nights in that directory, the newest, and remove the others
+    /// Keep only this many of the newest runs and nights in the directory, and remove the others
     #[arg(long, value_name = "NUMBER")]
     keep: Option<usize>,
-    /// Of the others, keep those that did not pass
+    /// Also keep older ones that did not pass
     #[arg(long, requires = "keep")]
     keep_failures: bool,
 }
@@ -27,18 +27,18 @@ pub(crate) struct Removed {
     pub(crate) bytes: u64,
 }
 
-/// Of a verdict, what is of interest here.
+/// The only member of a stored result that matters here.
 #[derive(Deserialize)]
 struct StoredVerdict {
     verdict: Verdict,
 }
 
-/// What a directory must have in it to be one of ours that is over: what it did, and what came of it.
+/// The plan and the result whose presence marks a finished run or night.
 const OVER: [(&str, &str); 2] = [("plan.toml", "verdict.json"), ("night.json", "result.json")];
 
 impl Retention {
-    /// Removes what is too old. Only runs and nights that are over are ever removed, and links never followed. Our own,
-    /// if this is the end of one, counts as the newest.
+    /// Removes the oldest finished runs and nights. Links are never followed. `own` is the one that is just ending, which
+    /// counts as the newest.
     ///
     /// # Errors
     /// When something can't be removed.
@@ -64,7 +64,7 @@ impl Retention {
             match remove(&path) {
                 Ok(Some(bytes)) => removed.push(Removed { path, bytes }),
                 Ok(None) => {}
-                // Somebody else removes what is old, too.
+                // Another process is removing it, too.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
@@ -73,12 +73,12 @@ impl Retention {
     }
 }
 
-/// Removes it, unless somebody has taken it up in the meantime. The size it had.
+/// Removes a run or night, unless it was resumed in the meantime. Returns its size.
 fn remove(path: &Path) -> io::Result<Option<u64>> {
     let Some((plan, result)) = plan_and_result(path) else {
         return Ok(None);
     };
-    // Held until all is gone, so that nobody can take it up.
+    // Held until everything is removed, so that it can't be resumed.
     let lock = File::open(plan)?;
     if lock.try_lock().is_err() || !result.is_file() {
         return Ok(None);
@@ -88,18 +88,18 @@ fn remove(path: &Path) -> io::Result<Option<u64>> {
     Ok(Some(bytes))
 }
 
-/// What it did and what came of it, if it is a run or a night that came to something.
+/// The paths of the plan and the result, if this is a finished run or night.
 fn plan_and_result(path: &Path) -> Option<(PathBuf, PathBuf)> {
     OVER.iter()
         .map(|(plan, result)| (path.join(plan), path.join(result)))
         .find(|(plan, result)| plan.is_file() && result.is_file())
 }
 
-/// When a run or a night was over, and its verdict, if it can be read; nothing of one that goes on, and of what is
-/// neither.
+/// When a run or night finished, and its verdict if that can be read. Returns `None` for one that is running, and for other
+/// directories.
 fn ended(path: &Path) -> Option<(SystemTime, Option<Verdict>)> {
     let (plan, result) = plan_and_result(path)?;
-    // Whoever is at it holds its lock.
+    // A running one is locked.
     File::open(plan).ok()?.try_lock_shared().ok()?;
     let when = fs::metadata(&result)
         .and_then(|metadata| metadata.modified())

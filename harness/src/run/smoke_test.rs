@@ -1,4 +1,5 @@
-//! A cluster without faults, on which each function is tried once: does Partita understand the system?
+//! The smoke test of `partita check-target`: tries each function once on a cluster without faults, to see whether Partita
+//! understands the system.
 
 use std::time::Duration;
 
@@ -19,15 +20,15 @@ pub(crate) struct Attempt {
     pub(crate) node: String,
     pub(crate) f: &'static str,
     pub(crate) completion: Completion,
-    /// What was sent and answered, where the target tells.
+    /// The requests and responses, if the target records them.
     pub(crate) exchanges: Vec<(String, String)>,
-    /// What it was to come to, if it came to something else.
+    /// The expected result, if the actual one differs.
     pub(crate) expected: Option<String>,
 }
 
-/// What was seen of the system.
+/// The results of a smoke test.
 pub(crate) struct SmokeTest {
-    /// What each node says of itself.
+    /// The status of each node.
     pub(crate) nodes: Vec<String>,
     pub(crate) tried: Vec<Attempt>,
 }
@@ -37,7 +38,10 @@ pub(crate) struct SmokeTest {
 /// # Errors
 /// When the nodes do not start, with the ends of their logs, or the harness broke.
 pub(crate) async fn attempt(run: &RunContext<'_>) -> anyhow::Result<SmokeTest> {
-    let cluster = run.deployment.connect(run.plan, &run.lab, &run.directory).await?;
+    let cluster = run
+        .deployment
+        .connect(run.plan, &run.sandbox, &run.directory)
+        .await?;
     let seen = with_cluster(run, &cluster).await;
     cluster.stop_all(teardown::STOP_LIMIT).await;
     seen
@@ -53,19 +57,19 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &Cluster) -> anyhow::Result
         let offered = target.functions(object);
         let steps = steps.iter().filter(|(f, ..)| offered.contains(f));
         for (number, &(f, argument, expected)) in steps.enumerate() {
-            // From node to node, so that each is tried.
+            // Rotate through the nodes, so that each is tried.
             let node = number % nodes.len();
             tried.push(attempt_one(run, &prefix, &launcher, node, (object, f), argument, expected).await?);
         }
     }
-    let answers = status.look().await;
-    let told = nodes.iter().zip(answers).map(|(node, answer)| match answer {
+    let answers = status.poll_all().await;
+    let states = nodes.iter().zip(answers).map(|(node, answer)| match answer {
         Ok(status) if target.has_leader() => format!("{}: {}", node.name, node_status::state(&status)),
         Ok(_) => format!("{}: answers", node.name),
         Err(why) => format!("{}: {why}", node.name),
     });
     Ok(SmokeTest {
-        nodes: told.collect(),
+        nodes: states.collect(),
         tried,
     })
 }

@@ -1,7 +1,7 @@
-//! Files without the room that was only reserved for them. Logs are made large before they are written (64 MB a segment,
-//! by our own servers and by etcd), so most of what a node leaves behind was never written. The file system knows where
-//! that is. Of what was written, only the zeros at its end are read, which some put ahead of their log: so a file costs
-//! little, however large it is.
+//! Frees the space that was preallocated in the nodes' files and never used. Logs are allocated before they are written (64 MB
+//! a segment, by our own servers and by etcd), so most of what a node leaves behind is empty. The file system knows where. Only
+//! the zeros at the end of written ranges are read, which some systems put ahead of their log, so a large file costs little
+//! time.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -12,18 +12,17 @@ use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::unistd::{Whence, lseek};
 
-/// Files that take less room are left as they are, in bytes.
+/// Files that take fewer bytes are left alone.
 const LEAST: u64 = 1 << 20;
 /// How much is read at a time, in bytes: a multiple of the blocks of all usual file systems.
 const PIECE: usize = 64 << 10;
-/// How far back zeros are looked for, in bytes.
+/// How far back to look for zeros, in bytes.
 const ZEROS_MAX: i64 = 64 << 20;
 
-/// Gives back the room that was reserved in the files of a directory, and not used. What can be read of them stays
-/// as it is.
+/// Frees the unused space in the files of a directory tree. Their content stays the same.
 ///
 /// # Errors
-/// The first file that can't be looked at or changed, after all others. A file system that can't do it is none.
+/// For the first file that can't be read or changed, after trying all others. A file system without holes is no error.
 pub(crate) fn punch_holes(directory: &Path) -> io::Result<()> {
     let punched: Vec<_> = fs::read_dir(directory)?
         .map(|entry| punch_entry(&entry?))
@@ -50,7 +49,7 @@ fn punch_file(file: &File) -> Result<(), Errno> {
     let end = lseek(file, 0, Whence::SeekEnd)?;
     let mut at = 0;
     while at < end {
-        // What is reserved and not written counts as a hole, and so does the end of the file.
+        // Preallocated space counts as a hole, and so does the end of the file.
         let hole = lseek(file, at, Whence::SeekHole)?;
         let unused = before_zeros(file, at, hole)?;
         at = match lseek(file, hole, Whence::SeekData) {
@@ -64,7 +63,7 @@ fn punch_file(file: &File) -> Result<(), Errno> {
     Ok(())
 }
 
-/// Where the zeros begin with which a stretch of a file ends.
+/// The offset of the trailing zeros in a range of a file.
 fn before_zeros(file: &File, from: i64, to: i64) -> Result<i64, Errno> {
     let zeros = [0; PIECE];
     let mut piece = [0; PIECE];

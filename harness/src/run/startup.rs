@@ -40,7 +40,7 @@ pub(super) async fn prepare_hosts(
     }
     let left_out = plan.left_out.iter().map(|(fault, why)| format!("{fault}: {why}"));
     observed.list("left out of the faults", &Vec::from_iter(left_out));
-    let cluster = run.deployment.connect(plan, &run.lab, &run.directory).await?;
+    let cluster = run.deployment.connect(plan, &run.sandbox, &run.directory).await?;
     let for_healing = Arc::downgrade(&cluster);
     run.progress.before_exit(move || {
         if let Some(cluster) = for_healing.upgrade() {

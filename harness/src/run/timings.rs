@@ -1,4 +1,4 @@
-//! How long each phase of a run took.
+//! Measures how long each phase of a run takes.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
@@ -19,7 +19,7 @@ struct Inner {
     phases: Mutex<Vec<Phase>>,
 }
 
-/// A phase that goes on until this is dropped.
+/// Times a phase until it is dropped.
 pub(crate) struct PhaseTimer {
     times: Timings,
     name: &'static str,

@@ -1,4 +1,4 @@
-//! The end of a run: first the verdict is printed, then the explanation, then the report is written.
+//! Prints the results of a run: the verdict first, then the explanation, then where the report is.
 
 use std::path::Path;
 
@@ -91,7 +91,7 @@ impl Output<'_> {
         Ok(())
     }
 
-    /// What Ctrl-C does after the verdict: it stands, and everything else can be made again from the files.
+    /// What Ctrl-C does after the verdict: it stands, and everything else can be rebuilt from the files.
     fn interruption(&self, verdict: Verdict) -> OnInterrupt {
         let (directory, quiet) = (self.run.directory.clone(), self.json || self.quiet);
         let at_once = move || {

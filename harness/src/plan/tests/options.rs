@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::{Arg, CommandFactory};
 
 use super::*;
-use crate::plan::options::Line;
+use crate::plan::options::RunCommand;
 
 /// Values for options that clap doesn't list the values of. The first that an option takes is tried.
 const VALUES: &[&str] = &[
@@ -81,7 +81,7 @@ fn every_option_comes_back_from_plan_toml_and_from_the_command() {
     let schedule = home.path().join("schedule.toml");
     std::fs::write(&schedule, SCHEDULE).unwrap();
     let mut commands = BTreeMap::new();
-    for argument in Line::command().get_arguments() {
+    for argument in RunCommand::command().get_arguments() {
         let plan = changed(argument, &schedule);
         let file = home.path().join("plan.toml");
         std::fs::write(&file, toml::to_string(&plan).unwrap()).unwrap();

@@ -1,4 +1,5 @@
-//! Checks our own servers from inside: a thread repeats the steps that they record, with the simulator's invariants.
+//! Checks the protocol invariants of our own servers: a thread replays the steps that they record, with the simulator's
+//! invariants.
 //!
 //! A node that forgets a vote is wrong at once. A client sees it only if a second candidate asks in the same term.
 
@@ -19,12 +20,12 @@ use tokio::sync::watch;
 use crate::plan::Plan;
 use crate::verdict::CheckOutcome;
 
-/// The steps, in the run directory. Like all that is of use only while a run goes on, its name begins with a dot.
+/// The file with the steps, in the run directory. Like all temporary files there, its name begins with a dot.
 const FILE: &str = ".steps";
-/// How often the file is looked at for more.
+/// How often the file is polled.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// The check, while it goes on.
+/// The running check.
 pub(crate) struct InvariantChecker {
     /// Where nodes record their steps.
     pub(crate) file: PathBuf,

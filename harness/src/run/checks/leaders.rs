@@ -1,7 +1,7 @@
-//! Who led which term. Two leaders of one term are a finding, whatever clients saw: election safety (Raft, section 5.2).
+//! Checks election safety (Raft, section 5.2): two leaders in one term are a violation, whatever clients saw.
 //!
-//! A line of a log names a role and a term together. A status need not: a leader that is being deposed may show its old role
-//! with the new term, for as long as its disk takes to store that, and a new leader its new role with the old term. So a
+//! A log line names a role and a term together, but a status need not. A leader that is being deposed may show its old role
+//! with the new term until its disk has stored the change, and a new leader may show its new role with the old term. So a
 //! status counts only if it is repeated, and either can't be such a mixture or lasts too long for one.
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use partita_targets::Status;
 
 use crate::verdict::CheckOutcome;
 
-/// So many statuses in a row, two seconds' worth, show more than a change that is under way.
+/// This many statuses in a row, two seconds' worth, can't be a change in progress.
 const LASTING: u32 = 10;
 
 /// Statuses in a row in which a node says that it leads one term.
@@ -49,18 +49,18 @@ impl Claim {
     }
 }
 
-/// The leaders of terms, as far as nodes told.
+/// The leader of each term, as far as the nodes reported it.
 #[derive(Debug, Default)]
 pub(crate) struct Leaders {
     by_term: BTreeMap<u64, String>,
-    /// The first two of one term, in words.
+    /// Describes the first two leaders of one term.
     conflict: Option<String>,
     /// What each node claims at present.
     claims: BTreeMap<String, Claim>,
 }
 
 impl Leaders {
-    /// A node has told its status.
+    /// Records a node's status.
     pub(crate) fn note_status(&mut self, node: &str, status: &Status) {
         // A status without a term has 0.
         let leads = status.role == "leader" && status.term > 0;
@@ -117,7 +117,7 @@ impl Leaders {
         }
     }
 
-    /// Takes from a node's log what its status did not tell: one that leads for a moment is hardly ever asked in that time.
+    /// Reads elections from a node's log: polling rarely catches a node that leads only for a moment.
     ///
     /// # Errors
     /// When the log can't be read.

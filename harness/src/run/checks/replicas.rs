@@ -1,5 +1,5 @@
-//! Compares the nodes, even if no client has seen a difference: they must apply the same operations, and those at the same
-//! position must have the same state.
+//! Checks that the replicas agree, even if no client saw a difference: they must apply the same operations, and those at the
+//! same position must have the same state.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,17 +15,18 @@ const LIMIT: Duration = Duration::from_secs(10);
 /// How many blocks of operations are remembered: the newest.
 const REMEMBERED: usize = 10_000;
 
-/// What nodes have applied, as they told while they worked. A restart may undo a difference before the states are compared.
+/// Checksums of the operations that nodes applied during the run. A restart may undo a difference before the final states are
+/// compared.
 #[derive(Debug, Default)]
 pub(crate) struct AppliedBlocks {
-    /// The sum of each block by its last position, and the first node that told it.
+    /// The checksum of each block by its last position, and the first node that reported it.
     blocks: BTreeMap<u64, (String, String)>,
-    /// The first difference, in words.
+    /// Describes the first difference.
     pub(crate) divergence: Option<String>,
 }
 
 impl AppliedBlocks {
-    /// A node has told the sums of some blocks.
+    /// Records a node's checksums of some blocks.
     pub(crate) fn note(&mut self, node: &str, sums: Vec<Checksum>) {
         for Checksum { position, sum } in sums {
             match self.blocks.get(&position) {

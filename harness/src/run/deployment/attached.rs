@@ -28,7 +28,7 @@ impl Deployment for Attached {
     fn connect<'a>(
         &self,
         plan: &'a Plan,
-        lab: &'a Sandbox,
+        sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
         let nodes: Vec<_> = plan
@@ -36,7 +36,7 @@ impl Deployment for Attached {
             .iter()
             .map(|it| (it.node.clone(), it.address))
             .collect();
-        Box::pin(async move { Ok(Cluster::attach(lab, &nodes, directory)?) })
+        Box::pin(async move { Ok(Cluster::attach(sandbox, &nodes, directory)?) })
     }
 
     fn start_node(&self, _: &Cluster, launcher: &Launcher, node: usize) -> anyhow::Result<()> {

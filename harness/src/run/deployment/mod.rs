@@ -27,7 +27,7 @@ pub(crate) trait Deployment {
     fn connect<'a>(
         &self,
         plan: &'a Plan,
-        lab: &'a Sandbox,
+        sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>>;
 

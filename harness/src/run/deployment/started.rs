@@ -28,10 +28,10 @@ impl Deployment for Started {
     fn connect<'a>(
         &self,
         plan: &'a Plan,
-        lab: &'a Sandbox,
+        sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
-        Box::pin(async move { Ok(Cluster::start_network(lab, &plan.nodes, directory).await?) })
+        Box::pin(async move { Ok(Cluster::start_network(sandbox, &plan.nodes, directory).await?) })
     }
 
     fn start_node(&self, cluster: &Cluster, launcher: &Launcher, node: usize) -> anyhow::Result<()> {

@@ -15,7 +15,7 @@ use partita_nemesis::schedule::{self, ScheduleError};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use self::pacer::{Hit, Limits, Measured, Moment, Pacer, Step, median};
+use self::pacer::{Action, Impact, Limits, Measured, Pacer, RunState, median};
 use super::context::RunContext;
 use super::directory;
 use super::observations::Observations;
@@ -31,12 +31,12 @@ const LEADER: &str = "leader";
 pub(super) struct FaultDriver<'a> {
     run: &'a RunContext<'a>,
     live: &'a LiveCluster,
-    conductor: schedule::Nemesis,
+    nemesis: schedule::Nemesis,
     /// None if the times in the plan hold.
     pacer: Option<Pacer>,
-    /// Each carries out faults from a position of the schedule on.
+    /// Each task carries out faults, starting at a position of the schedule.
     tasks: JoinSet<(usize, Result<(), ScheduleError>)>,
-    /// What makes each of them heal its faults and end.
+    /// Signals each task to heal its faults and end.
     stops: BTreeMap<usize, watch::Sender<bool>>,
     /// The faults that were injected, by position.
     injections: (
@@ -53,7 +53,7 @@ impl<'a> FaultDriver<'a> {
     pub(super) fn start(
         run: &'a RunContext<'a>,
         live: &'a LiveCluster,
-        conductor: schedule::Nemesis,
+        nemesis: schedule::Nemesis,
     ) -> FaultDriver<'a> {
         let plan = run.plan;
         let limits = Limits {
@@ -61,13 +61,13 @@ impl<'a> FaultDriver<'a> {
             longest: plan.longest_ms(),
             rate: plan.rate,
             // The default rate and the drawn times are made for our own servers.
-            is_rate_open: plan.open.rate && !plan.target.is_ours(),
+            is_rate_open: plan.unset.rate && !plan.target.is_ours(),
             measures: plan.target.has_leader() && !plan.target.is_ours(),
         };
-        let mut nemesis = FaultDriver {
+        let mut driver = FaultDriver {
             run,
             live,
-            conductor,
+            nemesis,
             pacer: plan
                 .is_paced
                 .then(|| Pacer::new(plan.faults.clone(), needed(plan), limits)),
@@ -76,13 +76,13 @@ impl<'a> FaultDriver<'a> {
             injections: mpsc::unbounded_channel(),
             result: Ok(()),
         };
-        if nemesis.pacer.is_none() {
-            nemesis.spawn(0, nemesis.conductor.clone(), plan.faults.clone());
+        if driver.pacer.is_none() {
+            driver.spawn(0, driver.nemesis.clone(), plan.faults.clone());
         }
-        nemesis
+        driver
     }
 
-    /// Injects and heals faults until the load is to end.
+    /// Injects and heals faults until the load should end.
     pub(super) async fn until_the_end(&mut self, online: &OnlineChecker) {
         let (recorder, plan) = (&self.live.recorder, self.run.plan);
         if self.pacer.is_none() {
@@ -123,7 +123,7 @@ impl<'a> FaultDriver<'a> {
         self.result.and(written)
     }
 
-    /// Tells the pacer what has happened, and does what it says. Returns whether the load goes on.
+    /// Reports events to the pacer, and carries out its decisions. Returns whether the load goes on.
     async fn step(&mut self, online: &OnlineChecker) -> bool {
         let roles = self.live.status.roles().await;
         let leaders = roles.into_iter().filter(|(_, role)| role == LEADER);
@@ -135,10 +135,10 @@ impl<'a> FaultDriver<'a> {
         let hit = |(position, value): Injection| (position, self.hit(position, &value));
         let injected: Vec<_> = injected.into_iter().map(hit).collect();
         let recorder = &self.live.recorder;
-        let (service, invoked) = (recorder.service(), recorder.counts().invoked);
-        let moment = Moment {
+        let (outages, invoked) = (recorder.outages(), recorder.counts().invoked);
+        let moment = RunState {
             now: self.now(),
-            service: &service,
+            outages: &outages,
             invoked,
             leaders: &leaders,
             is_violated: online.is_alarmed(),
@@ -156,21 +156,21 @@ impl<'a> FaultDriver<'a> {
             return false;
         }
         let was_measured = !pacer.measured().elections.is_empty();
-        let steps = pacer.steps(moment);
+        let actions = pacer.actions(moment);
         if let Some(&election) = pacer.measured().elections.first().filter(|_| !was_measured) {
             let election = seconds(election);
-            let told = format!("an election takes {election}; faults keep that pace");
-            self.run.progress.line(&told);
+            let text = format!("an election takes {election}; faults keep that pace");
+            self.run.progress.line(&text);
         }
-        for step in steps {
+        for step in actions {
             match step {
-                Step::Inject(position) => self.inject(position),
-                Step::Rate(rate) => {
+                Action::Inject(position) => self.inject(position),
+                Action::Rate(rate) => {
                     let pace = Pace::new(self.run.plan.seed, rate.into());
                     self.live.clients.operations.set_pace(pace);
                     self.run.progress.line(&lowered(rate));
                 }
-                Step::Heal(position) => drop(self.stops.get(&position).map(|stop| stop.send_replace(true))),
+                Action::Heal(position) => drop(self.stops.get(&position).map(|stop| stop.send_replace(true))),
             }
         }
         true
@@ -184,8 +184,8 @@ impl<'a> FaultDriver<'a> {
             for_ms: plan.longest_ms(),
             ..plan.faults[position].clone()
         };
-        let (record, injections) = (Arc::clone(&self.conductor.sink), self.injections.0.clone());
-        let conductor = schedule::Nemesis {
+        let (record, injections) = (Arc::clone(&self.nemesis.sink), self.injections.0.clone());
+        let nemesis = schedule::Nemesis {
             sink: Arc::new(move |name, value| {
                 if value.phase == FaultPhase::Injected && value.outcome != Some(FaultOutcome::Skipped) {
                     // Nobody listens once the load has ended.
@@ -193,16 +193,16 @@ impl<'a> FaultDriver<'a> {
                 }
                 record(name, value);
             }),
-            ..self.conductor.clone()
+            ..self.nemesis.clone()
         };
-        self.spawn(position, conductor, vec![fault]);
+        self.spawn(position, nemesis, vec![fault]);
     }
 
-    fn spawn(&mut self, position: usize, conductor: schedule::Nemesis, faults: Vec<PlannedFault>) {
+    fn spawn(&mut self, position: usize, nemesis: schedule::Nemesis, faults: Vec<PlannedFault>) {
         let (stop, stopped) = watch::channel(false);
         self.stops.insert(position, stop);
         self.tasks
-            .spawn(async move { (position, schedule::run(&conductor, &faults, stopped).await) });
+            .spawn(async move { (position, schedule::run(&nemesis, &faults, stopped).await) });
     }
 
     /// Keeps the error of a task that has ended, and gives its position.
@@ -220,14 +220,14 @@ impl<'a> FaultDriver<'a> {
         }
     }
 
-    fn hit(&self, position: usize, value: &FaultValue) -> Hit {
+    fn hit(&self, position: usize, value: &FaultValue) -> Impact {
         let (plan, cluster) = (self.run.plan, &self.live.faults.cluster);
         let isolates = plan
             .planned()
             .nth(position)
             .is_some_and(|(fault, _)| fault.isolates());
         let mut nodes = value.nodes.iter().filter_map(|node| cluster.find(node));
-        Hit {
+        Impact {
             deposed: deposed(value, plan.nodes.len()).filter(|_| isolates),
             restarts: self.run.deployment.sees_processes()
                 && nodes.any(|node| cluster.status(node).has_ended()),
@@ -239,7 +239,7 @@ impl<'a> FaultDriver<'a> {
     }
 }
 
-/// How many faults, from the first on, contain each that was asked for.
+/// The length of the shortest prefix of the schedule that contains every fault that was asked for.
 fn needed(plan: &Plan) -> usize {
     let first = |(name, shape): (&str, Option<&str>)| {
         let mut faults = plan.faults.iter();
@@ -249,7 +249,7 @@ fn needed(plan: &Plan) -> usize {
     last.map_or(0, |last| last + 1)
 }
 
-/// The leader, if this fault took it from a majority that it left alone.
+/// The leader, if this fault separated it from an unharmed majority.
 fn deposed(value: &FaultValue, nodes: usize) -> Option<String> {
     let (leader, _) = value.roles.iter().find(|(_, role)| *role == LEADER)?;
     let effect = value.effect.as_ref()?;
@@ -261,14 +261,14 @@ fn deposed(value: &FaultValue, nodes: usize) -> Option<String> {
 }
 
 fn describe(measured: &Measured) -> Option<String> {
-    let told = [
+    let text = [
         median(&measured.elections).map(|time| format!("an election took {}", seconds(time))),
         (measured.no_election).map(|time| format!("once no other node led within {}", seconds(time))),
         median(&measured.restarts).map(|time| format!("a restart took {}", seconds(time))),
         measured.rate.map(lowered),
     ];
-    let told: Vec<_> = told.into_iter().flatten().collect();
-    (!told.is_empty()).then(|| told.join("; "))
+    let text: Vec<_> = text.into_iter().flatten().collect();
+    (!text.is_empty()).then(|| text.join("; "))
 }
 
 fn lowered(rate: u32) -> String {

@@ -9,12 +9,12 @@ use partita_checker::run::OutageTracker;
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::fault::hits_leader;
 
-/// The election that drawn times are meant for.
+/// The election time that drawn schedules assume.
 const DRAWN_ELECTION: u64 = 1_000;
 /// The share of the time that may pass without a successful write. It is well below that of a weak pass, because
 /// the system still needs time to recover when a fault is healed.
 const OUTAGE_SHARE: f64 = 0.37;
-/// The share of the requested operations that is to be started, likewise.
+/// The share of the requested operations that must be started, for the same reason.
 const RATE_SHARE: f64 = 0.28;
 /// Waiting makes up for operations only if a healthy system takes this share of those requested.
 const HEALTHY_RATE_SHARE_MIN: f64 = 0.4;
@@ -30,17 +30,17 @@ const CREDIT: u64 = 8_000;
 const NEW_LEADER: u64 = 1_500;
 /// How long a fault is held for an election, once one was measured.
 const NEXT_ELECTION: u64 = 4_000;
-/// How long a system without faults is waited for, beside the time of a restart. Then faults go on without it.
+/// How long to wait for a healed system, in addition to its restart time. Faults then go on regardless.
 const PATIENCE: u64 = 10_000;
 
-/// How much more than a healthy system has served is requested of it, if nobody has set a rate.
+/// If no rate was set, request this multiple of what the healthy system served.
 const RATE_HEADROOM: f64 = 1.5;
 /// Our default is never lowered beyond this: a system that serves fewer operations is weakly tested.
 const RATE_MIN: f64 = 100.0;
-/// For how long a rate is measured, at least.
+/// The shortest time over which a rate is measured.
 const RATE_WINDOW: u64 = 1_000;
 
-/// For how long a read counts as just sent.
+/// How long a read counts as just sent.
 const FRESH_READ: u64 = 50;
 
 /// A fault that is no later than this counts as on time, so that a run that nothing held up records the drawn times.
@@ -64,11 +64,11 @@ pub(super) struct Limits {
     pub(super) measures: bool,
 }
 
-/// What is known of the run at one moment.
+/// The state of the run at one moment.
 #[derive(Clone, Copy)]
-pub(super) struct Moment<'a> {
+pub(super) struct RunState<'a> {
     pub(super) now: u64,
-    pub(super) service: &'a OutageTracker,
+    pub(super) outages: &'a OutageTracker,
     /// Operations started so far.
     pub(super) invoked: u64,
     /// The nodes that say that they lead.
@@ -79,7 +79,7 @@ pub(super) struct Moment<'a> {
 
 /// What an injected fault did.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Hit {
+pub(super) struct Impact {
     /// The leader, if the fault keeps it from a majority that can elect another.
     pub(super) deposed: Option<String>,
     /// Whether healing has to start nodes.
@@ -88,10 +88,10 @@ pub(super) struct Hit {
 
 /// What to do now. A fault is named by its position in the schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum Action {
     Inject(usize),
     Heal(usize),
-    /// Request so many operations a second from now on.
+    /// Request this many operations a second from now on.
     Rate(u32),
 }
 
@@ -102,13 +102,13 @@ pub(super) struct Measured {
     pub(super) elections: Vec<u64>,
     /// From the start of nodes until they answered.
     pub(super) restarts: Vec<u64>,
-    /// How long another leader was waited for in vain.
+    /// How long the pacer waited in vain for another leader.
     pub(super) no_election: Option<u64>,
     /// The rate that was requested instead of our default.
     pub(super) rate: Option<u32>,
 }
 
-/// The middle of these times.
+/// The median of these times.
 pub(super) fn median(times: &[u64]) -> Option<u64> {
     let mut times = times.to_vec();
     times.sort_unstable();
@@ -116,42 +116,42 @@ pub(super) fn median(times: &[u64]) -> Option<u64> {
 }
 
 /// A fault that has begun.
-struct Begun {
+struct BegunFault {
     at: u64,
     length: u64,
-    /// For how long it stays in force even if no write succeeds.
+    /// How long it stays in force even if no write succeeds.
     least: u64,
-    state: State,
-    hit: Hit,
+    state: Stage,
+    hit: Impact,
     /// Whether it measures an election that is not over.
     is_measuring: bool,
     /// Whether it stays in force until another node leads.
     is_held: bool,
 }
 
-impl Begun {
-    /// Whether another node leads than the one that it deposed.
-    fn is_replaced(&self, moment: Moment<'_>) -> bool {
+impl BegunFault {
+    /// Whether a node other than the deposed one leads.
+    fn is_replaced(&self, moment: RunState<'_>) -> bool {
         let deposed = self.hit.deposed.as_ref();
         deposed.is_some_and(|deposed| moment.leaders.iter().any(|leader| leader != deposed))
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
+enum Stage {
     Injecting,
     InForce { since: u64 },
     Healing { since: u64 },
     Over,
 }
 
-/// Follows one run.
+/// Paces one run.
 pub(super) struct Pacer {
     drawn: Vec<PlannedFault>,
     limits: Limits,
-    /// So many faults, from the first on, have to begin for the run to be exercised.
+    /// The length of the prefix of the schedule that must begin for the run to be exercised.
     needed: usize,
-    begun: Vec<Begun>,
+    begun: Vec<BegunFault>,
     /// The positions of those that are not over.
     open: BTreeSet<usize>,
     /// When the last fault was due. A fault that was late takes its time from the pauses after it.
@@ -195,32 +195,32 @@ impl Pacer {
         time * election.max(DRAWN_ELECTION) / DRAWN_ELECTION
     }
 
-    /// What is to be done at this moment. It counts as done.
-    pub(super) fn steps(&mut self, moment: Moment<'_>) -> Vec<Step> {
-        let mut steps = Vec::new();
+    /// The actions to take now. The pacer assumes that they are carried out.
+    pub(super) fn actions(&mut self, moment: RunState<'_>) -> Vec<Action> {
+        let mut actions = Vec::new();
         for position in self.open.clone() {
-            let State::InForce { since } = self.begun[position].state else {
+            let Stage::InForce { since } = self.begun[position].state else {
                 continue;
             };
             self.watch_election(position, since, moment);
             if self.is_to_end(position, since, moment) {
                 let begun = &mut self.begun[position];
                 begun.length = moment.now.saturating_sub(since);
-                begun.state = State::Healing { since: moment.now };
+                begun.state = Stage::Healing { since: moment.now };
                 if std::mem::take(&mut begun.is_held) {
                     self.measured.no_election = Some(begun.length);
                 }
-                steps.push(Step::Heal(position));
+                actions.push(Action::Heal(position));
             }
         }
         self.watch_recovery(moment);
         if self.is_to_begin(moment) {
             let position = self.begun.len();
             if position == 0 {
-                steps.extend(self.lower_rate(moment).map(Step::Rate));
+                actions.extend(self.lower_rate(moment).map(Action::Rate));
             }
             self.due = self.next_due();
-            self.begun.push(Begun {
+            self.begun.push(BegunFault {
                 at: if moment.now.abs_diff(self.due) <= ON_TIME {
                     self.due
                 } else {
@@ -228,19 +228,19 @@ impl Pacer {
                 },
                 length: self.scaled(self.drawn[position].for_ms),
                 least: 0,
-                state: State::Injecting,
-                hit: Hit::default(),
+                state: Stage::Injecting,
+                hit: Impact::default(),
                 is_measuring: false,
                 is_held: false,
             });
             self.open.insert(position);
-            steps.push(Step::Inject(position));
+            actions.push(Action::Inject(position));
         }
-        steps
+        actions
     }
 
     /// A fault is in force.
-    pub(super) fn injected(&mut self, position: usize, now: u64, mut hit: Hit) {
+    pub(super) fn injected(&mut self, position: usize, now: u64, mut hit: Impact) {
         hit.deposed = hit.deposed.filter(|_| self.limits.measures);
         // Beside another fault, a majority may be missing.
         let is_measuring = hit.deposed.is_some() && self.open.len() == 1;
@@ -249,27 +249,27 @@ impl Pacer {
             self.held.insert(self.drawn[position].fault.clone());
         }
         let begun = &mut self.begun[position];
-        (begun.state, begun.hit) = (State::InForce { since: now }, hit);
+        (begun.state, begun.hit) = (Stage::InForce { since: now }, hit);
         (begun.is_measuring, begun.is_held) = (is_measuring, is_held);
     }
 
     /// A fault was healed, or skipped.
     pub(super) fn ended(&mut self, position: usize, now: u64) {
         let begun = &mut self.begun[position];
-        if let State::Healing { since } = begun.state
+        if let Stage::Healing { since } = begun.state
             && begun.hit.restarts
             && self.open.len() == 1
         {
             self.measured.restarts.push(now.saturating_sub(since));
         }
-        (begun.state, begun.is_held) = (State::Over, false);
+        (begun.state, begun.is_held) = (Stage::Over, false);
         self.open.remove(&position);
         self.calm_since = now;
     }
 
     /// Whether the load is to end.
-    pub(super) fn is_over(&self, moment: Moment<'_>) -> bool {
-        let Moment { now, .. } = moment;
+    pub(super) fn is_over(&self, moment: RunState<'_>) -> bool {
+        let RunState { now, .. } = moment;
         let is_done = self.begun.len() == self.drawn.len()
             && self.open.is_empty()
             && (self.drawn.is_empty() || self.can_afford(0, moment));
@@ -312,7 +312,7 @@ impl Pacer {
             && !self.held.contains(&self.drawn[position].fault)
     }
 
-    fn watch_election(&mut self, position: usize, since: u64, moment: Moment<'_>) {
+    fn watch_election(&mut self, position: usize, since: u64, moment: RunState<'_>) {
         let begun = &mut self.begun[position];
         begun.is_measuring &= self.open.len() == 1;
         if !(begun.is_measuring && begun.is_replaced(moment)) {
@@ -328,12 +328,12 @@ impl Pacer {
         }
     }
 
-    fn is_to_end(&self, position: usize, since: u64, moment: Moment<'_>) -> bool {
+    fn is_to_end(&self, position: usize, since: u64, moment: RunState<'_>) -> bool {
         let (begun, drawn, now) = (&self.begun[position], &self.drawn[position], moment.now);
         if self.is_last_chance(drawn.at_ms + drawn.for_ms, now) && now >= since + drawn.for_ms {
             return true;
         }
-        if begun.is_held && moment.service.has_begun() {
+        if begun.is_held && moment.outages.has_begun() {
             let patience = match self.measured.elections.is_empty() {
                 true => self.limits.longest / 3,
                 false => self.scaled(NEXT_ELECTION).min(self.limits.longest / 3),
@@ -341,8 +341,8 @@ impl Pacer {
             return now >= since + begun.length.max(patience);
         }
         // Whatever the drawn length, a system that does not answer can't answer wrongly.
-        let is_wasted = moment.service.has_begun()
-            && moment.service.outage(now).min(now.saturating_sub(since)) >= self.scaled(LONG_OUTAGE)
+        let is_wasted = moment.outages.has_begun()
+            && moment.outages.outage(now).min(now.saturating_sub(since)) >= self.scaled(LONG_OUTAGE)
             && now >= since + begun.least
             && (!self.is_within_budget(self.scaled(DRAWN_ELECTION), moment)
                 || self.lacks_operations(0, moment));
@@ -352,7 +352,7 @@ impl Pacer {
             .hit
             .deposed
             .as_ref()
-            .and_then(|node| moment.service.last_read(node));
+            .and_then(|node| moment.outages.last_read(node));
         let awaits_read = begun.is_replaced(moment) && last_read.is_some_and(|sent| now > sent + FRESH_READ);
         let longer = if awaits_read {
             self.scaled(DRAWN_ELECTION)
@@ -362,7 +362,7 @@ impl Pacer {
         is_wasted || now >= since + begun.length + longer
     }
 
-    fn is_to_begin(&self, moment: Moment<'_>) -> bool {
+    fn is_to_begin(&self, moment: RunState<'_>) -> bool {
         let (position, now) = (self.begun.len(), moment.now);
         let Some(next) = self.drawn.get(position) else {
             return false;
@@ -386,16 +386,16 @@ impl Pacer {
                 true => RATE_WINDOW,
                 false => self.scaled(SERVED),
             };
-            let is_served = moment.service.served(self.calm_since, now) >= least;
+            let is_served = moment.outages.served(self.calm_since, now) >= least;
             return self.is_given_up(moment)
                 || is_served && (position == 0 || self.can_afford(self.scaled(DRAWN_ELECTION), moment));
         }
         // It overlaps the faults that are in force only if it was drawn so, and as far into them.
-        let mut in_force = open().filter(|(_, begun)| !matches!(begun.state, State::Healing { .. }));
-        let overlaps = |(drawn, begun): (&PlannedFault, &Begun)| {
+        let mut in_force = open().filter(|(_, begun)| !matches!(begun.state, Stage::Healing { .. }));
+        let overlaps = |(drawn, begun): (&PlannedFault, &BegunFault)| {
             drawn.at_ms + drawn.for_ms > next.at_ms
                 && now >= begun.at + self.scaled(next.at_ms - drawn.at_ms)
-                && begun.state != State::Injecting
+                && begun.state != Stage::Injecting
                 && !begun.is_held
         };
         let needs_majority = hits_leader(&next.fault, &next.shape) && self.wants_election(position);
@@ -422,33 +422,33 @@ impl Pacer {
     }
 
     /// Whether waiting for the system is useless: it never served a write, or does not come back.
-    fn is_given_up(&self, moment: Moment<'_>) -> bool {
-        !moment.service.has_begun() || self.is_stuck
+    fn is_given_up(&self, moment: RunState<'_>) -> bool {
+        !moment.outages.has_begun() || self.is_stuck
     }
 
     /// Notes whether the system is back since the last fault.
-    fn watch_recovery(&mut self, moment: Moment<'_>) {
-        let Moment { now, service, .. } = moment;
+    fn watch_recovery(&mut self, moment: RunState<'_>) {
+        let RunState { now, outages, .. } = moment;
         let patience = self.scaled(PATIENCE) + median(&self.measured.restarts).unwrap_or(0);
         let is_calm = self.open.is_empty();
-        let waited = service.outage(now).min(now.saturating_sub(self.calm_since));
-        self.is_stuck = service.outage(now) > 0 && (self.is_stuck || is_calm && waited >= patience);
-        if is_calm && service.served(self.calm_since, now) > 0 {
+        let waited = outages.outage(now).min(now.saturating_sub(self.calm_since));
+        self.is_stuck = outages.outage(now) > 0 && (self.is_stuck || is_calm && waited >= patience);
+        if is_calm && outages.served(self.calm_since, now) > 0 {
             self.recovered.get_or_insert((now, moment.invoked));
         } else {
             self.recovered = None;
         }
     }
 
-    /// The operations started a second since the system has recovered, once that can be told.
-    fn healthy_rate(&self, moment: Moment<'_>) -> Option<f64> {
+    /// The rate of operations since the system recovered, once it can be measured.
+    fn healthy_rate(&self, moment: RunState<'_>) -> Option<f64> {
         let (since, invoked) = self.recovered?;
         let time = moment.now - since;
         (2 * time >= RATE_WINDOW).then(|| (moment.invoked - invoked) as f64 * 1e3 / time as f64)
     }
 
     /// Lowers our default rate to what suits the system, before the first fault.
-    fn lower_rate(&mut self, moment: Moment<'_>) -> Option<u32> {
+    fn lower_rate(&mut self, moment: RunState<'_>) -> Option<u32> {
         let healthy = self.healthy_rate(moment).filter(|_| self.limits.is_rate_open)?;
         let rate = (((RATE_HEADROOM * healthy).max(RATE_MIN)) as u32).next_multiple_of(10);
         if f64::from(rate) < self.limits.rate {
@@ -458,14 +458,14 @@ impl Pacer {
     }
 
     /// Whether the pass would not be weak after a further outage of this length, or waiting can't help that.
-    fn can_afford(&self, outage: u64, moment: Moment<'_>) -> bool {
+    fn can_afford(&self, outage: u64, moment: RunState<'_>) -> bool {
         let is_enough = |rate: f64| rate >= HEALTHY_RATE_SHARE_MIN * self.limits.rate;
         let may_catch_up = self.healthy_rate(moment).is_none_or(is_enough);
         self.is_within_budget(outage, moment) && !(self.lacks_operations(outage, moment) && may_catch_up)
     }
 
     /// Whether too few operations will have been started after a further outage of this length.
-    fn lacks_operations(&self, outage: u64, moment: Moment<'_>) -> bool {
+    fn lacks_operations(&self, outage: u64, moment: RunState<'_>) -> bool {
         let credit = self
             .limits
             .shortest
@@ -476,11 +476,11 @@ impl Pacer {
     }
 
     /// Whether outages keep to their share of the time, with a further one of this length.
-    fn is_within_budget(&self, outage: u64, moment: Moment<'_>) -> bool {
-        let Moment { now, service, .. } = moment;
+    fn is_within_budget(&self, outage: u64, moment: RunState<'_>) -> bool {
+        let RunState { now, outages, .. } = moment;
         let end = (now + outage).clamp(self.limits.shortest, self.limits.longest);
         let time = end.min(now + self.scaled(CREDIT));
-        (service.outages(now) + outage) as f64 <= OUTAGE_SHARE * time as f64
+        (outages.outages(now) + outage) as f64 <= OUTAGE_SHARE * time as f64
     }
 }
 

@@ -57,7 +57,7 @@ fn takes_majority(fault: &PlannedFault) -> bool {
 
 fn run(plan: &Plan, system: System, limits: Limits) -> Ran {
     let mut pacer = Pacer::new(plan.faults.clone(), super::super::needed(plan), limits);
-    let (mut service, mut invoked, mut is_waiting) = (OutageTracker::default(), 0, false);
+    let (mut outages, mut invoked, mut is_waiting) = (OutageTracker::default(), 0, false);
     // The faults that are not over, and when their healing will be.
     let mut open: Vec<(usize, Option<u64>)> = Vec::new();
     let (mut elected_at, mut term) = (0, 0);
@@ -73,7 +73,7 @@ fn run(plan: &Plan, system: System, limits: Limits) -> Ran {
         }
         let is_up = now >= elected_at;
         let mut note = |kind| {
-            service.note(&OpEvent {
+            outages.note(&OpEvent {
                 time: now * 1_000_000,
                 ..OpEvent::new(0, kind, "write", Value::Null)
             });
@@ -86,9 +86,9 @@ fn run(plan: &Plan, system: System, limits: Limits) -> Ran {
             note(EventType::Ok);
         }
         let leaders: Vec<String> = is_up.then(|| term.to_string()).into_iter().collect();
-        let moment = Moment {
+        let moment = RunState {
             now,
-            service: &service,
+            outages: &outages,
             invoked,
             leaders: &leaders,
             is_violated: false,
@@ -98,28 +98,28 @@ fn run(plan: &Plan, system: System, limits: Limits) -> Ran {
             return Ran {
                 faults,
                 time,
-                outages: service.outages(now),
+                outages: outages.outages(now),
                 measured: pacer.measured().clone(),
             };
         }
-        for step in pacer.steps(moment) {
+        for step in pacer.actions(moment) {
             match step {
-                Step::Inject(position) => {
+                Action::Inject(position) => {
                     let fault = &plan.faults[position];
                     let deposed = hits_leader(&fault.fault, &fault.shape).then(|| term.to_string());
                     if deposed.is_some() {
                         (elected_at, term) = (now + system.election, term + 1);
                     }
                     let restarts = fault.fault == "kill";
-                    pacer.injected(position, now, Hit { deposed, restarts });
+                    pacer.injected(position, now, Impact { deposed, restarts });
                     open.push((position, None));
                 }
-                Step::Heal(position) => {
+                Action::Heal(position) => {
                     let is_kill = plan.faults[position].fault == "kill";
                     let (_, end) = open.iter_mut().find(|(open, _)| *open == position).unwrap();
                     *end = Some(now + if is_kill { system.restart } else { 100 });
                 }
-                Step::Rate(_) => {}
+                Action::Rate(_) => {}
             }
         }
     }
@@ -232,10 +232,10 @@ fn a_system_that_never_comes_back_does_not_hold_the_run() {
 #[test]
 fn a_replaced_leader_returns_when_a_read_has_just_been_sent_to_it() {
     let mut pacer = Pacer::new(drawn("pause:leader", 1).faults[..1].to_vec(), 1, OPEN);
-    let mut service = OutageTracker::default();
+    let mut outages = OutageTracker::default();
     let healed = (0..20_000).step_by(TICK as usize).find(|&now| {
         let mut note = |kind, f| {
-            service.note(&OpEvent {
+            outages.note(&OpEvent {
                 time: now * 1_000_000,
                 node: Some("n1".into()),
                 ..OpEvent::new(0, kind, f, Value::Null)
@@ -246,25 +246,25 @@ fn a_replaced_leader_returns_when_a_read_has_just_been_sent_to_it() {
         if now % 1_000 == 770 {
             note(EventType::Invoke, "read");
         }
-        let steps = pacer.steps(Moment {
+        let actions = pacer.actions(RunState {
             now,
-            service: &service,
+            outages: &outages,
             invoked: now,
             leaders: &[if now < 3_500 { "n1" } else { "n2" }.to_owned()],
             is_violated: false,
         });
-        if steps == [Step::Inject(0)] {
+        if actions == [Action::Inject(0)] {
             let deposed = Some("n1".to_owned());
             pacer.injected(
                 0,
                 now,
-                Hit {
+                Impact {
                     deposed,
                     restarts: false,
                 },
             );
         }
-        steps == [Step::Heal(0)]
+        actions == [Action::Heal(0)]
     });
     assert_eq!(healed.map(|now| now % 1_000), Some(770));
 }
