@@ -315,7 +315,7 @@ const CYCLES: &[(&str, &str, &str)] = &[(
 #[test]
 fn modules_do_not_use_each_other() {
     let mut wrong = Vec::new();
-    for folder in ["checker", "reports"] {
+    for folder in HOUSE.iter().map(|(_, folder, _)| *folder).chain(["harness"]) {
         let imports = imports_of(folder);
         let allowed = CYCLES.iter().filter(|(of, ..)| *of == folder);
         let allowed: BTreeSet<String> = allowed.map(|(_, modules, _)| (*modules).to_owned()).collect();
