@@ -194,6 +194,11 @@ pub(crate) fn wrap(text: &str, room: usize) -> Vec<String> {
     lines
 }
 
+/// Whether this is the check of linearizability, and not one of another property that judges the history as a whole.
+pub(crate) fn is_linearizability(check: &Analysis) -> bool {
+    check.checker == "linearizability"
+}
+
 /// A check with its model: `linearizability (cas-register)`.
 pub(crate) fn check(check: &Analysis) -> String {
     match check.model.as_str() {

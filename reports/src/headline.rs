@@ -87,6 +87,9 @@ fn extent(check: &Analysis) -> Option<String> {
     }
     let mut invalid = check.keys.iter().filter(|key| key.verdict == Verdict::Invalid);
     let first = invalid.next()?;
+    if !display::is_linearizability(check) {
+        return Some(display::full_sentence(&display::printable(&check.reason), &[]));
+    }
     let count = 1 + invalid.count();
     Some(match (&first.key, count, check.keys.len()) {
         (None, ..) => "The history is not linearizable.".to_owned(),

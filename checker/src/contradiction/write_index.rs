@@ -16,25 +16,31 @@ pub(crate) struct WriteIndex {
 }
 
 impl WriteIndex {
-    pub(crate) fn new(mut by_value: Vec<Write>) -> WriteIndex {
-        let completed = by_value.iter().filter(|&&(_, _, end, _)| end != u32::MAX);
+    pub(crate) fn new(mut writes: Vec<Write>) -> WriteIndex {
+        writes.sort_unstable_by_key(|&(_, invoked, ..)| invoked);
+        let completed = writes.iter().filter(|&&(_, _, end, _)| end != u32::MAX);
         let mut first_to_end: Vec<_> = completed
             .map(|&(_, invoked, end, at)| (invoked, (end, at)))
             .collect();
-        first_to_end.sort_unstable();
         for i in (1..first_to_end.len()).rev() {
             first_to_end[i - 1].1 = first_to_end[i - 1].1.min(first_to_end[i].1);
         }
-        by_value.sort_unstable();
-        let (mut starts, mut last_to_end, mut last) =
-            (Vec::new(), Vec::with_capacity(by_value.len()), (0, 0));
-        for (i, &(value, _, end, at)) in by_value.iter().enumerate() {
-            let is_first = starts.len() <= value as usize;
-            last = if is_first { (end, at) } else { last.max((end, at)) };
-            starts.resize(value as usize + 1, i);
-            last_to_end.push(last);
+        // A counting sort, since the numbers of values are dense.
+        let values = writes.iter().map(|&(value, ..)| value as usize + 1).max();
+        let mut starts = vec![0; values.unwrap_or(0) + 1];
+        writes
+            .iter()
+            .for_each(|&(value, ..)| starts[value as usize + 1] += 1);
+        (1..starts.len()).for_each(|value| starts[value] += starts[value - 1]);
+        let (mut next, mut by_value, mut last_to_end) =
+            (starts.clone(), writes.clone(), vec![(0, 0); writes.len()]);
+        for write @ (value, _, end, at) in writes {
+            let i = next[value as usize];
+            next[value as usize] += 1;
+            by_value[i] = write;
+            let earlier = last_to_end[starts[value as usize]..i].last();
+            last_to_end[i] = earlier.map_or((end, at), |&earlier| earlier.max((end, at)));
         }
-        starts.push(by_value.len());
         WriteIndex {
             by_value,
             starts,

@@ -241,27 +241,19 @@ const FLOORS: &[(&str, &[&str])] = &[
             "minimise severity explain lints",
             "registry",
             "checking online interpret assertion run",
-            "deprecated fuzzing",
+            "fuzzing",
         ],
     ),
     (
         "harness",
         &[
-            "console formats units files html names program failure statistics",
-            "verdict",
-            "check night",
-            "serve",
-            "simulate",
-            "registry",
-            "plan",
-            "child",
-            "run progress",
-            "replay check_target",
-            "shrink",
+            "console failure files formats html names program statistics units",
+            "registry verdict plan progress night",
+            "child check run simulate",
+            "replay check_target shrink",
             "hunt",
-            "calibrate",
+            "calibrate serve compare",
             "matrix",
-            "compare",
             "cli",
             "testing",
         ],
@@ -306,11 +298,18 @@ fn imports_point_down_the_floors() {
 }
 
 /// Top-level modules that may use each other: the crate's folder, the modules in alphabetical order, and why.
-const CYCLES: &[(&str, &str, &str)] = &[(
-    "reports",
-    "deprecated run",
-    "`run` re-exports a deprecated function at its released path",
-)];
+const CYCLES: &[(&str, &str, &str)] = &[
+    (
+        "servers/protocols",
+        "config defect facts invariant protocol registry store",
+        "a protocol lists invariants that are generic over it, and a defect is declared beside the code that it changes",
+    ),
+    (
+        "target-adapters/interface",
+        "administrator command_fault compatibility target",
+        "they are one interface: `Target` returns these types, whose released methods take a `Target` or its `Program`",
+    ),
+];
 
 #[test]
 fn modules_do_not_use_each_other() {

@@ -249,10 +249,15 @@ fn a_check_of_ones_own_decides_a_run_and_is_known_to_every_command() {
         .time_limit(Duration::from_secs(2))
         .run();
     let (text, directory) = (run.to_string(), run.directory());
-    let has_anomaly =
-        |text: &str| text.contains("write over quota") && text.contains("One write too many succeeded.");
+    let has_anomaly = |text: &str| {
+        text.to_lowercase().contains("write over quota") && text.contains("One write too many succeeded.")
+    };
     assert!(run.is_invalid() && has_anomaly(&text), "{text}");
     let read = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();
+    assert!(
+        text.contains("The quota was exceeded.") && !text.contains("not linearizable"),
+        "{text}"
+    );
     assert!(has_anomaly(&read("report.html")));
     let summary: serde_json::Value = serde_json::from_str(&read("verdict.json")).unwrap();
     let verdicts = [0, 1, 2].map(|at| summary["checks"][at]["verdict"].as_str().unwrap());

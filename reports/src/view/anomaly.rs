@@ -164,7 +164,8 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
         story: display::story(&anomaly.story),
         evidence: evidence::evidence(run, anomaly).sentences,
         moment: seconds(history.get(anomaly.culprit).map_or(0, |it| events::ended(&it))),
-        confirmed: (!is_of_transactions && !anomaly.is_unreadable()).then_some(anomaly.confirmed),
+        confirmed: (display::is_linearizability(check) && !is_of_transactions && !anomaly.is_unreadable())
+            .then_some(anomaly.confirmed),
         timed: events::is_timed(history),
         lanes: lanes(history, &core, &context),
         operations: drawn

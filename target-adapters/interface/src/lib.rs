@@ -106,6 +106,9 @@
 //!     }
 //! }
 //! ```
+//!
+//! The modules of [`Target`], [`Administrator`], [`Compatibility`] and [`CommandFault`] import each other. They are one
+//! interface: `Target` returns the others, which take a `Target` or its [`Program`].
 
 mod administrator;
 mod client;

@@ -5,9 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// For each top-level module, the others that it uses, each with a file in which it does.
 pub(super) type Imports = BTreeMap<String, BTreeMap<String, String>>;
 
-/// The imports of a crate, from the text of each file by its path below `src/`. Tests may use everything, and are left out.
+/// The imports of a crate, from the text of each file by its path below `src/`. Tests may use everything, and are left
+/// out. So are the deprecated aliases, which must be re-exported wherever their names used to be.
 pub(super) fn imports(files: &BTreeMap<String, String>) -> Imports {
-    let files = files.iter().filter(|(name, _)| !name.contains("tests"));
+    let files = files
+        .iter()
+        .filter(|(name, _)| !name.contains("tests") && *name != "deprecated.rs");
     let files: BTreeMap<&str, Vec<&str>> = files.map(|(name, text)| (name.as_str(), tokens(text))).collect();
     let is_root = |name: &str| matches!(name, "lib.rs" | "main.rs");
     let modules: BTreeSet<&str> = files
@@ -111,7 +114,12 @@ fn module(file: &str) -> Vec<&str> {
 
 /// The words and punctuation of a file, without comments, strings and the unit tests at its end.
 fn tokens(text: &str) -> Vec<&str> {
-    let mut rest = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+    let is_inline_module = |&(at, mark): &(usize, &str)| {
+        let line = text[at + mark.len()..].lines().next();
+        line.is_some_and(|line| line.contains("mod ") && line.ends_with('{'))
+    };
+    let tests = text.match_indices("\n#[cfg(test)]\n").find(is_inline_module);
+    let mut rest = &text[..tests.map_or(text.len(), |(at, _)| at)];
     let mut tokens = Vec::new();
     while let Some(first) = rest.chars().next() {
         let until = |from: usize, end: &str| {
@@ -189,7 +197,7 @@ fn imports_are_found_however_they_are_written() {
         ("b/tests.rs", "use crate::a;"),
         (
             "c.rs",
-            "use crate::facade::X;\n#[cfg(test)]\nmod tests { use crate::a; }",
+            "use crate::facade::X;\n#[cfg(test)]\npub(crate) mod tests {\nuse crate::a; }",
         ),
         (
             "d.rs",
