@@ -15,7 +15,7 @@
 //! The HTML report has two halves. `view` and `columns` compute its data, so that a million operations make a small file,
 //! and the script in `assets/` draws it.
 //!
-//! No verdict is decided here. The only import cycle is that of `run` with `deprecated`, which keeps a released path.
+//! No verdict is decided here.
 
 mod availability;
 mod columns;

@@ -33,8 +33,7 @@ impl HistoryChecker for EndsWith {
         let last = history
             .operations()
             .enumerate()
-            .filter(|(_, op)| op.outcome == Outcome::Ok)
-            .last();
+            .rfind(|(_, op)| op.outcome == Outcome::Ok);
         if let Some((id, _)) = last.filter(|(_, op)| *op.output != Value::Int(self.0)) {
             result
                 .anomalies
