@@ -38,7 +38,6 @@ pub(crate) mod tests {
 
     use super::super::Simulation;
     use super::*;
-    use crate::cli::tests::pretty;
     use crate::formats::assert_documented;
 
     /// A scenario with every fault, under the name that it had first.
@@ -74,6 +73,6 @@ pub(crate) mod tests {
         let told = json(&small).unwrap();
         assert_documented("scenario", &told);
         assert_eq!(serde_json::from_value::<Scenario>(told.clone()).unwrap(), small);
-        insta::assert_snapshot!("scenario-json", pretty(&told));
+        insta::assert_snapshot!("scenario-json", format!("{told:#}"));
     }
 }
