@@ -129,7 +129,7 @@ fn memory_stays_within_a_tenth_of_its_budget() {
 }
 
 #[test]
-fn whoever_asks_to_stop_is_heard() {
+fn a_request_to_stop_is_heard() {
     let _alone = ALONE.lock();
     // Valid but hard; a violation that shows only when all has been tried; and one that is soon found, and made small
     // slowly.

@@ -280,7 +280,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_only_late_is_told_from_what_is_wrong() {
+    fn what_is_only_late_is_distinguished_from_what_is_wrong() {
         use CheckKind::{Linearizability, Recovery};
         let outcome = |wrong: &[CheckKind]| Outcome {
             verdict: Verdict::Invalid,

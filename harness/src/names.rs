@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelt_name_is_told_with_the_one_that_was_meant() {
+    fn a_misspelt_name_is_reported_with_the_one_that_was_meant() {
         let targets = || partita_targets::ALL.iter().map(|target| target.name());
         for (typed, meant) in [
             ("ectd", "etcd"),

@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelt_setting_is_told_with_the_one_that_was_meant() {
+    fn a_misspelt_setting_is_reported_with_the_one_that_was_meant() {
         let asked = |fault: &str, name: &str| {
             let settings = [(name.to_owned(), partita_generator::settings::Value::Whole(5))];
             check_settings(fault::find(fault).unwrap(), &settings.into_iter().collect())

@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transaction_is_told_by_the_keys_that_matter() {
+    fn a_transaction_is_reported_by_the_keys_that_matter() {
         let asked = Value::from_json(r#"[["r","x",null],["append","y",3],["r","z",null]]"#).unwrap();
         let done = r#"[["r","x",[1,2,3,4,5,6,7,8]],["append","y",3],["r","z",null]]"#;
         let history = History::from_calls([

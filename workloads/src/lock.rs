@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lock_whose_holder_is_gone_is_released_by_whoever_learns_its_token() {
+    fn a_lock_whose_holder_is_gone_is_released_by_a_client_that_learns_its_token() {
         let event = |process, kind, f: &str, value: Value, observed| OpEvent {
             index: 0,
             time: 0,

@@ -20,7 +20,7 @@ const INVOKED: &str = r#"{"process":0,"type":"invoke","f":"write","value":1}"#;
 const EDN_INVOKED: &str = "{:process 0, :type :invoke, :f :write, :value 1}";
 
 #[test]
-fn mistakes_are_told_by_place_and_expectation() {
+fn mistakes_are_reported_by_place_and_expectation() {
     let json = |second: &str| refusal(format!("{INVOKED}\n{second}\n").as_bytes());
     let edn = |second: &str| refusal(format!("{EDN_INVOKED}\n{second}\n").as_bytes());
     let cases = [

@@ -229,7 +229,7 @@ fn json_records_may_be_written_in_many_ways() {
 }
 
 #[test]
-fn columns_of_any_name_can_be_told() {
+fn columns_of_any_name_can_be_given() {
     let text = "who,verb,what,t_a,t_b\nalice,w,1,5,9\nbob,r,1,7,11\n";
     let error = refusal(text);
     assert!(
@@ -278,7 +278,7 @@ fn what_touches_is_concurrent() {
 }
 
 #[test]
-fn whoever_timed_out_goes_on_as_another_client() {
+fn a_client_that_timed_out_goes_on_as_another_client() {
     let text = "client,op,value,start,end,error\n0,write,1,10,20,timeout\n0,read,,25,30,\n";
     let history = read(text);
     assert_eq!(

@@ -199,7 +199,7 @@ fn registers_that_are_read_together_are_known_by_their_values() {
 }
 
 #[test]
-fn what_does_not_fit_is_told_with_what_does() {
+fn what_does_not_fit_is_reported_with_what_does() {
     let misfit = |operations: &[(&str, &str, &str)], model: Option<&str>| {
         let model = model.map(|name| Model::by_name(name).unwrap());
         interpret(one_by_one(operations), model, None, &Options::default()).unwrap_err()
@@ -296,7 +296,7 @@ fn locks_may_answer() {
 }
 
 #[test]
-fn a_lock_that_its_holder_took_again_is_told_from_a_broken_one() {
+fn a_lock_that_its_holder_took_again_is_distinguished_from_a_broken_one() {
     let options = Options::default();
     let (verdict, _) = judge(file("reentrant-lock.edn"), Some("reentrant-mutex"), &options);
     assert_eq!(verdict, Verdict::Valid);
@@ -352,7 +352,7 @@ fn a_drain_takes_each_item() {
 }
 
 #[test]
-fn what_was_there_before_is_told_as_the_explanation() {
+fn what_was_there_before_is_reported_as_the_explanation() {
     let options = Options::default();
     let (verdict, Interpreted { history, model, .. }) =
         judge(file("leftover-from-last-run.jsonl"), None, &options);

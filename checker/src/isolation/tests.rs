@@ -42,7 +42,7 @@ fn checked(consistency: Level) -> Analysis {
 }
 
 #[test]
-fn the_level_that_was_asked_for_decides_and_all_are_told() {
+fn the_level_that_was_asked_for_decides_and_all_are_reported() {
     let strict = checked(Level::StrictSerializable);
     assert_eq!(
         (strict.verdict, strict.checker.as_str()),
@@ -148,7 +148,7 @@ fn from(model: &str, reads: &str, initial: &str) -> (Verdict, Option<String>, bo
 }
 
 #[test]
-fn what_was_there_before_can_be_told() {
+fn what_was_there_before_can_be_given() {
     let valid = (Verdict::Valid, None, true);
     let nowhere = (Verdict::Invalid, Some("read-from-nowhere".to_owned()), false);
     for (model, held, other, nothing) in [

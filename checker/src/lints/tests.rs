@@ -259,7 +259,7 @@ fn tests_that_can_find_little() {
 }
 
 #[test]
-fn of_a_large_history_rarely_used_keys_and_unknown_outcomes_are_told() {
+fn of_a_large_history_rarely_used_keys_and_unknown_outcomes_are_reported() {
     let mut lines = Vec::new();
     for i in 0..60 {
         let key = if i == 7 { "y" } else { "x" };

@@ -435,7 +435,7 @@ fn decisions() {
 }
 
 #[test]
-fn a_violation_among_many_values_is_told_as_if_it_were_alone() {
+fn a_violation_among_many_values_is_reported_as_if_it_were_alone() {
     let mut events: Vec<String> = (1..400)
         .map(|n| format!("{0} 1 invoke write {n}; {1} 1 ok write {n}", 10 * n, 10 * n + 5))
         .collect();

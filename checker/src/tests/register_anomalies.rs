@@ -380,7 +380,7 @@ fn an_append_that_does_not_show() {
 }
 
 #[test]
-fn what_has_no_template_is_told_in_full() {
+fn what_has_no_template_is_reported_in_full() {
     let cas = |from, to| Value::pair(int(from), int(to));
     // A compare-and-set whose source was written, but only by another that could not have happened.
     let lines = [

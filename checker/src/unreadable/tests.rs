@@ -172,7 +172,7 @@ fn so_it_is_where_histories_are_judged_as_a_whole() {
 }
 
 #[test]
-fn what_else_is_wrong_is_still_told() {
+fn what_else_is_wrong_is_still_reported() {
     let operations = [
         ("write", "1", "1"),
         ("write", "2", "2"),

@@ -449,7 +449,7 @@ fn only_what_was_appended_has_to_be_unique() {
 }
 
 #[test]
-fn a_lost_update_is_not_told_as_write_skew() {
+fn a_lost_update_is_not_reported_as_write_skew() {
     // Each missed a write of the other one, and both changed x.
     let calls = [(0, 0..9, "x[] x+1 y+1"), (1, 1..8, "y[] x+2")];
     let report = check(&history(&calls), &Options::default(), &|| false).unwrap();

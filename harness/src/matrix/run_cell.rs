@@ -203,7 +203,7 @@ mod tests {
     use crate::night::cell::tests::attempt;
 
     #[test]
-    fn a_failure_is_told_before_it_is_tried_again_and_outlives_a_retry_that_was_broken_off() {
+    fn a_failure_is_reported_before_it_is_tried_again_and_outlives_a_retry_that_was_broken_off() {
         let message = RefCell::new(Vec::new());
         let tried = |before: Vec<Attempt>, results: Vec<Option<Verdict>>| {
             message.borrow_mut().clear();

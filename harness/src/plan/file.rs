@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_that_cannot_be_told_apart_and_too_many_are_refused() {
+    fn faults_that_cannot_be_distinguished_and_too_many_are_refused() {
         let mut twice = plan("kill");
         twice.faults[1].id = twice.faults[0].id;
         let error = written(&toml::to_string(&twice).unwrap());

@@ -518,7 +518,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_told_with_the_file_and_the_table() {
+    fn what_makes_no_sense_is_reported_with_the_file_and_the_table() {
         let refused = |more: &str| {
             let plan = plan(&format!("{GOOD}\n[[schedule]]\n{more}"));
             format!("{:#}", plan.unwrap_err())

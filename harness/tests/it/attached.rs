@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::support::{
-    assert_run_documented, free_port, json, partita, root, run, skip_without, told as printed, turn,
+    assert_run_documented, free_port, json, partita, printed, root, run, skip_without, turn,
 };
 
 /// Three nodes of etcd that the test started, each with a file that holds its pid.
@@ -194,7 +194,7 @@ fn a_fault_whose_probe_sees_nothing_does_not_count_and_is_healed() {
 }
 
 #[test]
-fn whoever_ends_a_run_at_once_finds_the_cluster_healed() {
+fn a_run_that_is_ended_at_once_heals_the_cluster() {
     let _turn = turn();
     let Some(mut etcd) = Etcd::start() else { return };
     let schedule = etcd.home.path().join("schedule.toml");

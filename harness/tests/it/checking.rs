@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{partita, root, told};
+use crate::support::{partita, printed, root};
 
 fn write(directory: &Path, name: &str, lines: &[&str]) -> String {
     let path = directory.join(name);
@@ -40,7 +40,7 @@ fn verdicts_are_exit_codes_and_join_to_the_worst() {
     let empty = write(directory.path(), "empty.jsonl", &[]);
     let code = |files: &[&str]| {
         let output = partita(&["check"]).args(files).output().unwrap();
-        (output.status.code(), told(&output))
+        (output.status.code(), printed(&output))
     };
     assert_eq!(code(&[&valid]).0, Some(0));
     assert_eq!(code(&[&invalid]).0, Some(1));
@@ -81,7 +81,7 @@ fn json_is_one_object_and_nothing_else() {
 }
 
 #[test]
-fn bad_input_is_told_by_file_and_line() {
+fn bad_input_is_reported_by_file_and_line() {
     let directory = tempfile::tempdir().unwrap();
     let torn = write(
         directory.path(),
@@ -90,7 +90,7 @@ fn bad_input_is_told_by_file_and_line() {
     );
     let refused = |arguments: &[&str], expected: &[&str]| {
         let output = partita(&["check"]).args(arguments).output().unwrap();
-        let text = told(&output);
+        let text = printed(&output);
         assert_eq!(output.status.code(), Some(254), "{text}");
         for expected in expected {
             assert!(text.contains(expected), "expected {expected:?} in {text}");
@@ -119,7 +119,7 @@ fn each_kind_of_bad_input_has_its_message() {
     let check = |model: &str, lines: &[&str]| {
         let file = write(directory.path(), "history.jsonl", lines);
         let output = partita(&["check", &file, "--model", model]).output().unwrap();
-        (output.status.code(), told(&output))
+        (output.status.code(), printed(&output))
     };
     let deep = format!(
         r#"{{"process":0,"type":"invoke","f":"write","value":{}{}}}"#,
@@ -190,7 +190,7 @@ fn a_spent_budget_is_unknown() {
     for arguments in [["--time", "0s"], ["--memory", "0"]] {
         let search = ["check", &file, "--engine", "search"];
         let output = partita(&search).args(arguments).output().unwrap();
-        let text = told(&output);
+        let text = printed(&output);
         assert_eq!(output.status.code(), Some(2), "{arguments:?}: {text}");
         assert!(text.contains("The budget was spent"), "{text}");
     }
@@ -205,31 +205,31 @@ fn a_history_may_come_from_standard_input_or_from_a_directory() {
         .stdin(std::fs::File::open(&file).unwrap())
         .output()
         .unwrap();
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     assert!(
-        told(&output).contains("-: invalid (2 operations"),
+        printed(&output).contains("-: invalid (2 operations"),
         "{}",
-        told(&output)
+        printed(&output)
     );
     let torn = partita(&["check", "-"])
         .stdin(std::process::Stdio::null())
         .output()
         .unwrap();
-    assert_eq!(torn.status.code(), Some(3), "{}", told(&torn));
+    assert_eq!(torn.status.code(), Some(3), "{}", printed(&torn));
     let output = partita(&["check"]).arg(directory.path()).output().unwrap();
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let empty = tempfile::tempdir().unwrap();
     let output = partita(&["check"]).arg(empty.path()).output().unwrap();
-    assert_eq!(output.status.code(), Some(254), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
     assert!(
-        told(&output).contains("is a directory without a history (history.jsonl, "),
+        printed(&output).contains("is a directory without a history (history.jsonl, "),
         "{}",
-        told(&output)
+        printed(&output)
     );
 }
 
 #[test]
-fn findings_about_the_test_are_told_and_change_no_verdict() {
+fn findings_about_the_test_are_reported_and_change_no_verdict() {
     let directory = tempfile::tempdir().unwrap();
     let failed = [
         WRITE[0],
@@ -239,7 +239,7 @@ fn findings_about_the_test_are_told_and_change_no_verdict() {
     ];
     let file = write(directory.path(), "failed.jsonl", &failed);
     let output = partita(&["check", &file]).output().unwrap();
-    let text = told(&output);
+    let text = printed(&output);
     assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(
         text.contains(
@@ -257,9 +257,9 @@ fn findings_about_the_test_are_told_and_change_no_verdict() {
     // Of several files, each has its line.
     let output = partita(&["check", &file, &file]).output().unwrap();
     assert!(
-        told(&output).contains("about the test: fail that should be info\n"),
+        printed(&output).contains("about the test: fail that should be info\n"),
         "{}",
-        told(&output)
+        printed(&output)
     );
 }
 
@@ -273,7 +273,7 @@ fn a_report_of_one_history_is_one_page() {
     );
     let page = directory.path().join("report.html");
     let output = partita(&["check", &file, "--html"]).arg(&page).output().unwrap();
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let html = std::fs::read_to_string(&page).unwrap();
     for expected in [
         "<!doctype html>",
@@ -292,11 +292,11 @@ fn a_report_of_one_history_is_one_page() {
         .arg(&page)
         .output()
         .unwrap();
-    assert_eq!(two.status.code(), Some(254), "{}", told(&two));
+    assert_eq!(two.status.code(), Some(254), "{}", printed(&two));
     assert!(
-        told(&two).contains("--html is for one history at a time"),
+        printed(&two).contains("--html is for one history at a time"),
         "{}",
-        told(&two)
+        printed(&two)
     );
 }
 
@@ -330,7 +330,7 @@ fn every_format_is_read_plain_and_compressed() {
 
     let code = |arguments: &[&str]| {
         let output = partita(&["check"]).args(arguments).output().unwrap();
-        (output.status.code(), told(&output))
+        (output.status.code(), printed(&output))
     };
     assert_eq!(code(&[&compressed]).0, Some(0));
     assert_eq!(code(&[&compressed, "--format", "jsonl"]).0, Some(0));
@@ -370,7 +370,7 @@ fn histories_of_other_tools_are_understood() {
             .args(&arguments[1..])
             .output()
             .unwrap();
-        (output.status.code(), told(&output))
+        (output.status.code(), printed(&output))
     };
     let cases: [(&[&str], i32, &str); 12] = [
         (
@@ -442,20 +442,20 @@ fn a_pass_can_be_proved_and_a_false_proof_is_refused() {
         .arg(&witness)
         .output()
         .unwrap();
-    assert_eq!(checked.status.code(), Some(0), "{}", told(&checked));
+    assert_eq!(checked.status.code(), Some(0), "{}", printed(&checked));
     let verify = || partita(&["verify", &history]).arg(&witness).output().unwrap();
     let verified = verify();
-    assert_eq!(verified.status.code(), Some(0), "{}", told(&verified));
+    assert_eq!(verified.status.code(), Some(0), "{}", printed(&verified));
     assert!(
-        told(&verified).contains("orders 2 operations on 1 key"),
+        printed(&verified).contains("orders 2 operations on 1 key"),
         "{}",
-        told(&verified)
+        printed(&verified)
     );
     let text = std::fs::read_to_string(&witness).unwrap();
     std::fs::write(&witness, text.replace("[0,1]", "[1,0]")).unwrap();
     let refused = verify();
-    assert_eq!(refused.status.code(), Some(1), "{}", told(&refused));
-    assert!(told(&refused).contains("operation 1"), "{}", told(&refused));
+    assert_eq!(refused.status.code(), Some(1), "{}", printed(&refused));
+    assert!(printed(&refused).contains("operation 1"), "{}", printed(&refused));
     std::fs::write(&witness, r#"{"format":1,"witnesses":[7]}"#).unwrap();
     assert_eq!(verify().status.code(), Some(254));
 }

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use crate::support::{copy_for_all, json, partita, root, run, skip_without, told, turn};
+use crate::support::{copy_for_all, json, partita, printed, root, run, skip_without, turn};
 
 /// Runs tried before a bug counts as not found. Chance decides whether one run meets a bug: what a fault hits
 /// depends on the moment.
@@ -14,7 +14,7 @@ fn tells_an_anomaly(output: &Output) -> bool {
         Some(1) => {}
         // Nothing was found this time.
         Some(0 | 2 | 3) => return false,
-        _ => panic!("{}", told(output)),
+        _ => panic!("{}", printed(output)),
     }
     let told = json(output);
     let Some(anomaly) = told["anomalies"].get(0) else {
@@ -71,7 +71,7 @@ fn our_schedules_wait_for_lines_that_our_servers_write() {
                 logs.contains(&text),
                 "{}: no `{text}` in {logs}{}",
                 file.display(),
-                told(&output)
+                printed(&output)
             );
             waits += 1;
         }

@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use crate::defects::found;
-use crate::support::{copy_for_all, json, root, run, skip_optional, skip_without, told, turn};
+use crate::support::{copy_for_all, json, printed, root, run, skip_optional, skip_without, turn};
 
 pub(crate) fn disks_can_fail() -> bool {
     let device = std::fs::File::options().read(true).write(true).open("/dev/fuse");
@@ -28,9 +28,13 @@ fn a_sound_server_keeps_its_promises_through_power_cuts() {
     ];
     let output = run(runs.path(), &arguments);
     // A slow machine may do too little; it must not lose anything.
-    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", told(&output));
+    assert!(
+        matches!(output.status.code(), Some(0 | 3)),
+        "{}",
+        printed(&output)
+    );
     let took = json(&output)["faults"]["power-cut"]["took"].as_u64();
-    assert!(took > Some(0), "{}", told(&output));
+    assert!(took > Some(0), "{}", printed(&output));
 }
 
 #[test]
@@ -69,7 +73,7 @@ fn mapped(quirk: &str) -> Option<(i32, String)> {
         .env("PYTHONDONTWRITEBYTECODE", "1")
         .output()
         .unwrap();
-    let text = told(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     Some((output.status.code().unwrap(), text))
 }
 
@@ -122,7 +126,7 @@ fn what_this_machine_cannot_do_is_refused_before_the_run() {
         .arg(home.path().join("runs"))
         .output()
         .unwrap();
-    let text = told(&output);
+    let text = printed(&output);
     assert_eq!(output.status.code(), Some(254), "{text}");
     assert!(
         text.contains("fault `power-cut` is not possible here") && text.contains("chmod 666 /dev/fuse"),

@@ -8,7 +8,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 use crate::formats::assert_documented;
-use crate::support::{json, partita, processes_with, told, turn, until_fault};
+use crate::support::{json, partita, printed, processes_with, turn, until_fault};
 
 /// A short hunt on three nodes with its directory in `home`, one episode at a time.
 fn hunt(home: &Path, arguments: &[&str]) -> Output {
@@ -41,7 +41,7 @@ fn a_violation_ends_the_hunt_and_its_plan_fails_again() {
         home.path(),
         &[&defect[..], &["--time", "90s", "--seed", "1"]].concat(),
     );
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let result = json(&output);
     assert_documented("partita hunt --json", &result);
     let found = &result["found"];
@@ -66,7 +66,7 @@ fn a_hunt_goes_on_where_it_ended_and_only_with_its_own_options() {
         "kill,pause",
     ];
     let first = hunt(home.path(), &options);
-    assert!(matches!(first.status.code(), Some(0 | 3)), "{}", told(&first));
+    assert!(matches!(first.status.code(), Some(0 | 3)), "{}", printed(&first));
     let corpus = home.path().join("hunt/corpus.json");
     // A hunt that was begun when hunts kept to one workload goes on, too.
     let mut older: serde_json::Value =
@@ -85,11 +85,15 @@ fn a_hunt_goes_on_where_it_ended_and_only_with_its_own_options() {
         .arg(home.path().join("hunt"))
         .output()
         .unwrap();
-    assert_eq!(json(&resumed)["episodes"], 4, "{}", told(&resumed));
+    assert_eq!(json(&resumed)["episodes"], 4, "{}", printed(&resumed));
 
     let other = hunt(home.path(), &["raft", "--time", "1s", "--nemesis", "kill"]);
-    assert_eq!(other.status.code(), Some(254), "{}", told(&other));
-    assert!(told(&other).contains("has other options"), "{}", told(&other));
+    assert_eq!(other.status.code(), Some(254), "{}", printed(&other));
+    assert!(
+        printed(&other).contains("has other options"),
+        "{}",
+        printed(&other)
+    );
 }
 
 #[test]
@@ -118,7 +122,7 @@ fn who_interrupts_a_hunt_hears_what_is_known_and_nothing_is_left() {
     let group = Pid::from_raw(child.id().try_into().unwrap());
     killpg(group, Signal::SIGINT).unwrap();
     let output = child.wait_with_output().unwrap();
-    assert_eq!(output.status.code(), Some(3), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(3), "{}", printed(&output));
     assert!(json(&output)["reason"].as_str().unwrap().contains("interrupted"));
     assert_eq!(std::fs::read_dir(directory.join("runs")).unwrap().count(), 0);
     assert_eq!(processes_with(&directory.display().to_string()), [0; 0]);
@@ -133,8 +137,8 @@ fn what_can_not_be_hunted_is_refused_before_anything_is_written() {
         (&["--schedule", "x.toml"], "leave out --schedule"),
     ] {
         let output = hunt(home.path(), arguments);
-        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
-        assert!(told(&output).contains(expected), "{}", told(&output));
+        assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
+        assert!(printed(&output).contains(expected), "{}", printed(&output));
     }
     let attached = [
         "hunt",
@@ -148,12 +152,16 @@ fn what_can_not_be_hunted_is_refused_before_anything_is_written() {
         "--dir",
     ];
     let twice = partita(&attached).arg(home.path().join("hunt")).output().unwrap();
-    assert_eq!(twice.status.code(), Some(254), "{}", told(&twice));
-    assert!(told(&twice).contains("leave out --jobs"), "{}", told(&twice));
+    assert_eq!(twice.status.code(), Some(254), "{}", printed(&twice));
+    assert!(
+        printed(&twice).contains("leave out --jobs"),
+        "{}",
+        printed(&twice)
+    );
     assert_eq!(std::fs::read_dir(home.path()).unwrap().count(), 0);
     let nothing = partita(&["hunt", "--resume"]).arg(home.path()).output().unwrap();
-    assert_eq!(nothing.status.code(), Some(254), "{}", told(&nothing));
-    assert!(told(&nothing).contains("is not the directory of a hunt"));
+    assert_eq!(nothing.status.code(), Some(254), "{}", printed(&nothing));
+    assert!(printed(&nothing).contains("is not the directory of a hunt"));
 }
 
 /// A hunt with two jobs on one of our own servers, whose program does this first.
@@ -179,8 +187,12 @@ fn starts_that_fail_do_not_end_a_hunt_while_another_episode_works() {
     let folder = home.path().display();
     let first = format!("mkdir {folder}/1 && exit 7; mkdir {folder}/2 || exit 7");
     let output = hunt_after(home.path(), &first, "2s");
-    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", told(&output));
-    assert_eq!(json(&output)["episodes"], 1, "{}", told(&output));
+    assert!(
+        matches!(output.status.code(), Some(0 | 3)),
+        "{}",
+        printed(&output)
+    );
+    assert_eq!(json(&output)["episodes"], 1, "{}", printed(&output));
 }
 
 #[test]
@@ -190,8 +202,12 @@ fn a_target_that_never_starts_ends_the_hunt_with_the_reason() {
     for time in ["1h", "50ms"] {
         let home = tempfile::tempdir().unwrap();
         let output = hunt_after(home.path(), "echo 'the reason is here' >&2; exit 7", time);
-        assert_eq!(output.status.code(), Some(255), "{}", told(&output));
-        assert!(told(&output).contains("the reason is here"), "{}", told(&output));
+        assert_eq!(output.status.code(), Some(255), "{}", printed(&output));
+        assert!(
+            printed(&output).contains("the reason is here"),
+            "{}",
+            printed(&output)
+        );
         let corpus = std::fs::read_to_string(home.path().join("hunt/corpus.json")).unwrap();
         let corpus: serde_json::Value = serde_json::from_str(&corpus).unwrap();
         assert!(corpus["broken"].as_u64() <= Some(4), "{corpus}");

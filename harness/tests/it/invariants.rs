@@ -5,7 +5,7 @@ use std::path::Path;
 use partita_protocols::ProtocolKind;
 use serde_json::Value;
 
-use crate::support::{json, run, told, turn};
+use crate::support::{json, printed, run, turn};
 
 /// The result of a run on three nodes, and what its check of invariants says.
 fn checked(arguments: &str) -> (Value, Value) {
@@ -16,7 +16,7 @@ fn checked(arguments: &str) -> (Value, Value) {
     let result = json(&output);
     let mut checks = result["checks"].as_array().into_iter().flatten();
     let check = checks.find(|check| check["checker"] == "invariants").cloned();
-    let check = check.unwrap_or_else(|| panic!("{}", told(&output)));
+    let check = check.unwrap_or_else(|| panic!("{}", printed(&output)));
     assert!(
         !Path::new(result["run_dir"].as_str().unwrap())
             .join(".steps")
@@ -64,7 +64,7 @@ fn steps_of_other_programs_are_refused() {
         ),
     ] {
         let output = run(runs.path(), arguments);
-        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
-        assert!(told(&output).contains(expected), "{}", told(&output));
+        assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
+        assert!(printed(&output).contains(expected), "{}", printed(&output));
     }
 }

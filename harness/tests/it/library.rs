@@ -13,7 +13,7 @@ use partita::model::Model;
 use partita::target::*;
 use partita::workload::{Generator, Workload};
 
-use crate::support::{json, told, turn};
+use crate::support::{json, printed, turn};
 
 /// Our own Raft, as if somebody had added it.
 struct Added;
@@ -197,7 +197,7 @@ fn a_test_runs_a_cluster_and_gives_a_command_that_repeats_it() {
     // It has every command, and knows the target.
     let (starter, _) = command.split_once(" run ").unwrap();
     let listed = Command::new(starter).args(["list", "targets"]).output().unwrap();
-    assert!(told(&listed).contains("\n  added "), "{}", told(&listed));
+    assert!(printed(&listed).contains("\n  added "), "{}", printed(&listed));
     let verdict = std::fs::read_to_string(run.directory().join("verdict.json")).unwrap();
     for added in [r#""model": "added-register""#, r#""added-pause": {"#] {
         assert!(verdict.contains(added), "{verdict}");
@@ -272,7 +272,7 @@ fn a_check_of_ones_own_decides_a_run_and_is_known_to_every_command() {
             .output()
             .unwrap()
     };
-    let listed = told(&own(&["list", "models"]));
+    let listed = printed(&own(&["list", "models"]));
     assert!(
         listed.contains("\n  small-quota ") && listed.contains("only so many writes"),
         "{listed}"
@@ -283,14 +283,14 @@ fn a_check_of_ones_own_decides_a_run_and_is_known_to_every_command() {
     );
     for words in [&["check", ".", "--model", "small-quota"][..], &["check", "."]] {
         let checked = own(&[words, &["--html", "again.html"]].concat());
-        assert_eq!(checked.status.code(), Some(1), "{}", told(&checked));
-        assert!(has_anomaly(&told(&checked)) && has_anomaly(&read("again.html")));
+        assert_eq!(checked.status.code(), Some(1), "{}", printed(&checked));
+        assert!(has_anomaly(&printed(&checked)) && has_anomaly(&read("again.html")));
         let file = &json(&own(&[words, &["--json"]].concat()))["files"][0];
         assert_eq!(file["analysis"]["anomalies"][0]["name"], "write over quota");
         let others = file["other_checks"].as_array().map(Vec::len);
         assert_eq!(others, (words.len() == 2).then_some(2));
     }
-    let stock = told(
+    let stock = printed(
         &crate::support::partita(&["check", directory.to_str().unwrap()])
             .output()
             .unwrap(),

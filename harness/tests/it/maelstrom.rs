@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{assert_run_documented, has_netns, json, partita, root, run, skip_without, told, turn};
+use crate::support::{
+    assert_run_documented, has_netns, json, partita, printed, root, run, skip_without, turn,
+};
 
 fn test(runs: &Path, node: &str, more: &[&str]) -> (Option<i32>, serde_json::Value) {
     let node = root().join("harness/tests/nodes").join(node);
@@ -12,7 +14,7 @@ fn test(runs: &Path, node: &str, more: &[&str]) -> (Option<i32>, serde_json::Val
     assert!(
         output.status.code().is_some_and(|code| code < 2),
         "{}",
-        told(&output)
+        printed(&output)
     );
     (output.status.code(), json(&output))
 }
@@ -107,7 +109,7 @@ fn with_quirk(quirk: &str, more: &[&str]) -> Option<(i32, String, serde_json::Va
         .env_remove("PYTHONUNBUFFERED")
         .output()
         .unwrap();
-    let text = told(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     let verdict = std::fs::read(runs.path().join("latest/verdict.json")).expect(&text);
     Some((
         output.status.code().unwrap(),

@@ -2,40 +2,40 @@
 //!
 //! Long runs against other people's systems are the second tier: `cargo test --workspace --test it -- --ignored`.
 
-mod answers;
+mod architecture;
 mod attached;
 mod checking;
-mod defaults;
+mod config_file;
+mod control_characters;
+mod controller_killed;
 mod defects;
-mod defined;
+mod definitions;
 mod disks;
-mod documented;
-mod endings;
-mod escapes;
-mod findings;
-mod foreign;
+mod doc_commands;
+mod doc_links;
+mod early_verdict;
+mod fault_pacing;
+mod foreign_histories;
 #[path = "../../src/formats.rs"]
 mod formats;
-mod forms;
-mod house;
+mod history_formats;
 mod hunting;
 mod invariants;
-mod kills;
+mod json_output;
+mod known_bugs;
 mod library;
-mod links;
 mod maelstrom;
 mod mariadb;
-mod new;
+mod new_samples;
 mod nightly;
-mod online;
-mod pace;
+mod online_checker;
 mod postgres;
-mod programs;
+mod run_failures;
 mod runs;
 mod serving;
 mod shrinking;
 mod simulate;
 mod support;
 mod transactions;
-mod trouble;
+mod unclear_answers;
 mod upgrades;

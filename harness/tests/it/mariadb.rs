@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::support::{has_netns, json, run, skip_optional, told, turn};
+use crate::support::{has_netns, json, printed, run, skip_optional, turn};
 
 fn can_be_tested() -> bool {
     let there = Path::new("/usr/sbin/mariadbd").is_file();
@@ -35,7 +35,7 @@ fn one_server_is_strict_serializable_though_it_is_killed() {
         "1",
     ];
     let output = run(runs.path(), &[&arguments[..], &["--nemesis", "kill"]].concat());
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     assert_eq!(
         json(&output)["facts"]["target version"]
             .as_str()
@@ -69,6 +69,11 @@ fn galera_loses_money_unless_transactions_are_isolated() {
             runs.path(),
             &[&arguments[..], &["--isolation", isolation]].concat(),
         );
-        assert_eq!(output.status.code(), Some(code), "{isolation}: {}", told(&output));
+        assert_eq!(
+            output.status.code(),
+            Some(code),
+            "{isolation}: {}",
+            printed(&output)
+        );
     }
 }

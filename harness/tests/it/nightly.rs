@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-use crate::support::{json, partita, processes_with, run, told, turn};
+use crate::support::{json, partita, printed, processes_with, run, turn};
 
 /// A matrix of simulated cells, which take seconds, and the canaries that are given.
 fn simulations(home: &Path, cells: &str, canaries: &str) -> String {
@@ -41,7 +41,7 @@ fn a_green_night_has_its_canary_caught_and_its_pages_written() {
     let file = simulations(home.path(), "\"raft\", \"zab\"", CAUGHT);
     let night = home.path().join("night");
     let output = matrix(&[&file], &night);
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     assert_eq!(told["verdict"], "valid");
     assert_eq!(told["tally"]["canaries"], serde_json::json!([1, 1]), "{told}");
@@ -59,7 +59,7 @@ fn a_canary_that_passes_makes_the_night_red() {
     let file = simulations(home.path(), "\"raft\"", PASSES);
     let night = home.path().join("night");
     let output = matrix(&[&file], &night);
-    assert_eq!(output.status.code(), Some(255), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(255), "{}", printed(&output));
     let reason = json(&output)["reason"].as_str().unwrap().to_owned();
     assert!(
         reason.contains("the harness is blind: new-majority-alone was not found"),
@@ -73,9 +73,9 @@ fn a_night_without_work_is_red() {
     let home = tempfile::tempdir().unwrap();
     let file = simulations(home.path(), "\"raft\"", CAUGHT);
     let nothing = matrix(&[&file, "--time-budget", "0s"], &home.path().join("a"));
-    assert_eq!(nothing.status.code(), Some(3), "{}", told(&nothing));
+    assert_eq!(nothing.status.code(), Some(3), "{}", printed(&nothing));
     let empty = matrix(&[&file, "--shard", "2/2"], &home.path().join("b"));
-    assert_eq!(empty.status.code(), Some(3), "{}", told(&empty));
+    assert_eq!(empty.status.code(), Some(3), "{}", printed(&empty));
     assert_eq!(json(&empty)["reason"], "nothing was done");
     let listed = partita(&["matrix", &file, "--dry-run"]).output().unwrap();
     let listed = String::from_utf8_lossy(&listed.stdout).into_owned();
@@ -86,7 +86,7 @@ fn a_night_without_work_is_red() {
 fn the_nightly_that_is_shipped_can_be_read() {
     let file = crate::support::root().join("nightly.toml");
     let listed = partita(&["matrix", "--dry-run"]).arg(file).output().unwrap();
-    assert_eq!(listed.status.code(), Some(0), "{}", told(&listed));
+    assert_eq!(listed.status.code(), Some(0), "{}", printed(&listed));
 }
 
 #[test]
@@ -132,14 +132,14 @@ fn a_night_that_was_killed_is_taken_up_and_its_run_ends_with_it() {
     let kept = std::fs::read_dir(night.join("cells")).unwrap().count();
     assert!(kept >= 1, "the canary was done before");
     let listed = partita(&["matrix", "--dry-run", "--resume"]).arg(&night).output();
-    let listed = told(&listed.unwrap());
+    let listed = printed(&listed.unwrap());
     assert!(listed.contains("min of load"), "{listed}");
 
     let output = partita(&["matrix", "--json", "--resume"])
         .arg(&night)
         .output()
         .unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     let names: Vec<_> = told["cells"]
         .as_array()
@@ -187,13 +187,13 @@ fn a_run_comes_again_from_its_plan() {
         "3",
     ];
     let first = run(home.path(), &asked);
-    assert_eq!(first.status.code(), Some(0), "{}", told(&first));
+    assert_eq!(first.status.code(), Some(0), "{}", printed(&first));
     let directory = json(&first)["run_dir"].as_str().unwrap().to_owned();
     let replayed = partita(&["replay", &directory, "--json", "--runs-dir"])
         .arg(home.path())
         .output()
         .unwrap();
-    assert_eq!(replayed.status.code(), Some(0), "{}", told(&replayed));
+    assert_eq!(replayed.status.code(), Some(0), "{}", printed(&replayed));
     let replayed = json(&replayed);
     assert_eq!(
         (&replayed["verdict_again"], &replayed["original"]["verdict"]),
@@ -215,5 +215,5 @@ fn a_run_comes_again_from_its_plan() {
         .arg(&fewer)
         .output()
         .unwrap();
-    assert_eq!(wrong.status.code(), Some(254), "{}", told(&wrong));
+    assert_eq!(wrong.status.code(), Some(254), "{}", printed(&wrong));
 }

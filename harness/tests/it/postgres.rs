@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::support::{free_port, has_netns, json, partita, run, skip_optional, told, turn};
+use crate::support::{free_port, has_netns, json, partita, printed, run, skip_optional, turn};
 
 /// The folder of the newest installed release's programs.
 fn programs() -> Option<PathBuf> {
@@ -42,7 +42,7 @@ fn serializable_transactions_are_so_though_the_server_is_killed() {
     }
     let runs = tempfile::tempdir().unwrap();
     let output = transactions(runs.path(), &["--nemesis", "kill"]);
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     let version = told["facts"]["target version"].as_str().unwrap();
     assert!(version.starts_with("PostgreSQL "), "{told}");
@@ -59,7 +59,7 @@ fn repeatable_read_allows_write_skew_and_nothing_else() {
     let runs = tempfile::tempdir().unwrap();
     let common = ["--isolation", "repeatable-read", "--nemesis", "none"];
     let output = transactions(runs.path(), &common);
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let found = json(&output)["anomalies"].as_array().unwrap().clone();
     let is_allowed = |name: &str| {
         ["write-skew", "G2-item"]
@@ -75,7 +75,7 @@ fn repeatable_read_allows_write_skew_and_nothing_else() {
     );
     let snapshots = [&common[..], &["--consistency", "snapshot-isolation"]].concat();
     let output = transactions(runs.path(), &snapshots);
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
 /// A server that the test started. It is killed when it is dropped.
@@ -171,7 +171,7 @@ fn a_server_that_already_runs_is_tested_as_the_environment_says() {
             .env("PGUSER", "somebody")
             .env("PGDATABASE", "postgres");
         let output = command.output().unwrap();
-        assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+        assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     }
     assert!(server.process.try_wait().unwrap().is_none(), "it still runs");
 }
@@ -225,7 +225,7 @@ fn an_ordinary_role_with_a_password_is_enough_though_logins_are_slow() {
         ])
         .output()
         .unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let lacks = json(&output)["facts"]["status of the nodes"].to_string();
     assert!(lacks.contains("pg_monitor"), "{lacks}");
 }
@@ -251,7 +251,11 @@ fn clients_begin_once_patroni_has_chosen_the_synchronous_replica() {
     let options = "run patroni-synchronous --nodes 2 --nemesis none --time-limit 1s --json --runs-dir";
     let mut command = partita(&options.split(' ').collect::<Vec<_>>());
     let output = command.arg(runs.path()).env("TZ", "UTC").output().unwrap();
-    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", told(&output));
+    assert!(
+        matches!(output.status.code(), Some(0 | 3)),
+        "{}",
+        printed(&output)
+    );
     let zero = json(&output)["facts"]["time zero"]
         .as_str()
         .unwrap()
@@ -296,7 +300,7 @@ fn patroni_loses_commits_that_an_isolated_primary_acknowledged() {
         "1",
     ];
     let output = run(runs.path(), &[&common[..], &schedule].concat());
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let names: Vec<_> = json(&output)["anomalies"].as_array().unwrap().clone();
     assert!(
         names.iter().any(|found| found["name"] == "incompatible-order"),

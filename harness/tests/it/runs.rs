@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use crate::support::{assert_run_documented, has_netns, json, partita, run, skip_without, told, turn};
+use crate::support::{assert_run_documented, has_netns, json, partita, printed, run, skip_without, turn};
 
 /// Asserts a valid run, and gives what it printed.
 fn valid(runs: &Path, arguments: &[&str]) -> serde_json::Value {
     let output = run(runs, arguments);
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     assert_eq!(told["verdict"], "valid");
     told
@@ -60,7 +60,7 @@ fn raft_survives_kills_and_partitions_through_forwarders() {
         checked.status.code(),
         Some(0),
         "{}",
-        crate::support::told(&checked)
+        crate::support::printed(&checked)
     );
     let before = std::fs::read(directory.join("report.html")).unwrap();
     let reported = partita(&["report"]).arg(directory).output().unwrap();
@@ -68,7 +68,7 @@ fn raft_survives_kills_and_partitions_through_forwarders() {
         reported.status.code(),
         Some(0),
         "{}",
-        crate::support::told(&reported)
+        crate::support::printed(&reported)
     );
     assert!(
         std::fs::read(directory.join("report.html")).unwrap() == before,
@@ -167,7 +167,12 @@ fn etcd_survives_partitions_and_kills() {
             "200",
         ]);
         let output = command.arg("--runs-dir").arg(runs.path()).output().unwrap();
-        assert_eq!(output.status.code(), Some(0), "{}", crate::support::told(&output));
+        assert_eq!(
+            output.status.code(),
+            Some(0),
+            "{}",
+            crate::support::printed(&output)
+        );
         output
     });
     assert!(told["faults"]["partition"]["took"].as_u64() >= Some(1), "{told}");
@@ -199,7 +204,7 @@ fn etcd_survives_changes_of_members_and_of_the_leader_and_compactions() {
     command.args(["--time-limit", "20s", "--seed", "3", "--rate", "100", "--nemesis"]);
     command.args(["membership:replace,transfer:one,snapshot:all", "--runs-dir"]);
     let output = command.arg(runs.path()).output().unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     for fault in ["membership", "transfer", "snapshot"] {
         assert!(told["faults"][fault]["took"].as_u64() >= Some(1), "{told}");
@@ -260,7 +265,7 @@ fn zookeeper_is_a_target() {
     };
     // Its nodes need addresses of their own.
     let output = command(&["--network", "proxy"]);
-    assert_eq!(output.status.code(), Some(254), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
     if skip_without("network namespaces", has_netns()) {
         return;
     }
@@ -271,7 +276,7 @@ fn zookeeper_is_a_target() {
     let anomalies = outcome["anomalies"].as_array().unwrap();
     let is_known = !anomalies.is_empty() && anomalies.iter().all(|found| found["name"] == "stale read");
     let expected = i32::from(is_known);
-    assert_eq!(output.status.code(), Some(expected), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(expected), "{}", printed(&output));
     for fault in ["partition", "kill"] {
         assert!(outcome["faults"][fault]["took"].as_u64() >= Some(1), "{outcome}");
     }
@@ -305,7 +310,7 @@ fn two_runs_side_by_side_leave_each_other_alone() {
     };
     let both = [start("4"), start("4")].map(|child| child.wait_with_output().unwrap());
     for output in &both {
-        assert_eq!(output.status.code(), Some(0), "{}", told(output));
+        assert_eq!(output.status.code(), Some(0), "{}", printed(output));
     }
     assert_ne!(json(&both[0])["run_dir"], json(&both[1])["run_dir"]);
 }
@@ -323,6 +328,10 @@ fn no_member_is_removed_that_a_node_with_a_lost_disk_needs() {
     std::fs::write(&file, schedule).unwrap();
     let arguments = "viewstamped --nodes 3 --rate 100 --time-limit 6s --seed 1 --schedule".split(' ');
     let output = run(runs.path(), &arguments.chain(file.to_str()).collect::<Vec<_>>());
-    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", told(&output));
+    assert!(
+        matches!(output.status.code(), Some(0 | 3)),
+        "{}",
+        printed(&output)
+    );
     assert_eq!(json(&output)["faults"]["lost-disk"]["took"], 1);
 }

@@ -225,7 +225,7 @@ fn what_can_not_be_served_is_a_usage_error() {
             output.status.code(),
             Some(254),
             "{}",
-            crate::support::told(&output)
+            crate::support::printed(&output)
         );
     }
 }

@@ -1,6 +1,6 @@
 //! `partita shrink`: of simulated runs and of histories.
 
-use crate::support::{json, partita, told};
+use crate::support::{json, partita, printed};
 
 #[test]
 fn a_simulated_defect_needs_few_faults_and_few_operations() {
@@ -32,7 +32,7 @@ fn a_simulated_defect_needs_few_faults_and_few_operations() {
         &file,
     ]);
     let shrunk = { shrunk }.output().unwrap();
-    assert_eq!(shrunk.status.code(), Some(1), "{}", told(&shrunk));
+    assert_eq!(shrunk.status.code(), Some(1), "{}", printed(&shrunk));
     let small = json(&shrunk);
     assert!(
         small["faults"].as_u64() <= Some(3) && small["operations"].as_u64() <= Some(10),
@@ -45,7 +45,7 @@ fn a_simulated_defect_needs_few_faults_and_few_operations() {
             .unwrap()
     };
     let (first, second) = (again(), again());
-    assert_eq!(first.status.code(), Some(1), "{}", told(&first));
+    assert_eq!(first.status.code(), Some(1), "{}", printed(&first));
     assert_eq!(json(&first)["fingerprint"], json(&second)["fingerprint"]);
     assert_eq!(json(&first)["violations"][0]["property"], small["property"]);
 }
@@ -71,14 +71,14 @@ fn of_a_history_only_what_contradicts_is_left() {
         .arg(&file)
         .output()
         .unwrap();
-    assert_eq!(shrunk.status.code(), Some(1), "{}", told(&shrunk));
+    assert_eq!(shrunk.status.code(), Some(1), "{}", printed(&shrunk));
     let small = json(&shrunk);
     assert!(
         small["operations"].as_u64() <= Some(3) && small["operations_before"] == 31,
         "{small}"
     );
     let checked = partita(&["check"]).arg(&out).output().unwrap();
-    assert_eq!(checked.status.code(), Some(1), "{}", told(&checked));
+    assert_eq!(checked.status.code(), Some(1), "{}", printed(&checked));
 }
 
 #[test]
@@ -89,6 +89,6 @@ fn where_nothing_fails_there_is_nothing_to_make_smaller() {
         &["shrink", "graft", "--seed", "1"],
     ] {
         let output = partita(wrong).output().unwrap();
-        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
+        assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
     }
 }

@@ -1,6 +1,6 @@
 //! `partita simulate`: many seeds, one again, and what becomes of a violation.
 
-use crate::support::{json, partita, told};
+use crate::support::{json, partita, printed};
 
 fn simulate(arguments: &[&str]) -> std::process::Output {
     partita(&["simulate"]).args(arguments).output().unwrap()
@@ -10,7 +10,7 @@ fn simulate(arguments: &[&str]) -> std::process::Output {
 fn a_seed_is_the_same_run_every_time() {
     let short = ["raft", "--seed", "7", "--faulty", "3s", "--calm", "3s", "--json"];
     let first = simulate(&short);
-    assert_eq!(first.status.code(), Some(0), "{}", told(&first));
+    assert_eq!(first.status.code(), Some(0), "{}", printed(&first));
     let (first, second) = (json(&first), json(&simulate(&short)));
     assert_eq!(first["verdict"], "valid");
     assert!(first["fingerprint"].is_string() && first["counts"]["writes"].as_u64() > Some(20));
@@ -19,7 +19,7 @@ fn a_seed_is_the_same_run_every_time() {
 }
 
 #[test]
-fn a_violation_is_told_made_smaller_and_drawn() {
+fn a_violation_is_reported_made_smaller_and_drawn() {
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     let (scenario, trace, picture) = (file("scenario.json"), file("trace.txt"), file("picture.svg"));
@@ -36,7 +36,7 @@ fn a_violation_is_told_made_smaller_and_drawn() {
         "--svg",
         &picture,
     ]);
-    assert_eq!(found.status.code(), Some(1), "{}", told(&found));
+    assert_eq!(found.status.code(), Some(1), "{}", printed(&found));
     let text = String::from_utf8_lossy(&found.stdout);
     for part in ["violated", "again: partita simulate raft --seed ", "smaller: "] {
         assert!(text.contains(part), "{part} is missing: {text}");
@@ -48,7 +48,7 @@ fn a_violation_is_told_made_smaller_and_drawn() {
     );
     assert!(std::fs::read_to_string(picture).unwrap().starts_with("<svg "));
     let again = simulate(&["raft", "--scenario", &scenario, "--json"]);
-    assert_eq!(again.status.code(), Some(1), "{}", told(&again));
+    assert_eq!(again.status.code(), Some(1), "{}", printed(&again));
     assert_eq!(json(&again)["violations"].as_array().unwrap().len(), 1);
 }
 
@@ -93,7 +93,7 @@ fn calibrate_puts_guided_runs_beside_usual_ones() {
     let words = "calibrate --guided --defect forgotten-votes --seeds 6 --time-limit 3s --json --runs-dir";
     let words: Vec<&str> = words.split(' ').collect();
     let output = partita(&words).arg(directory.path()).output().unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let calibration = json(&output);
     let rows = calibration["searched"].as_array().unwrap().iter();
     let found: Vec<_> = rows
@@ -126,6 +126,6 @@ fn what_can_not_be_simulated_is_a_usage_error() {
         &["raft", "--scenario", "/no/such/file"],
     ] {
         let output = simulate(wrong);
-        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
+        assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
     }
 }

@@ -84,7 +84,7 @@ pub(crate) fn run(runs: &Path, arguments: &[&str]) -> Output {
 
 /// What `run --json` printed.
 pub(crate) fn json(output: &Output) -> serde_json::Value {
-    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", told(output)))
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", printed(output)))
 }
 
 /// Holds what a run printed, and the files that it wrote, against docs/FORMATS.md.
@@ -119,7 +119,7 @@ pub(crate) fn assert_run_documented(told: &serde_json::Value) {
 }
 
 /// All that a command printed, for the message of a failed assertion.
-pub(crate) fn told(output: &Output) -> String {
+pub(crate) fn printed(output: &Output) -> String {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     format!(
         "{}\n{}\n{}",

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Output;
 
 use crate::formats::assert_documented;
-use crate::support::{json, partita, told};
+use crate::support::{json, partita, printed};
 
 /// Jepsen's form. The last transaction but one misses what had ended before it began.
 const STALE: &str = "\
@@ -25,12 +25,12 @@ fn check(directory: &Path, history: &str, options: &[&str]) -> Output {
 }
 
 #[test]
-fn the_level_that_is_named_decides_and_all_are_told() {
+fn the_level_that_is_named_decides_and_all_are_reported() {
     let home = tempfile::tempdir().unwrap();
     // Elle's own histories name no function.
     for history in [STALE.to_owned(), STALE.replace(":f :txn, ", "")] {
         let strict = check(home.path(), &history, &["--json"]);
-        assert_eq!(strict.status.code(), Some(1), "{}", told(&strict));
+        assert_eq!(strict.status.code(), Some(1), "{}", printed(&strict));
         let strict = json(&strict);
         assert_documented("partita check --json", &strict);
         let text = strict.to_string();
@@ -40,16 +40,16 @@ fn the_level_that_is_named_decides_and_all_are_told() {
         );
     }
     let weaker = check(home.path(), STALE, &["--consistency", "serializable"]);
-    assert_eq!(weaker.status.code(), Some(0), "{}", told(&weaker));
+    assert_eq!(weaker.status.code(), Some(0), "{}", printed(&weaker));
     assert!(
-        told(&weaker).contains("G-single-realtime, which serializable allows: Stale read: "),
+        printed(&weaker).contains("G-single-realtime, which serializable allows: Stale read: "),
         "{}",
-        told(&weaker)
+        printed(&weaker)
     );
 }
 
 #[test]
-fn what_is_wrong_is_told_with_what_to_do() {
+fn what_is_wrong_is_reported_with_what_to_do() {
     let home = tempfile::tempdir().unwrap();
     let cases: [(String, &[&str], &str); 5] = [
         (
@@ -76,11 +76,11 @@ fn what_is_wrong_is_told_with_what_to_do() {
     ];
     for (history, options, expected) in cases {
         let refused = check(home.path(), &history, options);
-        assert_eq!(refused.status.code(), Some(254), "{}", told(&refused));
+        assert_eq!(refused.status.code(), Some(254), "{}", printed(&refused));
         assert!(
-            told(&refused).contains(expected),
+            printed(&refused).contains(expected),
             "expected {expected:?} in {}",
-            told(&refused)
+            printed(&refused)
         );
     }
     let run = partita(&[
@@ -92,8 +92,12 @@ fn what_is_wrong_is_told_with_what_to_do() {
         "serializable",
     ]);
     let run = { run }.output().unwrap();
-    assert_eq!(run.status.code(), Some(254), "{}", told(&run));
-    assert!(told(&run).contains("leave out --consistency"), "{}", told(&run));
+    assert_eq!(run.status.code(), Some(254), "{}", printed(&run));
+    assert!(
+        printed(&run).contains("leave out --consistency"),
+        "{}",
+        printed(&run)
+    );
 }
 
 #[test]
@@ -107,7 +111,7 @@ fn a_history_becomes_smaller_and_shows_the_same() {
         .arg(&file)
         .output()
         .unwrap();
-    assert_eq!(shrunk.status.code(), Some(1), "{}", told(&shrunk));
+    assert_eq!(shrunk.status.code(), Some(1), "{}", printed(&shrunk));
     let small = json(&shrunk);
     assert_eq!(
         (&small["operations"], &small["anomaly"]),
@@ -115,7 +119,11 @@ fn a_history_becomes_smaller_and_shows_the_same() {
         "{small}"
     );
     let checked = partita(&["check"]).arg(&out).output().unwrap();
-    assert!(told(&checked).contains("G-single-realtime"), "{}", told(&checked));
+    assert!(
+        printed(&checked).contains("G-single-realtime"),
+        "{}",
+        printed(&checked)
+    );
 }
 
 #[test]
@@ -124,7 +132,7 @@ fn the_page_has_the_levels_and_users_text_stays_text() {
     let page = home.path().join("page.html");
     let history = STALE.replace(":x", "\"<b>x</b>\"");
     let checked = check(home.path(), &history, &["--html", &page.display().to_string()]);
-    assert_eq!(checked.status.code(), Some(1), "{}", told(&checked));
+    assert_eq!(checked.status.code(), Some(1), "{}", printed(&checked));
     let page = std::fs::read_to_string(page).unwrap();
     assert!(page.contains(r#""asked":"strict-serializable""#) && !page.contains("<b>x"));
 }
@@ -143,7 +151,7 @@ fn a_run_is_judged_again_as_it_was_unless_the_command_says_otherwise() {
     let checked = |options: &[&str]| {
         let output = partita(&["check"]).arg(run.path()).args(options).output();
         let output = output.unwrap();
-        (output.status.code(), told(&output))
+        (output.status.code(), printed(&output))
     };
     let (code, text) = checked(&[]);
     assert_eq!(code, Some(0), "{text}");

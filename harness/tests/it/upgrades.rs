@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{json, partita, run, skip_without, told, turn};
+use crate::support::{json, partita, printed, run, skip_without, turn};
 
 fn etcd_is_there() -> bool {
     let there = std::process::Command::new("etcd")
@@ -54,7 +54,7 @@ fn etcd_goes_back_to_the_same_release() {
     }
     let runs = tempfile::tempdir().unwrap();
     let (output, faults) = upgrade(runs.path(), "etcd", "upgrade:all");
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     assert!(json(&output)["faults"]["upgrade"]["took"].as_u64() >= Some(1));
     assert!(!faults.contains("can't go back"), "{faults}");
 }
@@ -69,7 +69,7 @@ fn etcd_goes_on_with_a_release_from_which_there_is_no_way_back() {
     // All nodes tell the same version as soon as they run, and so none is left that is older.
     let older = etcd_that_says(runs.path(), "3.3.27");
     let (output, faults) = upgrade(runs.path(), &older, "upgrade:one");
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let expected = "the nodes can't go back to their own program: all members have a newer release than 3.3";
     assert!(faults.contains(expected), "{faults}");
     for node in ["n1", "n2", "n3"] {
@@ -92,7 +92,7 @@ fn releases_of_etcd_that_do_not_follow_each_other_are_refused() {
             .arg(folder.path().join("runs"))
             .output()
             .unwrap();
-        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
-        assert!(told(&output).contains(expected), "{}", told(&output));
+        assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
+        assert!(printed(&output).contains(expected), "{}", printed(&output));
     }
 }

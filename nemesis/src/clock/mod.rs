@@ -499,11 +499,10 @@ mod tests {
         }
     }
 
-    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
     #[test]
     fn every_process_of_a_node_is_hit_and_what_it_starts_later() {
         if let Some(unsupported) = detect::obstacle() {
-            println!("*** SKIPPED: {}: {} ***", unsupported.why, unsupported.remedy);
+            partita_skip::skip_optional(&format!("clocks that can be changed: {}", unsupported.why), false);
             return;
         }
         let script = "sleep 1000 & while :; do sleep 0.01; done";

@@ -340,11 +340,10 @@ mod tests {
     use super::*;
 
     /// As when a node is frozen, or the machine is busy.
-    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
     #[test]
     fn a_reading_that_takes_too_long_ends_nobody() {
         if let Some(unsupported) = obstacle() {
-            println!("*** SKIPPED: {}: {} ***", unsupported.why, unsupported.remedy);
+            partita_skip::skip_optional(&format!("clocks that can be changed: {}", unsupported.why), false);
             return;
         }
         let mut child = Command::new("sleep").arg("1000").spawn().unwrap();
@@ -365,11 +364,10 @@ mod tests {
     }
 
     /// Whoever waits for the thread next takes the trap for a signal of its own.
-    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
     #[test]
     fn a_step_whose_trap_comes_late_ends_nobody() {
         if let Some(unsupported) = obstacle() {
-            println!("*** SKIPPED: {}: {} ***", unsupported.why, unsupported.remedy);
+            partita_skip::skip_optional(&format!("clocks that can be changed: {}", unsupported.why), false);
             return;
         }
         let mut spinning = Command::new("sh");

@@ -104,11 +104,10 @@ mod tests {
     }
 
     /// The machine code against what it is to reckon, in a process that has both.
-    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
     #[test]
     fn the_code_in_the_process_reckons_as_we_do() {
         if let Some(unsupported) = obstacle() {
-            println!("*** SKIPPED: {}: {} ***", unsupported.why, unsupported.remedy);
+            partita_skip::skip_optional(&format!("clocks that can be changed: {}", unsupported.why), false);
             return;
         }
         let mut sleeper = Sleeper(Command::new("sleep").arg("1000").spawn().unwrap());

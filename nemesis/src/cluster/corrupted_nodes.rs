@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_asked_for_gives_the_bound_up_and_is_told() {
+    fn what_was_asked_for_gives_the_bound_up_and_is_reported() {
         let corrupted = CorruptedNodes::default();
         corrupted.add(&[1, 2]);
         assert_eq!((corrupted.too_many(5), corrupted.too_many(3)), (None, Some(2)));

@@ -165,11 +165,10 @@ mod tests {
         }
     }
 
-    #[expect(clippy::print_stdout, reason = "what a test skips belongs on its output")]
     #[test]
     fn only_syncs_of_its_own_folder_are_troubled() {
         if let Some(why) = why_unsupported() {
-            println!("*** SKIPPED: {why} ***");
+            partita_skip::skip_optional(&format!("seccomp notifications: {why}"), false);
             return;
         }
         let root = tempfile::tempdir().unwrap();

@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn what_became_of_a_clock_is_told_in_numbers() {
+    fn what_became_of_a_clock_is_reported_in_numbers() {
         let told = |change| {
             let told = as_data("n1", ClockKind::Wall, change);
             assert_eq!((told.node.as_str(), told.clock.as_str()), ("n1", "wall"));
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_cannot_be_bent_is_not_promised() {
+    fn a_clock_that_cannot_be_changed_is_not_promised() {
         let victims = || victims(&[ClockKind::Wall]);
         assert!(draw_for(1, &clock("wall"), &victims(), draw_any).is_ok());
         for name in ["monotonic", "both"] {

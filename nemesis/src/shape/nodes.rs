@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn what_leaves_leaves_a_majority_and_whoever_takes_over_is_another() {
+    fn what_leaves_leaves_a_majority_and_a_node_that_takes_over_is_another() {
         for nodes in 1..=9 {
             for seed in 0..20 {
                 let leave = |shape| leaving(shape, nodes, &[0], seed);

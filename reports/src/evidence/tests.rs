@@ -95,7 +95,7 @@ fn stale() -> (Run, Anomaly) {
 }
 
 #[test]
-fn a_deposed_leader_that_was_cut_off_is_told() {
+fn a_deposed_leader_that_was_cut_off_is_reported() {
     let (run, anomaly) = stale();
     let told = evidence(&run, &anomaly);
     assert_eq!(told.gist.unwrap(), "n3 was cut off and still answered as leader");
@@ -183,7 +183,7 @@ fn what_was_healed_before_is_not_blamed() {
 }
 
 #[test]
-fn what_was_done_to_a_node_in_between_is_told() {
+fn what_was_done_to_a_node_in_between_is_reported() {
     let (mut run, anomaly) = stale();
     run.metrics.clear();
     let fault = &mut run.history.faults[0];
@@ -316,7 +316,7 @@ fn no_partition_is_blamed_for_an_unreadable_answer() {
 }
 
 #[test]
-fn data_that_a_fault_destroyed_is_told_from_a_stale_answer() {
+fn data_that_a_fault_destroyed_is_distinguished_from_a_stale_answer() {
     let told = |name: &str, last_read: i64| {
         let (mut run, mut anomaly) = stale();
         anomaly.name = name.into();

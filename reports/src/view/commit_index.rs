@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_each_stretch_the_last_is_kept_and_silence_is_told() {
+    fn of_each_stretch_the_last_is_kept_and_silence_is_reported() {
         let says = |time: u64, commit: Option<u64>| Metric {
             time,
             node: "n1".into(),

@@ -391,7 +391,7 @@ write = { put = "/{key}", body = "{value}" }
     }
 
     #[test]
-    fn mistakes_are_told_with_their_line_and_what_was_expected() {
+    fn mistakes_are_reported_with_their_line_and_what_was_expected() {
         for (right, wrong, line, message) in [
             ("command =", "comand =", 3, "unknown field `comand`"),
             (

@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_by_line_and_column() {
+    fn mistakes_are_reported_by_line_and_column() {
         let check = |text: &str, logged, expected: &str| {
             assert_eq!(read_text(text, logged).unwrap_err(), expected);
         };

@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_by_line_and_column() {
+    fn mistakes_are_reported_by_line_and_column() {
         let good = r#"{"process":0,"type":"invoke","f":"read","value":null}"#;
         let check = |second: &str, expected: &str| {
             let error = read(format!("{good}\n{second}\n").as_bytes(), false)

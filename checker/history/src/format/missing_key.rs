@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_key_is_told_from_all_else_that_can_be_missing() {
+    fn a_missing_key_is_distinguished_from_all_else_that_can_be_missing() {
         for error in [
             "not found",
             "NOT_FOUND",

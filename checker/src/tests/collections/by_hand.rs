@@ -69,7 +69,7 @@ fn what_contradicts_itself_fails_everywhere() {
 }
 
 #[test]
-fn copies_of_an_item_are_told_apart() {
+fn copies_of_an_item_are_distinguished() {
     for kind in ALL {
         let passes = |initial: &[i64], history: &[(Op, u32, u32)]| {
             assert!(

@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_violation_is_told_with_what_repeats_it() {
+    fn a_violation_is_reported_with_what_repeats_it() {
         let corpus = three_episodes();
         let outcome = Outcome {
             verdict: Verdict::Invalid,

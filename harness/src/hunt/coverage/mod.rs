@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_told_apart_by_function_and_not_by_number() {
+    fn errors_are_distinguished_by_function_and_not_by_number() {
         let text = r#"{"process":0,"type":"invoke","f":"read","value":null}
 {"process":0,"type":"info","f":"read","value":null,"error":"lost 10.0.0.1:9"}
 {"process":1,"type":"invoke","f":"read","value":null}

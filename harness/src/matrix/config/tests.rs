@@ -120,7 +120,7 @@ fn all_workloads_are_those_that_fit() {
 }
 
 #[test]
-fn mistakes_are_told_with_their_line() {
+fn mistakes_are_reported_with_their_line() {
     for (wrong, message) in [
         (
             GOOD.replace("\"zab\"", "\"zaab\""),

@@ -204,7 +204,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_is_spoilt_has_a_wrong_checksum_whichever_bit_it_is() {
+    fn what_is_corrupted_has_a_wrong_checksum_whichever_bit_it_is() {
         let mut whole = tcp_frame(ACK);
         let sum = checksum(&whole[IP..IP + 20]);
         whole[IP + 10..IP + 12].copy_from_slice(&sum.to_be_bytes());

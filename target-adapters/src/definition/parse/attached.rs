@@ -85,7 +85,7 @@ write = { put = "/{key}", body = "{value}" }
     }
 
     #[test]
-    fn mistakes_are_told_with_their_line() {
+    fn mistakes_are_reported_with_their_line() {
         for (right, wrong, line, message) in [
             ("127.0.0.1:8000", "localhost", 3, "write an IP address and a port"),
             (

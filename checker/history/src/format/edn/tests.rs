@@ -183,7 +183,7 @@ fn values_are_of_any_type() {
 }
 
 #[test]
-fn mistakes_are_told_by_line_and_column() {
+fn mistakes_are_reported_by_line_and_column() {
     let good = "{:process 0, :type :invoke, :f :read, :value nil}";
     let check = |second: &str, expected: &str| {
         assert_eq!(

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn other_names_are_told_about() {
+    fn other_names_are_reported() {
         let functions = [function("GET", false, true), function("enqueue", true, false)];
         let (found, note) = names(&functions, &Functions::default()).unwrap();
         assert_eq!(found, ["read", "enqueue"]);

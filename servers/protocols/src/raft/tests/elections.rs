@@ -81,7 +81,7 @@ fn no_vote_for_a_log_that_is_behind_unless_votes_are_blind() {
 }
 
 #[test]
-fn whoever_hears_a_leader_does_not_help_to_replace_it() {
+fn a_node_that_hears_a_leader_does_not_help_to_replace_it() {
     let mut raft = recovered(3, 1, &[1], None);
     step(&mut raft, receive(2, 1, Body::Heartbeat { round: 0, commit: 0 }));
     let last = at(9, 9);
@@ -226,7 +226,7 @@ fn a_deposed_leader_says_unknown_of_what_it_appended_and_refuses_what_comes_then
 }
 
 #[test]
-fn a_leader_of_an_earlier_term_is_told() {
+fn a_leader_of_an_earlier_term_is_reported() {
     let mut raft = recovered(3, 5, &[], None);
     let heartbeat = Body::Heartbeat { round: 3, commit: 0 };
     assert_eq!(

@@ -107,7 +107,7 @@ fn a_leader_goes_on_if_the_other_does_not_take_over() {
 }
 
 #[test]
-fn whoever_is_told_stands_without_asking_first_and_is_not_refused_for_the_leaders_sake() {
+fn a_node_that_is_told_stands_without_asking_first_and_is_not_refused_for_the_leaders_sake() {
     let mut raft = recovered(3, 2, &[1], None);
     assert_eq!(
         step(&mut raft, receive(2, 2, Body::TimeoutNow)),

@@ -116,7 +116,7 @@ fn a_leader_that_is_removed_counts_without_itself_and_names_a_successor() {
 }
 
 #[test]
-fn whoever_leads_goes_on_with_a_change() {
+fn a_node_that_leads_goes_on_with_a_change() {
     let log = [members(1, &joint(&[1, 2, 3], &[1, 2, 4]))];
     let record = Record::Entries {
         first_index: 1,

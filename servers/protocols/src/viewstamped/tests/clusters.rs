@@ -148,7 +148,7 @@ fn the_next_member_leads_when_the_primary_is_silent_and_nothing_is_lost() {
 }
 
 #[test]
-fn whoever_is_far_behind_is_sent_a_snapshot() {
+fn a_node_that_is_far_behind_is_sent_a_snapshot() {
     let mut cluster = Cluster::running(3);
     cluster.cut.insert(n(3));
     for op in 0..100 {

@@ -70,7 +70,7 @@ fn the_user_has_the_first_word() {
 }
 
 #[test]
-fn members_of_arguments_and_results_are_told_apart() {
+fn members_of_arguments_and_results_are_distinguished() {
     let names = [
         "ClientId",
         "Input.Op",

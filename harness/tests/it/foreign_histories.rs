@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{partita, root, told};
+use crate::support::{partita, printed, root};
 
 /// Checks a file with these options, and expects an exit code and some words.
 #[track_caller]
@@ -13,7 +13,7 @@ fn expect(file: &Path, options: &str, code: i32, words: &str) {
         .args(options.split_whitespace())
         .output()
         .unwrap();
-    let text = told(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(
         output.status.code(),
         Some(code),

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::Deserialize;
 
 use crate::formats::assert_documented;
-use crate::support::{json, partita, told};
+use crate::support::{json, partita, printed};
 
 /// What a script looks at first, whatever the command.
 #[derive(Deserialize)]
@@ -119,7 +119,7 @@ fn whatever_goes_wrong_is_one_object_too() {
 }
 
 #[test]
-fn a_violation_is_told_without_its_history() {
+fn a_violation_is_reported_without_its_history() {
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("stale.jsonl");
     let lines = [
@@ -179,7 +179,7 @@ fn the_report_of_a_simulated_run_is_named_and_found() {
         run,
     ];
     let output = partita(&words).arg("--json").output().unwrap();
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     assert_documented("partita simulate --json", &json(&output));
     let simulated: Simulated = serde_json::from_value(json(&output)).unwrap();
     assert_eq!(
@@ -202,9 +202,13 @@ fn the_report_of_a_simulated_run_is_named_and_found() {
     let again = partita(&["simulate", "raft", "--scenario", &scenario])
         .output()
         .unwrap();
-    assert_eq!(again.status.code(), Some(1), "{}", told(&again));
+    assert_eq!(again.status.code(), Some(1), "{}", printed(&again));
     let many = ["simulate", "raft", "--seeds", "1000000000", "--report", run];
     let refused = partita(&many).output().unwrap();
-    assert_eq!(refused.status.code(), Some(254), "{}", told(&refused));
-    assert!(told(&refused).contains("is not empty"), "{}", told(&refused));
+    assert_eq!(refused.status.code(), Some(254), "{}", printed(&refused));
+    assert!(
+        printed(&refused).contains("is not empty"),
+        "{}",
+        printed(&refused)
+    );
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{json, partita, run, skip_optional, skip_without, told, turn};
+use crate::support::{json, partita, printed, run, skip_optional, skip_without, turn};
 
 /// Does what a sample says of its bug: a line becomes what is called its cure.
 fn cure(folder: &Path) {
@@ -36,7 +36,7 @@ fn check(language: &str, rate: &str) {
         .current_dir(&home)
         .output()
         .unwrap();
-    assert_eq!(written.status.code(), Some(0), "{}", told(&written));
+    assert_eq!(written.status.code(), Some(0), "{}", printed(&written));
     let text = String::from_utf8_lossy(&written.stdout).into_owned();
     assert!(text.contains("\n  partita run mykv/mykv.toml "), "{text}");
 
@@ -96,7 +96,7 @@ fn the_sample_for_the_shell_has_the_bug_that_it_tells_of() {
 }
 
 #[test]
-fn nothing_is_overwritten_and_a_name_that_cannot_be_used_is_told() {
+fn nothing_is_overwritten_and_a_name_that_cannot_be_used_is_reported() {
     let home = tempfile::tempdir().unwrap();
     let new = |name: &str| partita(&["new", name]).current_dir(&home).output().unwrap();
     let own = home.path().join("mykv/server.py");
@@ -109,8 +109,8 @@ fn nothing_is_overwritten_and_a_name_that_cannot_be_used_is_told() {
         ("..", "can't be the name of a system"),
     ] {
         let refused = new(name);
-        assert_eq!(refused.status.code(), Some(254), "{}", told(&refused));
-        assert!(told(&refused).contains(wrong), "{}", told(&refused));
+        assert_eq!(refused.status.code(), Some(254), "{}", printed(&refused));
+        assert!(printed(&refused).contains(wrong), "{}", printed(&refused));
     }
     assert_eq!(fs::read_to_string(own).unwrap(), "mine");
     assert!(!home.path().join("mykv/mykv.toml").exists());

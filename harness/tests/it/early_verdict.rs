@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 
-use crate::support::{partita, told, turn, until_fault};
+use crate::support::{partita, printed, turn, until_fault};
 
 /// Runs until the verdict is told while a report can't be written, and ends the command there; gives the exit code.
 fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
@@ -48,9 +48,9 @@ fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
     assert!(!blocked.exists() && !run.join("report.html").exists());
     assert_eq!(run.join("nodes/n1/data").exists(), code != Some(0), "{verdict}");
     let checked = partita(&["check"]).arg(&run).output().unwrap();
-    assert_eq!(checked.status.code(), code, "{verdict}: {}", told(&checked));
+    assert_eq!(checked.status.code(), code, "{verdict}: {}", printed(&checked));
     let reported = partita(&["report"]).arg(&run).output().unwrap();
-    assert_eq!(reported.status.code(), Some(0), "{}", told(&reported));
+    assert_eq!(reported.status.code(), Some(0), "{}", printed(&reported));
     let page = std::fs::read_to_string(run.join("junit.xml")).unwrap();
     assert!(run.join("report.html").exists() && !page.is_empty());
     code
@@ -115,11 +115,11 @@ fn nothing_that_strays_into_a_run_replaces_its_verdict() {
     std::os::unix::fs::symlink("circle", run.join("nodes/circle")).unwrap();
     mkfifo(&run.join("nodes/pipes/node.log"), Mode::S_IRWXU).unwrap();
     let output = child.wait_with_output().unwrap();
-    let text = told(&output);
+    let text = printed(&output);
     assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(text.contains("warning: can't write the report"), "{text}");
     assert!(run.join("nodes/token").exists() && !run.join("nodes/n1/data").exists());
     std::fs::remove_dir(run.join("junit.xml")).unwrap();
     let again = partita(&["report"]).arg(&run).output().unwrap();
-    assert_eq!(again.status.code(), Some(0), "{}", told(&again));
+    assert_eq!(again.status.code(), Some(0), "{}", printed(&again));
 }

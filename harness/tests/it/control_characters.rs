@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::support::{partita, told};
+use crate::support::{partita, printed};
 
 const HOSTILE: &str = "k\u{1b}[2J\u{1b}]0;t\u{7}\u{1b}[8m\u{9b}2J\u{202e}\r\nFORGED\n::error::x ##[error]y";
 
@@ -26,7 +26,7 @@ fn history(directory: &Path, operations: &[(&str, Value, Value)]) -> String {
 fn assert_inert(words: &[&str], code: i32) {
     for color in ["always", "never"] {
         let output = partita(words).args(["--color", color]).output().unwrap();
-        let mut text = told(&output);
+        let mut text = printed(&output);
         assert_eq!(output.status.code(), Some(code), "{text}");
         for ours in ["0", "1", "31", "32"].iter().filter(|_| color == "always") {
             text = text.replace(&format!("\u{1b}[{ours}m"), "");

@@ -7,7 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::formats::assert_documented;
-use crate::support::{assert_run_documented, json, partita, processes_with, run, told, turn, until_fault};
+use crate::support::{assert_run_documented, json, partita, printed, processes_with, run, turn, until_fault};
 
 /// Runs tried before a bug counts as not seen: chance decides what a fault meets.
 const TRIES: u64 = 3;
@@ -39,7 +39,7 @@ fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
             assert!(
                 matches!(output.status.code(), Some(0 | 1 | 3)),
                 "{}",
-                crate::support::told(&output)
+                crate::support::printed(&output)
             );
             return false;
         }
@@ -86,7 +86,7 @@ fn a_run_without_a_violation_is_not_ended() {
         "3",
     ];
     let output = run(runs.path(), &arguments);
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     assert_eq!(told["ended"], "time limit", "{told}");
     let online = told["facts"]["online checker"].as_str().unwrap();

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{partita, root, skip_without, told, turn};
+use crate::support::{partita, printed, root, skip_without, turn};
 
 const CALLS: &str = r#"
 [register]
@@ -47,18 +47,18 @@ fn ends(oddity: &str, clients: &str, code: i32, texts: &[&str]) -> Option<String
         .args([&runs, &definition])
         .output()
         .unwrap();
-    assert_eq!(output.status.code(), Some(code), "{}", told(&output));
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let printed = printed
+    assert_eq!(output.status.code(), Some(code), "{}", printed(&output));
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stdout = stdout
         .split_whitespace()
         .collect::<Vec<_>>()
         .join(" ")
         .to_lowercase();
     for text in texts {
         assert!(
-            printed.contains(&text.to_lowercase()),
+            stdout.contains(&text.to_lowercase()),
             "no `{text}`: {}",
-            told(&output)
+            printed(&output)
         );
     }
     let history = Command::new("sh")
@@ -119,9 +119,13 @@ fn a_definition_that_looks_in_the_wrong_place_is_blamed_and_the_system_is_not() 
             .arg(definition)
             .output()
             .unwrap();
-        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
+        assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
         for text in [r#"answered  HTTP 200 {"held": 1}"#, "EXPECTED  ok 1", "`value`"] {
-            assert!(told(&output).contains(text), "no `{text}`: {}", told(&output));
+            assert!(
+                printed(&output).contains(text),
+                "no `{text}`: {}",
+                printed(&output)
+            );
         }
     }
 }

@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-use crate::support::{has_netns, json, partita, processes_with, run, skip_without, told, turn, until_fault};
+use crate::support::{
+    has_netns, json, partita, printed, processes_with, run, skip_without, turn, until_fault,
+};
 
 #[test]
 fn unknown_names_are_answered_with_the_valid_ones() {
@@ -47,7 +49,7 @@ fn unknown_names_are_answered_with_the_valid_ones() {
         (&["--time-limit", "7"], "such as 30s"),
     ] {
         let output = run(runs.path(), arguments);
-        let text = told(&output);
+        let text = printed(&output);
         assert_eq!(output.status.code(), Some(254), "{text}");
         assert!(text.contains(expected), "expected {expected:?} in {text}");
     }
@@ -74,8 +76,8 @@ fn a_node_that_waits_to_join_says_what_it_lacks() {
         (&["--data", "d", "--node", "n1=http://a:1"], "<ETCD>"),
     ] {
         let output = joins(arguments);
-        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
-        assert!(told(&output).contains(expected), "{}", told(&output));
+        assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
+        assert!(printed(&output).contains(expected), "{}", printed(&output));
     }
     // One that has a log does not wait.
     let data = tempfile::tempdir().unwrap();
@@ -90,23 +92,23 @@ fn a_node_that_waits_to_join_says_what_it_lacks() {
         "--",
         "/there/is/no/etcd",
     ]);
-    assert_eq!(output.status.code(), Some(255), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(255), "{}", printed(&output));
     assert!(
-        told(&output).contains("`/there/is/no/etcd` can't be started"),
+        printed(&output).contains("`/there/is/no/etcd` can't be started"),
         "{}",
-        told(&output)
+        printed(&output)
     );
 }
 
 #[test]
-fn a_target_that_does_not_start_is_told_with_its_log() {
+fn a_target_that_does_not_start_is_reported_with_its_log() {
     let _turn = turn();
     let runs = tempfile::tempdir().unwrap();
     let program = runs.path().join("broken");
     std::fs::write(&program, "#!/bin/sh\necho 'the reason is here' >&2\nexit 7\n").unwrap();
     std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     let output = run(runs.path(), &["--binary", program.to_str().unwrap()]);
-    let text = told(&output);
+    let text = printed(&output);
     assert_eq!(output.status.code(), Some(255), "{text}");
     assert!(
         text.contains("raft did not start") && text.contains("the reason is here"),
@@ -143,7 +145,7 @@ fn a_full_disk_is_never_a_pass() {
         .arg(env!("CARGO_BIN_EXE_partita"))
         .output()
         .unwrap();
-    let text = told(&output);
+    let text = printed(&output);
     assert_eq!(output.status.code(), Some(255), "{text}");
     assert!(text.contains("No space left on device"), "{text}");
 }
@@ -195,7 +197,7 @@ fn programs_that_cannot_be_run_are_refused_before_anything_starts() {
         ("etcd", "--binary", "no-such-program", "No such file"),
     ] {
         let output = run(runs.path(), &[target, option, program]);
-        let text = told(&output);
+        let text = printed(&output);
         assert_eq!(output.status.code(), Some(254), "{text}");
         assert!(
             text.contains(&format!("error: {option}: ")) && text.contains(expected),
@@ -225,7 +227,7 @@ fn a_plan_with_a_fault_after_its_end_is_neither_run_nor_replayed() {
     assert!(
         output.status.code().is_some_and(|code| code < 4),
         "{}",
-        told(&output)
+        printed(&output)
     );
     let file = runs.path().join("latest/plan.toml");
     let text = std::fs::read_to_string(&file).unwrap();
@@ -233,8 +235,8 @@ fn a_plan_with_a_fault_after_its_end_is_neither_run_nor_replayed() {
     assert_ne!(late, text);
     std::fs::write(&file, late).unwrap();
     let at = |output: std::process::Output| {
-        assert_eq!(output.status.code(), Some(254), "{}", told(&output));
-        told(&output)
+        assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
+        printed(&output)
     };
     let ran = at(run(runs.path(), &["--plan", file.to_str().unwrap()]));
     let replayed = partita(&["replay"]).arg(runs.path().join("latest")).output();
@@ -247,7 +249,7 @@ fn a_plan_with_a_fault_after_its_end_is_neither_run_nor_replayed() {
 }
 
 #[test]
-fn a_release_that_ends_after_an_upgrade_is_told_from_the_one_before() {
+fn a_release_that_ends_after_an_upgrade_is_distinguished_from_the_one_before() {
     let _turn = turn();
     let runs = tempfile::tempdir().unwrap();
     let other = script(
@@ -266,7 +268,7 @@ fn a_release_that_ends_after_an_upgrade_is_told_from_the_one_before() {
         "1",
     ];
     let output = run(runs.path(), &[&arguments[..], &["--binary-b", &other]].concat());
-    let text = told(&output);
+    let text = printed(&output);
     assert_eq!(output.status.code(), Some(1), "{text}");
     let checks = json(&output)["checks"].to_string();
     assert!(
@@ -310,7 +312,7 @@ fn an_interrupted_run_heals_checks_and_reports() {
     until_fault(runs.path(), r#""phase":"injected""#);
     signal_group(&child, Signal::SIGTERM);
     let output = child.wait_with_output().unwrap();
-    let text = told(&output);
+    let text = printed(&output);
     assert_eq!(output.status.code(), Some(3), "{text}");
     let told = json(&output);
     assert!(
@@ -337,7 +339,7 @@ fn a_run_that_is_interrupted_while_its_nodes_start_leaves_none() {
     }
     signal_group(&child, Signal::SIGINT);
     let output = child.wait_with_output().unwrap();
-    let text = told(&output);
+    let text = printed(&output);
     assert_eq!(output.status.code(), Some(3), "{text}");
     assert_eq!(processes_with(&directory), [] as [i32; 0]);
     let told = json(&output);
@@ -377,11 +379,11 @@ fn nothing_outlives_a_killed_controller(network: &str) {
         .arg(runs.path())
         .output()
         .unwrap();
-    assert_eq!(cleaned.status.code(), Some(0), "{}", told(&cleaned));
+    assert_eq!(cleaned.status.code(), Some(0), "{}", printed(&cleaned));
     assert!(
-        told(&cleaned).contains("was killed before it had a verdict"),
+        printed(&cleaned).contains("was killed before it had a verdict"),
         "{}",
-        told(&cleaned)
+        printed(&cleaned)
     );
     assert!(!runs.path().join("latest/nodes/n1/data").exists());
     let deadline = Instant::now() + Duration::from_secs(5);
@@ -397,8 +399,8 @@ fn nothing_outlives_a_killed_controller(network: &str) {
         .arg(runs.path().join("latest/history.jsonl"))
         .output()
         .unwrap();
-    assert_eq!(checked.status.code(), Some(0), "{}", told(&checked));
-    assert!(told(&checked).contains("did not end"), "{}", told(&checked));
+    assert_eq!(checked.status.code(), Some(0), "{}", printed(&checked));
+    assert!(printed(&checked).contains("did not end"), "{}", printed(&checked));
 }
 
 #[test]
@@ -474,7 +476,7 @@ fn a_cluster_that_answers_nothing_in_the_end_has_not_recovered() {
         runs.path(),
         &[&arguments[..], &[program.to_str().unwrap()]].concat(),
     );
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let reason = json(&output)["reason"].to_string();
     for part in [
         "did not recover",
@@ -508,5 +510,5 @@ fn a_relative_binary_is_found_from_where_it_was_given() {
         .current_dir(runs.path())
         .output()
         .unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use crate::support::{partita, processes_with, told, turn, until_fault};
+use crate::support::{partita, printed, processes_with, turn, until_fault};
 
 /// The latest moment of a kill, after the start or the first fault.
 const LATEST_MS: u64 = 6_000;
@@ -148,7 +148,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
             .arg(&directory)
             .output()
             .unwrap();
-        assert_eq!(cleaned.status.code(), Some(0), "{whole}: {}", told(&cleaned));
+        assert_eq!(cleaned.status.code(), Some(0), "{whole}: {}", printed(&cleaned));
         let needle = directory.display().to_string();
         let deadline = Instant::now() + Duration::from_secs(10);
         let mut left = processes_with(&needle);
@@ -166,7 +166,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
             groups_of(controller),
             BTreeSet::new(),
             "{whole}: {}",
-            told(&cleaned)
+            printed(&cleaned)
         );
         assert_eq!(host(), before, "{whole}");
 
@@ -189,7 +189,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
             assert!(
                 checked.status.code().is_some_and(|code| code <= 3),
                 "{whole}: {}",
-                told(&checked)
+                printed(&checked)
             );
         }
         let faults = std::fs::read_to_string(directory.join("latest/faults.jsonl")).unwrap_or_default();

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{json, partita, run, skip_without, told, turn};
+use crate::support::{json, partita, printed, run, skip_without, turn};
 
 /// A correct store whose nodes share one folder. A node leads while it renews a lease there, and another takes over 2.5 s
 /// after that has stopped. `STALE` makes it a store that answers one read wrongly, and then no more.
@@ -99,10 +99,10 @@ fn faults_outlast_a_slow_election_and_the_run_keeps_their_times() {
         &runs,
         &[&definition, "--nemesis", "kill:leader", "--time-limit", "15s"],
     );
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let first = json(&output);
     let pace = first["facts"]["pace of the system"].to_string();
-    assert!(pace.contains("an election took "), "{}", told(&output));
+    assert!(pace.contains("an election took "), "{}", printed(&output));
     let directory = PathBuf::from(first["run_dir"].as_str().unwrap());
     let faults = planned(&directory);
     // No kill is drawn for longer than 3 s.
@@ -110,7 +110,7 @@ fn faults_outlast_a_slow_election_and_the_run_keeps_their_times() {
 
     let mut replay = partita(&["replay", "--json", "--runs-dir"]);
     let output = replay.arg(&runs).arg(&directory).output().unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let again = PathBuf::from(json(&output)["runs"][0]["run_dir"].as_str().unwrap());
     assert_eq!(planned(&again), faults);
 }
@@ -133,7 +133,7 @@ fn reads_that_can_not_succeed_do_not_hold_a_certain_verdict() {
         "5s",
     ];
     let output = run(&home.path().join("runs"), &arguments);
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let checks = json(&output)["checks"].to_string();
     for part in [
         "not waited for, because a violation was certain: keys r0",

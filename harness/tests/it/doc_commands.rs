@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::support::{has_netns, root, skip_optional, skip_without, told, turn};
+use crate::support::{has_netns, printed, root, skip_optional, skip_without, turn};
 
 /// Commands that aren't run here, each identified by a part of its text, with the reason.
 const NOT_RUN: &[(&str, &str)] = &[
@@ -33,10 +33,13 @@ const NOT_RUN: &[(&str, &str)] = &[
     ),
     (
         "redis-sentinel --nodes 3 --nemesis partition",
-        "`findings` shows it",
+        "`known_bugs` shows it",
     ),
-    ("nats --nodes 3 --workload plain-register", "`findings` shows it"),
-    ("etcd-leased --nodes 3", "`findings` shows it"),
+    (
+        "nats --nodes 3 --workload plain-register",
+        "`known_bugs` shows it",
+    ),
+    ("etcd-leased --nodes 3", "`known_bugs` shows it"),
     ("partita run patroni", "`postgres` shows it"),
     ("pip install", "it downloads another release of Patroni"),
     ("partita run galera", "`mariadb` shows it"),
@@ -221,7 +224,7 @@ fn failures(path: &Path, programs: &Path) -> Vec<String> {
             if let Some((_, make)) = READERS_OWN.iter().find(|(name, _)| *name == word) {
                 let made = shell(make, home.path(), programs);
                 if !made.status.success() {
-                    assert!(make.contains("command -v"), "`{make}`: {}", told(&made));
+                    assert!(make.contains("command -v"), "`{make}`: {}", printed(&made));
                     skip_without(&format!("a program for `{command}`"), false);
                     continue 'commands;
                 }
@@ -230,7 +233,7 @@ fn failures(path: &Path, programs: &Path) -> Vec<String> {
             }
         }
         let output = shell(&short, home.path(), programs);
-        let text = told(&output);
+        let text = printed(&output);
         // A verdict, and a pass where nothing else was to be expected.
         let may_fail = short != command
             || ["--defect", "shrink"].iter().any(|part| command.contains(part))
@@ -281,7 +284,7 @@ fn the_plan_that_is_built_in_leaves_out_what_is_not_installed() {
         .env("PATH", "")
         .output()
         .unwrap();
-    let text = told(&listed);
+    let text = printed(&listed);
     assert_eq!(listed.status.code(), Some(0), "{text}");
     assert!(text.contains("left out: etcd can't be run"), "{text}");
     assert!(

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::disks::disks_can_fail;
-use crate::support::{has_netns, json, run, skip_optional, told, turn};
+use crate::support::{has_netns, json, printed, run, skip_optional, turn};
 
 /// A cut that is longer than Sentinel's patience and its election together.
 const LEADER_ISOLATED: &str = r#"
@@ -70,7 +70,7 @@ fn redis_sentinel_loses_writes_that_an_isolated_master_acknowledged() {
         runs.path(),
         &["--time-limit", "11s", "--schedule", schedule.to_str().unwrap()],
     );
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let told = json(&output);
     assert_eq!(told["faults"]["partition"]["took"], 1, "{told}");
     let version = told["facts"]["target version"].as_str().unwrap();
@@ -86,7 +86,7 @@ fn redis_sentinel_is_linearizable_while_its_master_stays() {
     }
     let runs = tempfile::tempdir().unwrap();
     let output = redis(runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
 fn nats_can_be_tested() -> bool {
@@ -125,7 +125,7 @@ fn nats_loses_in_a_power_cut_what_it_acknowledged() {
         runs.path(),
         &["--time-limit", "10s", "--schedule", schedule.to_str().unwrap()],
     );
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let told = json(&output);
     assert_eq!(told["faults"]["power-cut"]["took"], 1, "{told}");
     assert_ne!(told["anomalies"], serde_json::json!([]), "{told}");
@@ -142,7 +142,7 @@ fn nats_is_linearizable_while_nothing_happens() {
     }
     let runs = tempfile::tempdir().unwrap();
     let output = nats(runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
 fn etcd_says(version: &str) -> bool {
@@ -178,7 +178,7 @@ fn an_old_leader_of_etcd_3_4_ends_a_lease_that_the_new_one_keeps() {
             schedule.to_str().unwrap(),
         ],
     );
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let told = json(&output);
     assert!(
         told["faults"]["stuck-fsync"]["took"].as_u64() >= Some(1),
@@ -196,7 +196,7 @@ fn a_lease_of_etcd_stays_while_nothing_happens() {
     }
     let runs = tempfile::tempdir().unwrap();
     let output = etcd_leased(runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
 /// A node that is cut off goes on answering from what it has, if it is asked for no more than that.
@@ -228,11 +228,11 @@ fn what_one_node_of_etcd_has_may_be_stale() {
         "stop",
     ];
     let output = run(runs.path(), &[&common[..], &local].concat());
-    assert_eq!(output.status.code(), Some(1), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     assert_ne!(
         json(&output)["anomalies"],
         serde_json::json!([]),
         "{}",
-        told(&output)
+        printed(&output)
     );
 }

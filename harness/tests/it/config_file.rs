@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::support::{partita, told};
+use crate::support::{partita, printed};
 
 /// A user's home, with two folders to work in.
 struct User(tempfile::TempDir);
@@ -37,7 +37,7 @@ impl User {
 
 fn line(output: &Output) -> String {
     // So few simulations may not be enough for a pass.
-    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", told(output));
+    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", printed(output));
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
@@ -45,9 +45,9 @@ fn line(output: &Output) -> String {
 fn the_last_run_is_found_from_everywhere() {
     let user = User::new();
     let nothing = user.says("b", &["report"]);
-    assert_eq!(nothing.status.code(), Some(254), "{}", told(&nothing));
+    assert_eq!(nothing.status.code(), Some(254), "{}", printed(&nothing));
     let simulated = user.says("a", &["simulate", "raft", "--seed", "1", "--report"]);
-    assert!(simulated.status.success(), "{}", told(&simulated));
+    assert!(simulated.status.success(), "{}", printed(&simulated));
 
     assert_eq!(line(&user.says("a", &["report"])), "runs/latest/report.html");
     let runs = user.0.path().canonicalize().unwrap().join("a/runs");
@@ -59,9 +59,13 @@ fn the_last_run_is_found_from_everywhere() {
         );
     }
     let report = user.says("b", &["report"]);
-    assert!(told(&report).contains("the last run is "), "{}", told(&report));
+    assert!(
+        printed(&report).contains("the last run is "),
+        "{}",
+        printed(&report)
+    );
     let checked = user.says("b", &["check", "runs/latest/history.jsonl.gz"]);
-    assert!(checked.status.success(), "{}", told(&checked));
+    assert!(checked.status.success(), "{}", printed(&checked));
 
     // Without that record, the folder is known from the environment, which beats the file.
     std::fs::remove_dir_all(user.0.path().join("state")).unwrap();
@@ -73,7 +77,11 @@ fn the_last_run_is_found_from_everywhere() {
         .env("PARTITA_RUNS_DIR", "none")
         .output();
     let elsewhere = elsewhere.unwrap();
-    assert!(told(&elsewhere).contains("none/latest"), "{}", told(&elsewhere));
+    assert!(
+        printed(&elsewhere).contains("none/latest"),
+        "{}",
+        printed(&elsewhere)
+    );
 }
 
 #[test]
@@ -108,7 +116,7 @@ fn the_command_line_beats_the_file() {
 }
 
 #[test]
-fn mistakes_in_the_file_are_told_with_their_line() {
+fn mistakes_in_the_file_are_reported_with_their_line() {
     let user = User::new();
     for (text, expected) in [
         (
@@ -135,8 +143,12 @@ fn mistakes_in_the_file_are_told_with_their_line() {
     ] {
         user.write("partita.toml", text);
         let refused = user.says("a", &["run", "--json"]);
-        assert_eq!(refused.status.code(), Some(254), "{}", told(&refused));
-        assert!(told(&refused).contains(expected), "{text}: {}", told(&refused));
+        assert_eq!(refused.status.code(), Some(254), "{}", printed(&refused));
+        assert!(
+            printed(&refused).contains(expected),
+            "{text}: {}",
+            printed(&refused)
+        );
         let told: serde_json::Value = serde_json::from_slice(&refused.stdout).unwrap();
         assert_eq!(told["verdict"], "usage-error");
     }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{has_netns, json, partita, root, run, skip_without, told, turn};
+use crate::support::{has_netns, json, partita, printed, root, run, skip_without, turn};
 
 /// Where the definitions lie that come with Partita.
 fn definitions() -> PathBuf {
@@ -74,7 +74,7 @@ fn a_run_can_be_repeated_without_its_definition() {
         replayed.status.code(),
         Some(1),
         "{}",
-        crate::support::told(&replayed)
+        crate::support::printed(&replayed)
     );
 }
 
@@ -116,7 +116,7 @@ fn a_system_is_tried_before_it_is_tested() {
     let home = tempfile::tempdir().unwrap();
     let check = |definition: &Path| partita(&["check-target"]).arg(definition).output().unwrap();
     let right = check(&sample(home.path(), "python", ("", "")));
-    assert_eq!(right.status.code(), Some(0), "{}", told(&right));
+    assert_eq!(right.status.code(), Some(0), "{}", printed(&right));
     let text = String::from_utf8_lossy(&right.stdout).into_owned();
     for expected in [
         "sent      PUT /kv/register 1",
@@ -127,7 +127,7 @@ fn a_system_is_tried_before_it_is_tested() {
         assert!(text.contains(expected), "no `{expected}`: {text}");
     }
     let wrong = check(&sample(home.path(), "python", ("null = 404", "null = 410")));
-    assert_eq!(wrong.status.code(), Some(254), "{}", told(&wrong));
+    assert_eq!(wrong.status.code(), Some(254), "{}", printed(&wrong));
     let text = String::from_utf8_lossy(&wrong.stdout).into_owned();
     assert!(text.contains("EXPECTED  ok null"), "{text}");
 }
@@ -169,7 +169,7 @@ fn all_that_a_definition_can_say_of_a_cluster_is_put_to_use() {
         "5",
     ];
     let output = run(home.path(), &arguments);
-    assert_eq!(output.status.code(), Some(0), "{}", told(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
     for fault in ["membership", "transfer", "snapshot"] {
         assert!(told["faults"][fault]["took"].as_u64() >= Some(1), "{told:#}");

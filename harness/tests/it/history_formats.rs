@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::{partita, root, told};
+use crate::support::{partita, printed, root};
 
 fn fixtures() -> std::path::PathBuf {
     root().join("checker/history/tests/fixtures")
@@ -11,7 +11,7 @@ fn fixtures() -> std::path::PathBuf {
 
 fn check(path: &Path, options: &[&str]) -> (Option<i32>, String) {
     let output = partita(&["check"]).arg(path).args(options).output().unwrap();
-    (output.status.code(), told(&output))
+    (output.status.code(), printed(&output))
 }
 
 #[test]
