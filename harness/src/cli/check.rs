@@ -104,24 +104,22 @@ impl CheckedFile<'_> {
             painted(analysis.verdict),
             printable(&analysis.reason)
         );
-        for other in other_checks {
-            put(
-                &mut text,
-                &format!("  {}: {}: {}", other.model, other.verdict, other.reason),
-            );
-        }
-        for anomaly in [analysis]
-            .into_iter()
-            .chain(other_checks)
-            .flat_map(|it| &it.anomalies)
-        {
-            text.push_str(&format!("  {BOLD}{}{BOLD:#}", anomaly.name));
-            put(&mut text, &format!(": {}", anomaly.story));
-            if let Some(gloss) = anomaly.unsaid() {
-                put(&mut text, &format!("    {gloss}"));
+        for (place, check) in [analysis].into_iter().chain(other_checks).enumerate() {
+            if place > 0 {
+                put(
+                    &mut text,
+                    &format!("  also {}: {}: {}", check.model, check.verdict, check.reason),
+                );
             }
-            for line in anomaly.severity.iter().flat_map(Severity::lines) {
-                put(&mut text, &format!("    {line}"));
+            for anomaly in &check.anomalies {
+                text.push_str(&format!("  {BOLD}{}{BOLD:#}", anomaly.name));
+                put(&mut text, &format!(": {}", anomaly.story));
+                if let Some(gloss) = anomaly.unsaid() {
+                    put(&mut text, &format!("    {gloss}"));
+                }
+                for line in anomaly.severity.iter().flat_map(Severity::lines) {
+                    put(&mut text, &format!("    {line}"));
+                }
             }
         }
         if let Some(isolation) = &analysis.isolation {
