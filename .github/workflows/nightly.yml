@@ -59,8 +59,8 @@ jobs:
           SEED: ${{ inputs.seed || github.run_number }}
           SHARD: ${{ matrix.shard }}/4
         run: target/release/partita matrix nightly.toml --dir night --seed "$SEED" --shard "$SHARD"
-      - name: What earlier hunts learned
-        id: learned
+      - name: Restore the state of earlier hunts
+        id: state
         uses: actions/cache/restore@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
         with:
           path: hunt
@@ -71,12 +71,12 @@ jobs:
           HUNTED: ${{ matrix.hunted }}
         run: target/release/partita hunt "$HUNTED" --dir hunt --time 20m
       # A hunt that finds something fails the job, after which actions/cache itself would save nothing.
-      - name: What this hunt learned
+      - name: Save the state of this hunt
         if: ${{ !cancelled() && hashFiles('hunt/corpus.json') != '' }}
         uses: actions/cache/save@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
         with:
           path: hunt
-          key: ${{ steps.learned.outputs.cache-primary-key }}
+          key: ${{ steps.state.outputs.cache-primary-key }}
       - name: Reports and logs
         if: always()
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2

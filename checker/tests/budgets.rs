@@ -1,4 +1,4 @@
-//! Budgets hold: memory by a counting allocator, and whoever asks to stop is heard.
+//! Budgets hold: memory by a counting allocator, and a request to stop is obeyed.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -113,7 +113,7 @@ fn serve(address: SocketAddr) -> Fallible<()> {
                 _ => stream.write_all(&bytes[..length])?,
             }
         }
-        // Whoever only wanted an echo is gone.
+        // A client that only wanted an echo is gone.
         let _ = stream.write_all(&count.to_le_bytes());
     }
 }

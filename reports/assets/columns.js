@@ -96,7 +96,7 @@ function readIds(bytes, count) {
   return ids;
 }
 
-/** Values: of which kind, and one or two numbers each. Integers are differences to the last one on the same key. */
+/** Values: their kind, and one or two numbers each. Integers are differences to the last one on the same key. */
 function readValues(operations, bytes) {
   const { count, key, lists } = operations;
   const last = new Float64Array(lists.key.length + 1);

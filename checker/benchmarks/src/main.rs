@@ -89,7 +89,7 @@ impl Cell {
     }
 }
 
-/// What is over sooner than this, in seconds, is done three times, and the fastest counts: a short time is easily spoilt.
+/// A case faster than this many seconds runs three times, and the fastest counts: short times are noisy.
 const SHORT: f64 = 2.0;
 
 fn measure(row: &Row, checker: &str) -> Cell {

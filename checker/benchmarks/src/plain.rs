@@ -16,7 +16,7 @@ const IMPOSSIBLE: u32 = u32::MAX;
 struct Node {
     previous: u32,
     next: u32,
-    /// Of a call: its return.
+    /// For a call: its return.
     returns: u32,
     operation: u32,
 }

@@ -476,7 +476,7 @@ proptest! {
         let table = |rows: &[String]| format!("client,op,value,start,end\n{}", rows.concat());
         let history = read(&table(&rows));
         prop_assert_eq!(history.len(), rows.len());
-        // Whoever ended before another began is before it, and nobody else.
+        // An operation precedes exactly those that began after it ended.
         let operations: Vec<_> = history.operations().collect();
         for a in &operations {
             for b in &operations {

@@ -38,7 +38,7 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
     let mut shown: FxHashMap<i64, (&Value, usize)> = FxHashMap::default();
     // For each item, the offsets at which it was shown.
     let mut places: FxHashMap<&Value, Vec<usize>> = FxHashMap::default();
-    // Of what has ended, the highest offset that held something.
+    // The highest offset that a completed operation saw filled.
     let mut reached = HighWaterMark::default();
     for op in &done {
         let Some(says) = says(op) else { continue };

@@ -87,7 +87,7 @@ impl Items<'_> {
         let mut taken: Vec<(Time, usize)> = Vec::new();
         for (deadline, at, takes) in done {
             let begun = item.puts.partition_point(|&put| self.invoked(put) <= deadline);
-            // Of a peek, only what had been taken before it began was gone.
+            // For a peek, only what had been taken before it began was gone.
             let gone = match takes {
                 true => taken.len(),
                 false => taken.partition_point(|&(ended, _)| ended < self.invoked(at)),
@@ -106,7 +106,7 @@ impl Items<'_> {
         None
     }
 
-    /// Of each item, the k-th copy that went in was certainly there until the k-th take began, or something is there in
+    /// For each item, the k-th copy that went in was certainly there until the k-th take began, or something is there in
     /// its place. Each removal of unknown outcome may have taken one.
     fn found_empty(&self) -> Option<Contradiction> {
         // From when, until when, and of what.

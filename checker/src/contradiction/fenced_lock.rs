@@ -13,7 +13,7 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
         .filter(|&at| !matches!(ops.class(at).action, ACQUIRE | HELD))
         .collect();
     let released = |begun: usize| releases[..begun].iter().copied();
-    // Of those that ended, the highest token.
+    // The highest token among the completed ones.
     let mut highest = HighWaterMark::default();
     for (before, op) in acquired.iter().enumerate() {
         // As many as acquired it before have released it by now.

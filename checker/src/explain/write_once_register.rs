@@ -73,7 +73,7 @@ fn unproposed(explainer: &Explainer<'_>, claim: &Claim<'_>) -> Option<Explanatio
             let value = &explainer.class(entry).result;
             let own = describe(explainer, &Claim { entry, value });
             let text = format!(
-                "{was_told}, though whoever proposed it was told otherwise: {own}. Only one value can ever be decided."
+                "{was_told}, though its proposer got another answer: {own}. Only one value can ever be decided."
             );
             ("two decisions", text)
         }

@@ -265,7 +265,7 @@ fn transactions_are_judged_by_levels_where_they_can_be() {
     };
     let history = one_by_one(&[("txn", write, r#"[["w","x",1],["r","y",0]]"#)]);
     assert_eq!(judge(history, None, &options).0, Verdict::Valid);
-    // Whoever named another model is told what fits.
+    // If another model was named, the message says which one fits.
     let history = one_by_one(&[("txn", append, append)]);
     let named = Model::by_name("list");
     let Err(ModelMismatch::Function { fitting, .. }) = interpret(history, named, None, &Options::default())

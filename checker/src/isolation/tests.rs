@@ -173,7 +173,7 @@ fn a_history_without_success_is_not_exercised() {
     assert_eq!(analysis.verdict, Verdict::NotExercised);
 }
 
-/// Transactions that append and read one key, of which that with this number reads nothing.
+/// Transactions that append and read one key. The one with this number reads nothing.
 fn follow(transactions: i64, blind: i64) -> (Option<u32>, Vec<(Option<Value>, Standing)>) {
     let mut online = Online::new(list_append(), &Options::default());
     let (mut position, mut noticed) = (0, None);

@@ -21,7 +21,7 @@ use crate::subhistory::{Classes, Entry, intern};
 enum Step {
     Put(u32),
     Read {
-        /// Of a set, sorted by number.
+        /// For a set, sorted by number.
         items: Vec<u32>,
         /// What is there at first is missing, or something is there twice that can't be.
         is_impossible: bool,
@@ -317,7 +317,7 @@ impl GrowOnly {
             if !self.is_list && self.initial.binary_search(&item).is_ok() {
                 continue;
             }
-            // Of a list, each item is appended once.
+            // In a list, each item is appended once.
             let is_new = first.get(&item).is_some_and(|&writer| writers.insert(writer));
             if !is_new {
                 let read = places.get(&item).map_or(longest, |&(_, read)| &reads[read]);

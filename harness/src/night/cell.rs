@@ -42,7 +42,7 @@ pub(crate) struct Expected {
     pub(crate) defect: String,
     /// In virtual time? Then the violation of any safety property counts.
     pub(crate) simulated: bool,
-    /// In processes: the names of the anomalies of which one must be found.
+    /// For real runs: one of these anomalies must be found.
     pub(crate) findings: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The rules of the house: who may depend on whom, and that the docs know everything that is registered.
+//! The architecture: which crates and modules may depend on which, and that the docs list everything that is registered.
 
 mod imports;
 

@@ -1,4 +1,4 @@
-//! The verdict does not wait for what is written after it, and who ends the command then loses nothing.
+//! The verdict does not wait for what is written after it, so ending the command then loses nothing.
 
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt as _;
@@ -23,7 +23,7 @@ fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
         .unwrap();
     until_fault(runs, r#""phase":"planned""#);
     let run = runs.join("latest").canonicalize().unwrap();
-    // Whoever writes to it waits for a reader.
+    // A writer waits for a reader.
     let blocked = run.join("junit.xml.tmp");
     mkfifo(&blocked, Mode::S_IRWXU).unwrap();
 

@@ -10,7 +10,7 @@ use crate::support::{json, partita, printed};
 
 /// What a script looks at first, whatever the command.
 #[derive(Deserialize)]
-struct Told {
+struct Printed {
     verdict: String,
     exit_code: i32,
     reason: String,
@@ -99,7 +99,7 @@ fn whatever_goes_wrong_is_one_object_too() {
         let output = partita(words).arg("--json").output().unwrap();
         let object = json(&output);
         assert_documented("an error", &object);
-        let object: Told = serde_json::from_value(object).unwrap();
+        let object: Printed = serde_json::from_value(object).unwrap();
         assert_eq!(object.verdict, "usage-error", "{words:?}");
         assert_eq!(
             (output.status.code(), object.exit_code),
@@ -133,7 +133,7 @@ fn a_violation_is_reported_without_its_history() {
     std::fs::write(&file, lines.join("\n") + "\n").unwrap();
     let output = partita(&["check", "--json"]).arg(&file).output().unwrap();
     let object = json(&output);
-    let told: Told = serde_json::from_value(object.clone()).unwrap();
+    let told: Printed = serde_json::from_value(object.clone()).unwrap();
     assert_eq!(
         (told.verdict.as_str(), told.exit_code, told.error),
         ("invalid", 1, None)

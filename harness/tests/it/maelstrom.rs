@@ -168,7 +168,10 @@ fn a_log_line_on_standard_output_is_only_mentioned() {
     let Some((code, text, _)) = with_quirk("chatter", &[]) else {
         return;
     };
-    assert!(code == 0 && text.contains("no message: `still here`"), "{text}");
+    assert!(
+        code == 0 && text.contains("not a message: `still here`"),
+        "{text}"
+    );
 }
 
 #[test]

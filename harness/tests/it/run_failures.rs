@@ -1,4 +1,4 @@
-//! Bad arguments, broken targets, interruptions and murder.
+//! Bad arguments, broken targets, interruptions and kills.
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;

@@ -213,7 +213,7 @@ mod tests {
         assert_eq!(back.arrival(2 * SECOND), 10 * SECOND + 1);
         assert_eq!(back.offset(6 * SECOND), 7 * SECOND / 2);
         assert_eq!(back.offset(10 * SECOND), 0);
-        // Whoever asks in between changes nothing.
+        // A reading in between changes nothing.
         assert_eq!(Distortion::NONE.steady(Some(&back), 5 * SECOND), back);
         assert_eq!(
             Distortion::NONE.steady(Some(&back), 10 * SECOND),

@@ -363,7 +363,7 @@ mod tests {
         assert!(survived);
     }
 
-    /// Whoever waits for the thread next takes the trap for a signal of its own.
+    /// The next wait for the thread takes the trap for a signal of its own.
     #[test]
     fn a_step_whose_trap_comes_late_ends_nobody() {
         if let Some(unsupported) = obstacle() {

@@ -142,7 +142,7 @@ const TEXT: [u8; 288] = [
 /// How long the code is, with what it reckons with.
 pub(super) const LENGTH: usize = TEXT.len() + 192 + 16;
 
-/// How the monotonic clock is bent by this code.
+/// How this code distorts the monotonic clock.
 pub(super) fn monotonic(code: &[u8]) -> Option<Distortion> {
     let numbers = code.get(TEXT.len() + DISTORTIONS[1]..)?;
     let mut numbers = numbers.as_chunks().0.iter().copied().map(i64::from_le_bytes);
@@ -156,7 +156,7 @@ pub(super) fn monotonic(code: &[u8]) -> Option<Distortion> {
     })
 }
 
-/// The code for a process whose clocks are bent so. `epoch` is what each clock showed at the epoch.
+/// The code for a process with this distortion of its clocks. `epoch` is what each clock showed at the epoch.
 pub(super) fn code(epoch: &[i64; CLOCKS], wall: Distortion, monotonic: Distortion) -> Vec<u8> {
     let mut code = TEXT.to_vec();
     let numbers = |distortion: Distortion| {

@@ -175,7 +175,7 @@ impl FuseDisk {
         let numbers = self.table.numbers();
         let forget = move || {
             for number in numbers {
-                // Of one that the kernel has forgotten there is nothing left to forget.
+                // Nothing is left to do if the kernel has already forgotten it.
                 let _ = session.forget_pages(number);
             }
         };

@@ -16,11 +16,11 @@ use super::power::PowerSwitch;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Call {
     Read,
-    /// Of data.
+    /// A write of data.
     Write,
-    /// Of a file or directory.
+    /// A sync of a file or directory.
     Sync,
-    /// Of anything else that needs room: a new name, blocks in advance.
+    /// Anything else that needs space: a new name, preallocated blocks.
     Allocate,
 }
 
@@ -87,7 +87,7 @@ pub(super) type Path<'a> = &'a dyn Fn() -> Option<PathBuf>;
 #[derive(Debug)]
 struct ActiveFault {
     io_fault: IoFault,
-    /// Of these files only.
+    /// Only these files.
     files: Option<FilePattern>,
     hits: Hits,
 }

@@ -28,7 +28,7 @@ const ARCHITECTURE: Option<u32> = if cfg!(target_arch = "x86_64") {
     None
 };
 
-/// Of `struct seccomp_data` (linux/seccomp.h).
+/// Offsets in `struct seccomp_data` (linux/seccomp.h).
 const OFFSET_OF_NUMBER: u32 = 0;
 const OFFSET_OF_ARCHITECTURE: u32 = 4;
 
@@ -108,7 +108,7 @@ fn with_message<T>(work: impl FnOnce(&mut libc::msghdr) -> T) -> T {
         iov_base: (&raw mut byte).cast(),
         iov_len: 1,
     };
-    #[expect(unsafe_code, reason = "a struct of C of which all bytes may be zero")]
+    #[expect(unsafe_code, reason = "a C struct that is valid when zeroed")]
     let mut message: libc::msghdr = unsafe { mem::zeroed() };
     message.msg_iov = &raw mut part;
     message.msg_iovlen = 1;

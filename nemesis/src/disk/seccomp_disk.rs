@@ -188,7 +188,7 @@ mod tests {
         assert_eq!(said(&run()), "no\nyes\n");
         assert_eq!(io_faults.end(1).unwrap().calls, 1);
 
-        // Of other files only.
+        // Only other files.
         for (pattern, expected, calls) in [("*.wal", "yes\nyes\n", 0), ("?", "no\nyes\n", 1)] {
             let files = Some(FilePattern::new(pattern));
             io_faults.begin(

@@ -18,9 +18,9 @@ struct Entry<D, N> {
 /// A change, of data or of names.
 #[derive(Debug)]
 pub(super) enum Change<D, N> {
-    /// Of the data or size of this file.
+    /// A change of this file's data or size.
     Data(FileKey, D),
-    /// Of names.
+    /// A change of names.
     Name(N),
 }
 

@@ -1,4 +1,4 @@
-//! Machines lose their power in the middle of a write, of which the disk keeps the first sectors.
+//! Cuts the power in the middle of a write. The disk keeps only its first sectors.
 
 use std::time::Duration;
 

@@ -122,7 +122,7 @@ pub(crate) const CUT: Shapes = shapes![
     .links_text("clients | HIT"),
 ];
 
-/// A shape of nodes as a shape of their links, of which a single node has none.
+/// A shape of nodes as a shape of their links. A single node has no links.
 const fn links_of(nodes: ShapeDef, pick: Pick) -> ShapeDef {
     ShapeDef { pick, ..nodes }.min_nodes(2)
 }

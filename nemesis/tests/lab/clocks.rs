@@ -1,4 +1,4 @@
-//! Clocks that are bent, as the nodes themselves tell the time.
+//! Clock faults, as the nodes themselves read the time.
 
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -138,7 +138,7 @@ async fn other_boots(stage: &Stage) {
         assert!(boot_ahead(stage, 1).await.abs() >= 50, "{}", injected.evidence);
         assert!(boot_ahead(stage, 0).await.abs() < 10);
         assert!(verify_healed(cluster).await.is_err());
-        // Whoever starts it again starts it so.
+        // Any restart keeps this.
         let kill = stage.inject("kill", "n2", id + 10, 1).await;
         stage.heal(kill).await;
         assert!(boot_ahead(stage, 1).await.abs() >= 50);

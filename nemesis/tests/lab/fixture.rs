@@ -105,7 +105,7 @@ impl Stage {
         Stage::set_with(sandbox, run_dir, mount).await
     }
 
-    /// The same, with clocks that can be bent.
+    /// The same, with clocks that can be changed.
     pub(crate) async fn set_with_clocks(sandbox: &Sandbox, run_dir: &Path) -> Stage {
         let prepare = |cluster: &Cluster| {
             if let Some(means) = cluster.prepare_clocks().expect("clocks") {

@@ -45,7 +45,7 @@ pub(crate) async fn stay_in_fault(sandbox: &Sandbox, run_dir: &Path) {
     let _pause = stage.inject("pause", "one", 2, 2).await;
     let _kill = stage.inject("kill", "leader", 3, 3).await;
     let _squeeze = stage.inject("cpu", "majority", 5, 5).await;
-    // Where there are no groups to be had it is skipped.
+    // Without cgroups it is skipped.
     let _freeze = stage.inject("freeze", "minority", 6, 6).await;
     println!("in fault");
     std::future::pending::<()>().await;

@@ -56,9 +56,9 @@ pub(crate) async fn links(sandbox: &Sandbox, run_dir: &Path) {
     let seen = echo(stage, 0, 1, 64).await;
     assert!(seen.back > 0 && seen.twice == seen.back, "{seen:?}");
     stage.heal(twice).await;
-    let spoilt = inject(stage, "corrupt", "n1>n2", 6, &percent(100), "100 % corrupted").await;
+    let corrupted = inject(stage, "corrupt", "n1>n2", 6, &percent(100), "100 % corrupted").await;
     assert_eq!(echo(stage, 0, 1, 64).await.back, 0);
-    stage.heal(spoilt).await;
+    stage.heal(corrupted).await;
     let held = inject(stage, "reorder", "n1>n2", 7, &percent(33), "33 % overtaken").await;
     stage.heal(held).await;
 

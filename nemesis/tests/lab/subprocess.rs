@@ -13,7 +13,7 @@ use nix::libc;
 /// Who runs a scene.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Who {
-    /// Whoever runs the suite.
+    /// The user who runs the suite.
     Self_,
     /// `nobody`; only root can become that.
     Nobody,
@@ -23,7 +23,7 @@ pub(crate) enum Who {
     WithoutFuse,
     /// Root, where no control groups of version 2 are mounted.
     WithoutUnifiedGroups,
-    /// Whoever runs the suite, where no process may trace another.
+    /// The user who runs the suite, where no process may trace another.
     WithoutTracing,
     /// `nobody`, likewise.
     NobodyWithoutTracing,
@@ -244,7 +244,7 @@ impl Scene {
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(self.pid()), signal).unwrap();
     }
 
-    /// To the process and whoever is in its group.
+    /// To the process and its group.
     pub(crate) fn signal_group(&self, signal: nix::sys::signal::Signal) {
         nix::sys::signal::killpg(nix::unistd::Pid::from_raw(self.pid()), signal).unwrap();
     }

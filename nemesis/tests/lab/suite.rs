@@ -87,7 +87,7 @@ const TESTS: &[(&str, Test)] = &[
     ("the_doctor_finds_this_machine_well", the_doctor),
 ];
 
-/// These run when all others are done. Whoever enters a lab cleans up, and would take away what they are to find.
+/// These run when all others are done. Entering a sandbox cleans up, which would remove what they look for.
 const ALONE: &[(&str, Test)] = &[
     (
         "clean_kills_what_a_dead_run_left_and_nothing_else",

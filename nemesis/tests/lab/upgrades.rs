@@ -40,7 +40,7 @@ pub(crate) async fn there_and_back(stage: &Stage, run_dir: &Path) {
     let run = || programs(stage);
     let injected = took(stage, "upgrade", "all", 71).await;
     assert_eq!(run(), BTreeSet::from([other.clone()]));
-    // Whoever starts it again starts it so.
+    // Any restart keeps this.
     let kill = took(stage, "kill", "one", 72).await;
     stage.heal(kill).await;
     assert_eq!(run(), BTreeSet::from([other.clone()]));
@@ -136,5 +136,5 @@ pub(crate) async fn for_good(stage: &mut Stage) {
     assert_eq!(again.outcome, FaultOutcome::Skipped);
     let kill = took(stage, "kill", "all", 103).await;
     stage.heal(kill).await;
-    assert_eq!(programs(stage), other, "whoever starts one again starts it so");
+    assert_eq!(programs(stage), other, "a restart keeps the new program");
 }

@@ -26,7 +26,7 @@ pub struct Defect {
     pub seen: &'static str,
     /// The workload that should expose it.
     pub workload: &'static str,
-    /// The faults that should expose it, of which one is enough.
+    /// The faults that should expose it. One is enough.
     pub faults: &'static [&'static str],
     /// The anomalies that a verdict may name for it. Empty if clients only see that they are not served.
     pub anomalies: &'static [&'static str],

@@ -5,7 +5,7 @@
 //! Three nodes on loopback, each a process, fsync on; writes to the leader, by one client and then by 64. What
 //! idle nodes send is measured first, and shown: heartbeats are in the figures, too.
 
-#![expect(clippy::print_stdout, reason = "a measurement is for whoever runs it")]
+#![expect(clippy::print_stdout, reason = "it prints its measurements")]
 
 use std::io;
 use std::net::SocketAddr;

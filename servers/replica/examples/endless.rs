@@ -5,7 +5,7 @@
 //! First every key is written, many with each operation; then all again and again, for so many seconds. What
 //! is shown every few seconds should come to a plateau.
 
-#![expect(clippy::print_stdout, reason = "a measurement is for whoever runs it")]
+#![expect(clippy::print_stdout, reason = "it prints its measurements")]
 
 use std::io;
 use std::net::SocketAddr;

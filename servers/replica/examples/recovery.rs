@@ -6,7 +6,7 @@
 //! Recovery and the plain reading take turns, each in a process of its own, so that neither has memory that
 //! the other has warmed; the files are in the page cache. Without a protocol all are measured that keep a log.
 
-#![expect(clippy::print_stdout, reason = "a measurement is for whoever runs it")]
+#![expect(clippy::print_stdout, reason = "it prints its measurements")]
 
 use std::fs::File;
 use std::io::Read as _;

@@ -2,7 +2,7 @@
 //!
 //! `cargo run --release -p partita-replica --example store_speed -- [KEYS]`
 
-#![expect(clippy::print_stdout, reason = "a measurement is for whoever runs it")]
+#![expect(clippy::print_stdout, reason = "it prints its measurements")]
 
 use std::time::{Duration, Instant};
 

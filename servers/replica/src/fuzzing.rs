@@ -30,7 +30,7 @@ pub fn request(body: &[u8]) {
     }
 }
 
-/// Bytes at the peer port: frames, of which the first is a hello.
+/// Bytes at the peer port: a hello, then frames.
 pub fn peer(bytes: &[u8]) {
     transport::read_frames(bytes, |content| {
         for kind in ProtocolKind::ALL {

@@ -217,7 +217,7 @@ impl OwnRaft {
         }
         let is_late = message.term < self.term;
         match message.kind {
-            // Whoever is behind learns the term.
+            // A node that is behind learns the term.
             Kind::AskVote | Kind::Append if is_late => self.send(from, self.about(Kind::Lacks, 0), effects),
             _ if is_late => {}
             Kind::AskVote => {

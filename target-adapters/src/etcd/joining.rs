@@ -294,7 +294,7 @@ mod tests {
             name: "n2".into(),
             data: folder.path().join("etcd"),
         };
-        // It fails once, then gets a log, and ends; that whoever waits for it is asked to end as well changes nothing.
+        // It fails once, then gets a log, and ends; that its parent is asked to end as well changes nothing.
         let script = format!(
             "cd {}; echo \"$@\" >> told; [ $(wc -l < told) = 2 ] || exit 1; mkdir -p etcd/member/wal; \
              touch etcd/member/wal/0.wal; kill -TERM $PPID; exit 7",

@@ -128,7 +128,7 @@ mod tests {
         for release in ["9", "15", "17", "common"] {
             let folder = releases.path().join(release).join("bin");
             std::fs::create_dir_all(&folder).unwrap();
-            // Of the last one only the clients are installed.
+            // The last one has only its clients installed.
             let program = if release == "17" { "psql" } else { "postgres" };
             std::fs::write(folder.join(program), "").unwrap();
         }

@@ -325,7 +325,7 @@ impl UnknownFields {
         if member.is_harmless {
             return;
         }
-        // Most are numbers, of which only those of HTTP say anything.
+        // Most are numbers, and only HTTP status codes have a known meaning.
         let is_mute = text.len() != 3 && text.bytes().all(|byte| byte.is_ascii_digit());
         let said = if is_mute { None } else { outcome::named(text) };
         let may_matter = said.is_some() || beside.lacks_value && !member.is_instead_of_value;

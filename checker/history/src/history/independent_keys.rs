@@ -72,7 +72,7 @@ impl History {
         if self.is_empty() || self.key.iter().any(|&key| key != ABSENT) {
             return false;
         }
-        // Of each function: whether all ask, and whether any answers. One damaged result must not hide the keys.
+        // For each function: whether all ask, and whether any answers. One damaged result must not hide the keys.
         let mut asks: FxHashMap<u16, (bool, Option<bool>)> = FxHashMap::default();
         let (mut counts, mut last) = (self.len() > 2, None);
         for (operation, &f) in self.operations().zip(&self.f) {

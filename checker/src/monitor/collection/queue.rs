@@ -67,7 +67,7 @@ pub(super) fn order(table: &ItemTable) -> Result<Vec<u32>, Conflict> {
     Ok(merge(table, &queue))
 }
 
-/// Two items of which the second was put in first, and was at the front last.
+/// Two items, where the second was enqueued first but reached the front last.
 fn inversion(entrants: &[Entrant<'_>], by_begin: &[u32], by_end: &[u32]) -> Option<(u32, u32)> {
     let mut ended = by_end.iter().peekable();
     // Of those certainly put in before, the one that comes to the front last.

@@ -26,7 +26,7 @@ pub(crate) fn fit(report: &Report, truth: &[bool; Level::ALL.len()]) -> Result<(
             return Err(format!("{level} allows the cycle that is shown as {name}"));
         }
         if !level.implies(Level::RepeatableRead) && tells_of_write_skew(reason) {
-            return Err(format!("{level} allows write skew, of which {name} is told"));
+            return Err(format!("{level} allows write skew, which was reported as {name}"));
         }
     }
     Ok(())

@@ -75,7 +75,7 @@ pub(super) fn init(unique: u64, kernel: &Kernel) -> Vec<u8> {
     const MAX_PAGES: u32 = 1 << 22;
     /// The most background requests, and how many count as congestion.
     const BACKGROUND: [u16; 2] = [16, 12];
-    /// Of times, in nanoseconds.
+    /// The resolution of timestamps, in nanoseconds.
     const GRANULARITY: u32 = 1;
     let flags = kernel.flags & (ASYNC_READ | BIG_WRITES | MAX_PAGES);
     let mut body = Words::default()

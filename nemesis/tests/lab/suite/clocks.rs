@@ -1,4 +1,4 @@
-//! Clocks that are bent.
+//! Clock faults.
 
 use super::{KERNEL, PLAY, need_root};
 use crate::subprocess::{Theatre, Who, is_root};

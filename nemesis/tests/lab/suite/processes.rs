@@ -25,7 +25,7 @@ fn had_groups(output: &str) -> Result<(), String> {
     why.map_or(Ok(()), |why| Err(format!("{KERNEL}{why}")))
 }
 
-/// Nothing ends there while it stands still, whoever kills it.
+/// A frozen process does not end there, even when it is killed.
 pub(super) fn on_cgroup_v1() -> Result<(), String> {
     need_root()?;
     need_netns()?;

@@ -18,7 +18,7 @@ const CONFIGURATIONS_MAX: usize = 1 << 16;
 /// The members from some slot on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configuration {
-    /// The first slot of which these are the members.
+    /// The first slot that these members decide.
     pub from: u64,
     /// In order of name.
     pub members: Vec<NodeId>,

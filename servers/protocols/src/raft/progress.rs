@@ -197,7 +197,7 @@ impl Progress {
     /// stepped over at a time: if this log has entries of the conflicting term, their last is where the two
     /// may agree; if not, none of the peer's entries of that term is (paper 5.3, end).
     pub(super) fn conflicts(&mut self, previous: u64, hint: Position, log: &Log) {
-        // Of a stream, all that follows the lost message conflicts too, but is answered by one probe.
+        // In a stream, all that follows the lost message conflicts too, but is answered by one probe.
         let answers_probe = previous == self.next - 1;
         if self.sending.is_none() && (self.streaming || answers_probe) {
             let next = match log.last_of_term(hint.term) {

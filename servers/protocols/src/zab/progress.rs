@@ -227,7 +227,7 @@ impl Peer {
         effects: &mut Effects,
     ) {
         if matches!(self.link, Link::Snapshot { .. }) {
-            // Of one that has been replaced meanwhile, the new one is sent from its start.
+            // If it was replaced meanwhile, the new one is sent from its start.
             let same = source.snapshot.is_some_and(|(mine, _)| *mine == index);
             self.send_chunk(to, if same { offset } else { 0 }, source, effects);
         }

@@ -80,7 +80,7 @@ pub(crate) fn spawn(mut command: Command) -> io::Result<Child> {
         .spawn()
 }
 
-/// The first node of which this is so, as soon as there is one.
+/// Waits for the first node that satisfies this.
 pub(crate) fn wait_for(all: &[Address], is_it: impl Fn(SocketAddr) -> bool) -> anyhow::Result<SocketAddr> {
     let start = Instant::now();
     loop {

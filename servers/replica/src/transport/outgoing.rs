@@ -117,7 +117,7 @@ async fn run(hello: Vec<u8>, to: NodeId, address: String, mut queued: Queued) {
                 // matters.
                 while queued.next_now().is_some() {}
                 let mut sending = pin!(send_queued(stream, &mut queued));
-                // A forwarder accepts whoever dials, and breaks the connection if there is nobody behind it: only
+                // A forwarder accepts every connection, and breaks it if no node is behind it: only
                 // a connection that lasts is one.
                 let ended = match timeout(BACK_OFF_LAST, &mut sending).await {
                     Ok(ended) => ended,

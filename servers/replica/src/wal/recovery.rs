@@ -222,7 +222,7 @@ impl RecordSource for &mut LogRecords {
 impl LogRecords {
     fn next_record(&mut self) -> Option<&[u8]> {
         while self.piece.record(self.next).is_none() {
-            // The reader is gone after the last piece, or after damage, of which the end is told.
+            // The reader is gone after the last piece, or after damage, which is reported at the end.
             let piece = self.read.recv().ok()?;
             let used = std::mem::replace(&mut self.piece, piece);
             // Nobody needs its memory any more when all is read.

@@ -45,7 +45,7 @@ impl Header {
         bytes
     }
 
-    /// Reads the header of the segment of this number, of which `content` is the beginning.
+    /// Reads the header of this segment from `content`, its first bytes.
     pub(super) fn read(path: &Path, content: &[u8], number: u64) -> anyhow::Result<Header> {
         let path = path.display();
         let version = content.strip_prefix(MAGIC).and_then(<[u8]>::first);

@@ -263,7 +263,7 @@ impl Cluster {
         })
     }
 
-    /// Performs the operation at whoever leads, again and again until it is done. A retry has the session and
+    /// Performs the operation at the current leader, again and again until it is done. A retry has the session and
     /// sequence of the first try.
     pub(crate) fn perform(&self, body: &Value) -> Value {
         self.wait_for("an answer", || {

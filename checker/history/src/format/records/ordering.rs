@@ -478,7 +478,7 @@ impl<'a> Clients<'a> {
     }
 
     fn end(&mut self, row: &Row, process: u64) {
-        // Whoever had an unknown outcome may still have it open: it goes on as another.
+        // After an unknown outcome the operation may still be open, so the client continues as a new process.
         if row.outcome == Outcome::Info {
             return;
         }

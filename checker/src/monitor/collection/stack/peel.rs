@@ -123,7 +123,7 @@ struct Peeling {
     steps: Steps,
     /// For each item, how many of its steps have no gap yet; 0 for items that never had to be there.
     held: Vec<u32>,
-    /// Items of which all steps have a gap, not yet peeled off.
+    /// Items whose steps all have a gap, not yet peeled off.
     bare: Vec<u32>,
     /// By item: steps without a gap.
     own: IntervalTree,

@@ -13,7 +13,7 @@ use crate::{Invariant, NodeId, Observed, Role};
 pub struct LeaderCompleteness {
     /// The committed entries, the first at index 1.
     committed: Vec<Committed>,
-    /// For each node, the last term of which it was seen to be the leader.
+    /// For each node, the last term in which it was seen to lead.
     led: BTreeMap<NodeId, u64>,
 }
 

@@ -13,7 +13,7 @@ pub struct Votes {
     given: BTreeMap<(u64, NodeId), NodeId>,
     /// The votes of nodes that were replaced since. They may still be on their way.
     of_replaced: BTreeSet<((u64, NodeId), NodeId)>,
-    /// For each node, the last term of which it was seen to be the leader.
+    /// For each node, the last term in which it was seen to lead.
     led: BTreeMap<NodeId, u64>,
 }
 

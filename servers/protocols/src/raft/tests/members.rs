@@ -342,7 +342,7 @@ fn the_old_majority_counts_while_joint_unless_planted() {
         step(&mut raft, administer(8, Administration::AddMember(n(4))));
         appended(&mut raft, 4, 1);
         assert!(raft.membership().is_joint());
-        // By changes of one such a pair is not to be had, but what is counted is the same.
+        // By changes of one such a pair can't arise, but what is counted is the same.
         raft.members.append(9, Arc::new(joint(&[1, 2, 3], &[1, 4, 5])));
         let counted = raft
             .members
