@@ -68,7 +68,7 @@ fn one(row: &str, checker: &str, time: Duration) -> ExitCode {
     ExitCode::FAILURE
 }
 
-/// What one process told.
+/// One process's output.
 enum Cell {
     Done {
         verdict: String,

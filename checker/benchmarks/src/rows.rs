@@ -59,7 +59,7 @@ impl Checker {
         }
     }
 
-    /// Judges a history; only ours can be told to stop.
+    /// Judges a history; only ours can be cancelled.
     pub fn check(self, row: &Row, history: &History, stop: &(dyn Fn() -> bool + Sync)) -> Answer {
         let (model, options) = (row.model(), row.options());
         let word = |valid| if valid { "valid" } else { "invalid" }.to_owned();

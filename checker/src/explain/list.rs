@@ -86,7 +86,7 @@ fn duplicate(explainer: &Explainer<'_>, origins: &Appends<'_>, entry: &Entry) ->
     Some(Explanation::new("duplicate item", text).proved_by(explainer.with_mutators(&[entry])))
 }
 
-/// Two reads, neither of which is the beginning of the other.
+/// Two reads, neither a prefix of the other.
 fn incompatible(explainer: &Explainer<'_>, entry: &Entry, suspects: &[&Entry]) -> Option<Explanation> {
     let here = read(explainer, entry)?;
     suspects.iter().find_map(|other| {

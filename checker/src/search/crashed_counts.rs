@@ -99,7 +99,7 @@ impl Usages {
     }
 }
 
-/// Usages none of which is at most another: mostly a single one, which is then all that is stored.
+/// Pairwise incomparable usages: mostly a single one, which is then all that is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Antichain(u32);
 
@@ -128,7 +128,7 @@ pub(crate) struct Antichains {
 
 #[derive(Debug, Default)]
 struct Several {
-    /// None of which is at most another.
+    /// Pairwise incomparable.
     compared: Vec<u32>,
     /// Those that came when that was full: only known by themselves, as comparing with thousands would take more time
     /// than is won by it.

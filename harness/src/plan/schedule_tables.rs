@@ -414,7 +414,7 @@ mod tests {
         assert_eq!(mixed, ["kill:n1", "kill:n3", "kill:n3", "pause:n2"]);
         let seldom = shapes(&format!("[[schedule]]\n{listed}\nevery_ms = 20000"));
         assert_eq!(seldom.len(), 2);
-        // What is only one of a set may be missing; the run is then told not to have exercised it.
+        // What is only one of a set may be missing; the run then reports it as not exercised.
         let some = shapes("[[schedule]]\nfaults = [\"standard\"]\nfor_ms = 12000");
         assert_eq!(some.len(), 2);
         let both = "faults = [\"kill:leader\", \"standard\", \"pause:n2\"]\norder = \"sequence\"";

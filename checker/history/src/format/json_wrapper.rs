@@ -55,7 +55,7 @@ pub(super) fn read(input: &mut dyn BufRead, options: &Options) -> Result<History
             format!("there are operations in {}: give them as one list", names(&lists)),
         ));
     };
-    // Mistakes are told by their lines in the file.
+    // Errors cite their line in the file.
     let offset = list.get().as_ptr().addr() - text.as_ptr().addr();
     let blank = |&byte: &u8| if byte == b'\n' { byte } else { b' ' };
     let before: Vec<u8> = text[..offset].iter().map(blank).collect();

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 use super::item_table::{Failure, ItemTable};
 use super::{Kind, NONE, Operation, Step, crashed_removals};
 
-/// In how many ways the copies of an item are told apart at most.
+/// The most ways to try of distinguishing an item's copies.
 const WAYS_MAX: usize = 32;
 /// How many guesses are tried at most, and how many operations are looked at for that.
 const GUESSES_MAX: usize = 24;
@@ -212,7 +212,7 @@ impl<'a> Guesses<'a> {
         }
     }
 
-    /// Judges the copies as they are told apart now.
+    /// Checks the current labelling of the copies.
     fn judge(&mut self) -> Result<Vec<u32>, Stuck> {
         if self.left == 0 {
             return Err(Stuck::GaveUp(TOO_MANY));

@@ -19,7 +19,7 @@ pub(crate) use request::{FuseRequest, Operation, SetAttributes, UNSUPPORTED_CALL
 const VERSION: (u32, u32) = (7, 31);
 const OLDEST_MINOR: u32 = 23;
 
-/// The most bytes in one write: what the kernel allows unless it is told otherwise.
+/// The most bytes in one write: the kernel's default limit.
 const MAX_WRITE: usize = 1 << 20;
 const PAGE: usize = 4096;
 

@@ -237,7 +237,7 @@ impl Rows {
         functions.extend(["cas", "read"].map(str::to_owned));
         for row in &mut self.rows {
             let version = row.details.version.map_or(Value::Null, Value::Int);
-            // Go leaves 0 where no version is told, and ZooKeeper has -1 for "any".
+            // Go leaves 0 for a missing version, and ZooKeeper has -1 for "any".
             let made = row
                 .details
                 .version

@@ -36,7 +36,7 @@ fn main() -> Result<()> {
     let address = |at: usize| arguments[at].parse::<SocketAddr>().expect("an address");
     let path = Path::new(&arguments[0]).join("writes");
     let text = fs::read_to_string(&path).unwrap_or_default();
-    // The last line is not whole if the node was killed while it wrote, and nobody was told `done`.
+    // The last line is partial if the node was killed mid-write; no client got `done` for it.
     let whole = &text[..text.rfind('\n').map_or(0, |end| end + 1)];
     let disk = OpenOptions::new().create(true).append(true).open(path)?;
     disk.set_len(whole.len() as u64)?;
