@@ -1,7 +1,7 @@
 //! The plain way to check that transactions on lists are strict serializable: every dependency becomes an edge of a graph, in
 //! which Tarjan's algorithm looks for a cycle. It relies on unique elements, and on that every transaction ended ok.
 //!
-//! Of real time it takes only the edges that no others imply, as Elle does: those to transactions that began before any that
+//! It keeps only the real-time edges that no others imply, as Elle does: those to transactions that began before any that
 //! lies in between had ended. With pairs of all others there would be as many as half the square of the transactions.
 
 use partita_history::{History, Value};

@@ -31,7 +31,7 @@ pub(crate) fn find(ops: Subhistory<'_>) -> Option<Contradiction> {
         (ADD, Value::Int(amount)) => i128::from(*amount),
         _ => 0,
     };
-    // Of what had begun, and the greatest common divisor of the amounts.
+    // Sums of the operations invoked, and the GCD of their amounts.
     let mut begun = vec![(Sums::default(), 0u128)];
     for at in 0..ops.entries.len() {
         let (sums, divisor) = begun[at];

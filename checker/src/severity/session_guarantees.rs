@@ -123,7 +123,7 @@ pub(super) fn writes_follow_reads(sessions: &Sessions, writers: &[u32]) -> Optio
         }
     }
     first(sessions, |events| {
-        // For each writer: the two furthest places in its order of which writes were read, of different values.
+        // Per writer: its two latest positions whose writes were read, with different values.
         let mut furthest: FxHashMap<u32, [Option<ReadWrite>; 2]> = FxHashMap::default();
         for event in events.iter().filter(|event| !event.writes) {
             for (session, at) in first_reads.get(&event.value).into_iter().flatten() {

@@ -48,13 +48,13 @@ fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error
 pub(super) mod tests {
     use super::*;
 
-    /// As clients are told: n3 was added, and has not started.
+    /// The clients' view: n3 was added, and has not started.
     pub(crate) const LIST: &str = r#"{"header":{"cluster_id":"10085893469561783784","member_id":"5196493097583935852","raft_term":"2"},
         "members":[
         {"ID":"5196493097583935852","name":"n1","peerURLs":["http://10.0.0.1:7000"],"clientURLs":["http://10.0.0.1:8000"]},
         {"ID":"10523257317450872127","name":"n2","peerURLs":["http://10.0.0.2:7000"],"clientURLs":["http://10.0.0.2:8000"]},
         {"ID":"9099656634247066519","peerURLs":["http://10.0.0.3:7000"]}]}"#;
-    /// The same, as peers are told.
+    /// The same, in the peer API.
     pub(crate) const PEERS_LIST: &str = r#"[
         {"id":5196493097583935852,"peerURLs":["http://10.0.0.1:7000"],"name":"n1","clientURLs":["http://10.0.0.1:8000"]},
         {"id":10523257317450872127,"peerURLs":["http://10.0.0.2:7000"],"name":"n2","clientURLs":["http://10.0.0.2:8000"]},

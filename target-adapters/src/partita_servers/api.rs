@@ -141,7 +141,7 @@ mod tests {
                 Fail,
                 "null",
             ),
-            // What a proposer is told is what is decided, which may be another's value.
+            // A proposer gets the decided value, which may be another client's.
             ("write-once-register", "propose", "1", r#"{"value":2}"#, Ok, "2"),
             (
                 "write-once-register",

@@ -71,7 +71,7 @@ fn indices(table: &ItemTable, is_meant: impl Fn(&Item) -> bool) -> Vec<u32> {
 /// Returns the earliest removals to some of these items, as the rule says. A conflict is given in full: items, and all
 /// operations that they stand for.
 fn guess(kind: &Kind, table: &ItemTable, items: &[u32]) -> Result<Vec<u32>, Conflict> {
-    // Of two that must be gone at the same time, the later one goes first.
+    // On equal deadlines, the later item is removed first.
     let came = |&i: &u32| table.items[i as usize].first_end();
     let mut ranked: Vec<(Moment, Reverse<Moment>, u32)> = match kind.removals {
         Rule::FirstCome { .. } => items.iter().map(|i| (came(i), Reverse(0), *i)).collect(),

@@ -70,7 +70,7 @@ pub(super) fn order(table: &ItemTable) -> Result<Vec<u32>, Conflict> {
 /// Two items, where the second was enqueued first but reached the front last.
 fn inversion(entrants: &[Entrant<'_>], by_begin: &[u32], by_end: &[u32]) -> Option<(u32, u32)> {
     let mut ended = by_end.iter().peekable();
-    // Of those certainly put in before, the one that comes to the front last.
+    // The last to reach the front among items certainly enqueued earlier.
     let mut last: Option<(Moment, u32)> = None;
     for &i in by_begin {
         let entrant = &entrants[i as usize];

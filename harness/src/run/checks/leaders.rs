@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn a_role_and_a_term_from_two_moments_make_no_second_leader() {
-        // n2 leads term 4. Each of n1's stretches: its role, its term, how often it is told, and whether it applies more.
+        // n2 leads term 4. Each of n1's stretches: its role, its term, its sample count, and whether it applies more.
         let is_apart = |stretches: &[(&str, u64, u64, bool)]| {
             let mut leaders = Leaders::default();
             for (node, stretches) in [("n2", &[("leader", 4, 2, false)][..]), ("n1", stretches)] {

@@ -131,7 +131,7 @@ impl Zab {
             return;
         }
         if leading.phase == Phase::Broadcast {
-            // One that was removed, and has not heard of it, is told like any other, for a while.
+            // A removed peer that doesn't know it yet still gets updates for a while.
             leading.peers.entry(from).or_insert_with(Peer::new);
         }
         let Some((leading, source)) = self.leading() else {

@@ -61,7 +61,7 @@ impl Preallocator {
             .name("wal-ahead".into())
             .spawn(move || {
                 let zeros = vec![0; (to - from) as usize];
-                // An error of its fsync counts as one of the log's: it is told to one of the two only.
+                // An fsync error here counts as the log's: only one of the two sees it.
                 let result = file.write_all_at(&zeros, from).and_then(|()| file.sync_data());
                 let _ = report.send(result);
             })?;

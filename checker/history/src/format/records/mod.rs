@@ -419,7 +419,7 @@ impl<'o> Records<'o> {
         let unit = record.assignment.places[column as usize].and_then(|(_, unit)| unit);
         let (clock, time) = match time {
             Time::Number(time) => {
-                // A duration whose unit is told needs to know what it is added to.
+                // A duration with a unit needs the unit of the time it's added to.
                 let needs_one = record.assignment.places[Column::Duration as usize]
                     .is_some_and(|(_, unit)| unit.is_some());
                 let unit = unit.or_else(|| Unit::of_clock(time).filter(|_| needs_one));
