@@ -21,7 +21,28 @@ use crate::subprocess::{Theatre, Who, eventually, is_root, known, marked, namesp
 /// `Err` is a reason to skip.
 type Test = fn() -> Result<(), String>;
 
+/// The longest come first, so that none is left to run alone at the end.
 const TESTS: &[(&str, Test)] = &[
+    ("links_are_degraded_and_cut_by_the_switch", links::as_root),
+    (
+        "links_are_degraded_and_cut_by_the_switch_of_an_ordinary_user",
+        links::as_user,
+    ),
+    ("clocks_are_changed_and_restored", clocks::as_root),
+    (
+        "clocks_are_changed_and_restored_by_an_ordinary_user",
+        clocks::as_user,
+    ),
+    (
+        "clocks_are_changed_by_a_library_where_none_may_be_traced",
+        clocks::without_tracing,
+    ),
+    ("disks_fail_as_root", disks::as_root),
+    ("processes_are_disturbed_as_root", processes::as_root),
+    (
+        "a_killed_controller_leaves_nothing",
+        a_killed_controller_leaves_nothing,
+    ),
     (
         "everything_holds_in_namespaces_as_root",
         everything_in_namespaces_as_root,
@@ -35,15 +56,15 @@ const TESTS: &[(&str, Test)] = &[
         "everything_holds_without_namespaces",
         everything_without_namespaces,
     ),
-    ("links_are_degraded_and_cut_by_the_switch", links::as_root),
+    ("disks_fail_for_an_ordinary_user", disks::as_user),
+    ("what_is_set_is_what_links_do", settings::links),
     (
-        "links_are_degraded_and_cut_by_the_switch_of_an_ordinary_user",
-        links::as_user,
+        "syncs_fail_where_no_file_system_of_ours_can_be_mounted",
+        disks::without_fuse,
     ),
     ("streams_are_degraded_by_a_proxy", links::behind_a_proxy),
     ("packet_filters_refuse_what_they_cannot_do", links::by_filters),
     ("tcp_is_left_alone_if_asked", links::tcp_default),
-    ("what_is_set_is_what_links_do", settings::links),
     ("what_is_set_is_what_processes_do", settings::processes),
     ("what_is_set_is_what_clocks_do", settings::clocks),
     ("what_is_set_is_what_disks_do", settings::disks),
@@ -51,35 +72,15 @@ const TESTS: &[(&str, Test)] = &[
         "what_is_set_is_what_disks_do_where_only_syncs_can_fail",
         settings::disks_without_fuse,
     ),
-    ("clocks_are_changed_and_restored", clocks::as_root),
-    (
-        "clocks_are_changed_and_restored_by_an_ordinary_user",
-        clocks::as_user,
-    ),
-    (
-        "clocks_are_changed_by_a_library_where_none_may_be_traced",
-        clocks::without_tracing,
-    ),
     ("without_a_bound_on_back_off_connections_are_reset", old_kernel),
-    ("processes_are_disturbed_as_root", processes::as_root),
     ("processes_are_disturbed_by_an_ordinary_user", processes::as_user),
     (
         "control_groups_of_version_1_freeze_where_there_are_no_others",
         processes::on_cgroup_v1,
     ),
-    ("disks_fail_as_root", disks::as_root),
-    ("disks_fail_for_an_ordinary_user", disks::as_user),
-    (
-        "syncs_fail_where_no_file_system_of_ours_can_be_mounted",
-        disks::without_fuse,
-    ),
     (
         "a_killed_controller_leaves_no_disk",
         disks::a_killed_controller_leaves_none,
-    ),
-    (
-        "a_killed_controller_leaves_nothing",
-        a_killed_controller_leaves_nothing,
     ),
     ("runs_side_by_side_do_not_disturb_each_other", side_by_side),
     ("signals_and_exit_codes_pass_through", signals_and_exit_codes),
@@ -99,7 +100,7 @@ const ALONE: &[(&str, Test)] = &[
     ),
 ];
 
-const AT_A_TIME: usize = 7;
+const AT_A_TIME: usize = 8;
 
 /// How a reason to skip begins that no package can remedy.
 const KERNEL: &str = "this kernel does not allow it: ";
