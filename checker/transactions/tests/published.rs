@@ -401,7 +401,7 @@ fn assumptions_on_registers() {
         report
             .notes
             .iter()
-            .any(|note| note.contains("order of each client"))
+            .any(|note| note.contains("each client's order"))
     );
     let back = in_turn(&[(0, "x:=1"), (0, "x:=2"), (0, "x=1")]);
     expect_of(

@@ -74,8 +74,19 @@ pub(crate) fn check<'a>(
         notes.extend(input.alternatives(&|| stop() || Instant::now() >= enough));
     }
     let mut other_checks = Vec::new();
-    for model in &input.extra_checks {
-        let mut other = partita_checker::check(history, model, options, &stop).map_err(refused)?;
+    let check = |&model| partita_checker::check(history, model, options, &stop);
+    let others: Vec<_> = input.extra_checks.iter().map(check).collect();
+    let mut judged = others.iter().flatten().chain([&analysis]);
+    let is_violated = judged.any(|it| it.verdict == Verdict::Invalid);
+    for (other, model) in others.into_iter().zip(&input.extra_checks) {
+        let mut other = match other {
+            // One check's refusal must not hide the violation that another found.
+            Err(error) if is_violated => {
+                notes.push(format!("`{}` could not check this history: {error}", model.name));
+                continue;
+            }
+            other => other.map_err(refused)?,
+        };
         if other.verdict > analysis.verdict {
             std::mem::swap(&mut other, &mut analysis);
         }

@@ -77,8 +77,7 @@ impl OfflineChecker {
                 let in_time = until(limit);
                 partita_checker::check(&history, model, &options, &|| !in_time())
             });
-            let all = std::iter::once(first).chain(extra).zip(&models);
-            let analyses = match all.map(or_not_exercised).collect::<anyhow::Result<Vec<_>>>() {
+            let analyses = match analyses(std::iter::once(first).chain(extra).collect(), &models) {
                 Ok(analyses) => analyses,
                 Err(error) => return drop(send_judged.send(Err(error))),
             };
@@ -146,18 +145,21 @@ pub(super) fn models(run: &RunContext<'_>) -> anyhow::Result<Vec<&'static Model>
     models.with_context(|| format!("the workload `{}`", run.workload.name()))
 }
 
-/// Results that a model never understood make a run not exercised. Any other bad input is a failure of the harness.
-fn or_not_exercised((checked, model): (Result<Analysis, InputError>, &&Model)) -> anyhow::Result<Analysis> {
-    match checked {
-        Err(error) if error.is_not_understood() => Ok(Analysis {
+/// One analysis for each model. Results that a model never understood make a run not exercised. Any other bad input is a
+/// failure of the harness, unless that would hide a violation that another check found.
+fn analyses(results: Vec<Result<Analysis, InputError>>, models: &[&Model]) -> anyhow::Result<Vec<Analysis>> {
+    let is_violated = results.iter().flatten().any(|it| it.verdict == Verdict::Invalid);
+    let analysis = |(result, model): (Result<Analysis, InputError>, &&Model)| match result {
+        Err(error) if error.is_not_understood() || is_violated => Ok(Analysis {
             checker: crate::verdict::CheckKind::Answers.name().to_owned(),
             model: model.name.to_owned(),
             verdict: Verdict::NotExercised,
             reason: format!("nothing could be judged: {error}"),
             ..Analysis::default()
         }),
-        checked => Ok(checked?),
-    }
+        result => Ok(result?),
+    };
+    results.into_iter().zip(models).map(analysis).collect()
 }
 
 /// What both checkers assume, and how much the offline one may spend.
@@ -168,5 +170,44 @@ pub(super) fn checker_options(plan: &Plan) -> partita_checker::Options {
         memory_bytes_max: plan.checker_memory_bytes,
         consistency: plan.consistency.unwrap_or_default(),
         ..partita_checker::Options::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::{Event, EventType, OpEvent, Value};
+
+    use super::*;
+
+    #[test]
+    fn an_error_of_one_check_does_not_hide_the_violation_of_another() {
+        let model = Model::by_name("register").unwrap();
+        let unknown = OpEvent {
+            index: 0,
+            time: 0,
+            process: 0,
+            kind: EventType::Invoke,
+            f: "juggle".into(),
+            key: None,
+            value: Value::Null,
+            observed: None,
+            node: None,
+            error: None,
+        };
+        let history = History::from_events([Event::Op(unknown)]).unwrap();
+        let error = InputError::new(0, &history.operation(0), "no such function".to_owned());
+        let verdicts = |verdict| {
+            let first = Analysis {
+                verdict,
+                ..Analysis::default()
+            };
+            let all = analyses(vec![Ok(first), Err(error.clone())], &[model, model]).ok()?;
+            Some(all.iter().map(|it| it.verdict).collect::<Vec<_>>())
+        };
+        assert_eq!(
+            verdicts(Verdict::Invalid),
+            Some(vec![Verdict::Invalid, Verdict::NotExercised])
+        );
+        assert_eq!(verdicts(Verdict::Valid), None);
     }
 }

@@ -120,18 +120,21 @@ pub(super) fn simulate(
 
 /// Adds to each event the node that its client asked. A load does not know it.
 fn add_nodes(history: &mut [OpEvent], clients: usize, events: &[ClientEvent]) {
-    let is_request = |event: &ClientEvent| matches!(event.what, ClientEventKind::Asked(_));
-    let nodes = events
+    let requests = events
         .iter()
-        .map(|it| ((it.client, it.time_us, is_request(it)), it.node));
-    let nodes: BTreeMap<_, _> = nodes.collect();
+        .filter(|it| matches!(it.what, ClientEventKind::Asked(_)));
+    let requests: BTreeMap<_, _> = requests.map(|it| ((it.client, it.time_us), it.node)).collect();
+    let mut asked = BTreeMap::new();
     for event in history {
-        let key = (
-            event.process as usize % clients,
-            event.time / 1_000,
-            event.kind == EventType::Invoke,
-        );
-        event.node = nodes.get(&key).map(ToString::to_string);
+        if event.kind == EventType::Invoke {
+            let key = (event.process as usize % clients, event.time / 1_000);
+            asked.insert(event.process, requests.get(&key));
+        }
+        event.node = asked
+            .get(&event.process)
+            .copied()
+            .flatten()
+            .map(ToString::to_string);
     }
 }
 

@@ -33,6 +33,8 @@ pub(crate) fn conclude(
     findings: Findings,
 ) -> anyhow::Result<PathBuf> {
     decide(&mut summary, &history, findings);
+    // A simulation has no weak passes: its outages are meant, and the remedies are options of real runs.
+    summary.tested = None;
     write(directory, &summary)?;
     let run = partita_reports::load_judged(directory, summary, history)?;
     write_reports(&run, || ())
