@@ -12,9 +12,9 @@ use crate::plan::{self, Plan};
 use crate::program;
 use crate::progress::OnInterrupt;
 use crate::run::broken_clients;
-use crate::run::context::RunContext;
 use crate::run::deployment;
-use crate::run::programs::Programs;
+use crate::run::node_programs::Programs;
+use crate::run::setup::RunContext;
 use crate::run::smoke_test::{self, Attempt, SmokeTest};
 use partita_nemesis::sandbox;
 

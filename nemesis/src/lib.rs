@@ -20,7 +20,7 @@
 //! | `node` | the one interface to a node, with a started and an attached implementation |
 //! | `disk`, `clock`, `cgroup` | the mechanisms behind faults of nodes |
 //! | `namespaces`, `mark` | making and trying namespaces; recognising a run's processes |
-//! | `procfs`, `netlink`, `fd_limit`, `evidence` | interfaces of the kernel; results of probes |
+//! | `procfs`, `netlink`, `fd_limit`, `fault_evidence` | interfaces of the kernel; results of probes |
 //!
 //! The call sequence:
 //!
@@ -83,8 +83,8 @@ mod clock;
 mod cluster;
 mod deprecated;
 pub mod disk;
-mod evidence;
 pub mod fault;
+mod fault_evidence;
 mod fd_limit;
 pub mod mark;
 mod namespaces;

@@ -4,7 +4,7 @@ use partita_checker::run::all_and_write_outages;
 
 use std::path::Path;
 
-use crate::load::{LoadError, Run, load};
+use crate::load_run::{LoadError, Run, load};
 use crate::roles::roles;
 
 /// How stable the leadership of a cluster was.

@@ -5,7 +5,7 @@ pub(crate) use partita_history::printable;
 use partita_history::{Operation, Outcome, Value};
 
 use crate::run::FaultCount;
-use crate::transactions::KeyFilter;
+use crate::transaction_labels::KeyFilter;
 
 /// The longest value that is written out, in characters.
 const VALUE_CHARS_MAX: usize = 60;

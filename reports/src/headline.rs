@@ -4,7 +4,7 @@ use partita_checker::{Analysis, Anomaly, Verdict};
 
 use crate::display;
 use crate::evidence::{self, Evidence};
-use crate::load::Run;
+use crate::load_run::Run;
 
 /// The first lines of a report.
 #[derive(Debug, PartialEq, Eq)]

@@ -4,8 +4,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
-use crate::load::Run;
-use crate::{markup, text, view};
+use crate::load_run::Run;
+use crate::{markup, terminal_summary, view};
 
 const STYLE: &str = concat!(
     include_str!("../assets/report.css"),
@@ -55,7 +55,7 @@ pub fn html(run: &Run) -> String {
 "#,
         messages = messages.unwrap_or_default(),
         orders = run.orders.iter().map(|order| image(order)).collect::<String>(),
-        plain = markup::escape(&text::text(run, 100, false)),
+        plain = markup::escape(&terminal_summary::text(run, 100, false)),
         operations = contents.operations,
         lines = contents.lines,
     );

@@ -5,7 +5,7 @@ use partita_checker::{Analysis, Anomaly, Verdict};
 use crate::display;
 use crate::headline::{self, Headline};
 use crate::junit_xml::{Outcome, Suite};
-use crate::load::Run;
+use crate::load_run::Run;
 
 /// `junit.xml`: one test case for each check, and one named `exercised` that says whether enough was tested.
 ///

@@ -17,9 +17,9 @@ use std::ops::Bound::{Excluded, Unbounded};
 use partita_checker::run::Writes;
 use partita_history::{FaultEvent, FaultPhase, Operation, Outcome};
 
-use crate::events::{began, injected};
 use crate::evidence::{self, NoMajority};
-use crate::load::Run;
+use crate::history_queries::{began, injected};
+use crate::load_run::Run;
 use crate::roles::{RoleSamples, is_pause, leads};
 use crate::run::Metric;
 

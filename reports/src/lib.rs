@@ -3,11 +3,11 @@
 //! From the bottom up:
 //!
 //! - Files. [`run`]: the files of a run directory. [`compression`]: its JSONL files, plain or gzipped. [`load()`] reads a
-//!   directory, complete or not, into a [`Run`]; `legacy` and `from_history` fill in what old and killed runs lack.
+//!   directory, complete or not, into a [`Run`]; `old_run_formats` and `summary_from_history` fill in what old and killed runs lack.
 //!   [`write()`] puts the reports into it. Nothing else touches the disk.
-//! - Analysis. `roles` and `leadership`: who led when. [`availability()`], `failover`: how much a run shows.
+//! - Analysis. `roles` and `leadership`: who led when. [`availability()`], `missing_failover`: how much a run shows.
 //!   `evidence`: the state of the nodes during an anomaly. `lost_items`: the items of a set or queue.
-//! - Text. `display`, `op_labels`, `transactions`, `headline`: wording that all formats share. [`markup`]: all escaping,
+//! - Text. `display`, `op_labels`, `transaction_labels`, `headline`: wording that all formats share. [`markup`]: all escaping,
 //!   and the HTML document. [`junit_xml`]: the JUnit writer.
 //! - Formats. [`html()`], [`text()`], [`markdown()`], [`junit()`]; [`svg()`] draws the anomaly alone, and [`sequence`] a
 //!   message sequence diagram.
@@ -22,42 +22,42 @@ mod columns;
 pub mod compression;
 mod deprecated;
 mod display;
-mod events;
 mod evidence;
-mod failover;
-mod from_history;
 mod headline;
+mod history_queries;
 mod html;
 mod junit;
 pub mod junit_xml;
 mod leadership;
-mod legacy;
-mod load;
+mod load_run;
 mod log_timestamps;
 mod lost_items;
 mod markdown;
 pub mod markup;
+mod missing_failover;
+mod old_run_formats;
 mod op_labels;
 mod roles;
 pub mod run;
-mod save;
+mod save_reports;
 pub mod sequence;
+mod summary_from_history;
 mod svg;
-mod text;
-mod transactions;
+mod terminal_summary;
+mod transaction_labels;
 mod view;
 
 pub use availability::{Availability, Leadership, availability, leadership};
 #[expect(deprecated, reason = "their released paths")]
 pub use deprecated::{elected, lines, tested};
-pub use failover::no_failover;
 pub use html::html;
 pub use junit::junit;
-pub use legacy::TIME_ZERO;
-pub use load::{LoadError, NodeLog, Run, history, load, load_judged};
+pub use load_run::{LoadError, NodeLog, Run, history, load, load_judged};
 pub use log_timestamps::logged_us;
 pub use markdown::markdown;
 pub use markup::escape as escaped;
-pub use save::{write, write_loaded};
+pub use missing_failover::no_failover;
+pub use old_run_formats::TIME_ZERO;
+pub use save_reports::{write, write_loaded};
 pub use svg::{order, svg};
-pub use text::{Part, text, text_part};
+pub use terminal_summary::{Part, text, text_part};

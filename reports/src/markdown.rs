@@ -6,11 +6,11 @@ use partita_checker::{Analysis, Anomaly, Severity, Verdict};
 
 use crate::display;
 use crate::evidence;
-use crate::failover::no_failover;
 use crate::headline::{self, Headline};
-use crate::load::Run;
+use crate::load_run::Run;
 use crate::lost_items::{self, ItemTable, Line};
 use crate::markup::{escape_markdown as plain, fence};
+use crate::missing_failover::no_failover;
 use crate::run::Summary;
 
 /// How many violations are shown in full.

@@ -6,8 +6,8 @@ use partita_checker::{Anomaly, Model, Options};
 use partita_history::{OpId, Operation, Outcome, Value};
 
 use crate::display;
-use crate::load::Run;
-use crate::transactions::{self, KeyFilter};
+use crate::load_run::Run;
+use crate::transaction_labels::{self, KeyFilter};
 
 /// The longest text of a transaction, in characters.
 const TRANSACTION_CHARS_MAX: usize = 160;
@@ -62,7 +62,7 @@ impl OpLabels {
 
     /// Like [`OpLabels::operation`], with the number that explanations give a transaction: `T17: append x 3`.
     pub(crate) fn numbered(&self, id: OpId, operation: &Operation<'_>) -> String {
-        transactions::numbered(id, operation, self.operation(operation))
+        transaction_labels::numbered(id, operation, self.operation(operation))
     }
 
     /// Like [`OpLabels::operation`], without the key.

@@ -6,8 +6,8 @@ use partita_checker::run::RoleChange;
 pub(crate) use partita_checker::run::is_leader as leads;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 
-use crate::events::{began, phase_of};
-use crate::load::Run;
+use crate::history_queries::{began, phase_of};
+use crate::load_run::Run;
 use crate::log_timestamps;
 use crate::run::Metric;
 
@@ -126,7 +126,7 @@ fn change(line: &str, zero_us: i64) -> Option<Metric> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::NodeLog;
+    use crate::load_run::NodeLog;
 
     #[test]
     fn roles_are_read_from_the_logs_of_our_servers() {

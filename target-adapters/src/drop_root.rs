@@ -20,9 +20,9 @@ const USER: u32 = 1000;
 pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
     let (user, group) = (Uid::effective(), Gid::effective());
     if !user.is_root() {
-        return Ok(crate::linux::unshare_ipc(false).is_ok());
+        return Ok(crate::linux_syscalls::unshare_ipc(false).is_ok());
     }
-    crate::linux::unshare_ipc(true).map_err(|error| {
+    crate::linux_syscalls::unshare_ipc(true).map_err(|error| {
         io::Error::other(format!(
             "{why}, and no user namespace can be made for it here ({error}): run Partita as an ordinary user"
         ))
@@ -32,6 +32,6 @@ pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
     fs::write("/proc/self/uid_map", format!("{USER} {user} 1"))?;
     fs::write("/proc/self/gid_map", format!("{USER} {group} 1"))?;
     // Changing credentials may clear the parent-death signal.
-    crate::linux::set_pdeathsig(Signal::SIGKILL)?;
+    crate::linux_syscalls::set_pdeathsig(Signal::SIGKILL)?;
     Ok(true)
 }

@@ -4,10 +4,10 @@
 
 mod administrator;
 mod errors;
-pub(crate) mod joining;
+pub(crate) mod join_cluster;
 mod lease;
 mod members;
-mod observer;
+mod status_observer;
 mod transactions;
 mod upgrades;
 
@@ -27,7 +27,7 @@ use serde_json::json;
 use self::administrator::EtcdAdministrator;
 use self::lease::{Keepalives, Lease};
 use self::members::peer_url;
-use self::observer::EtcdObserver;
+use self::status_observer::EtcdObserver;
 use crate::bank_client;
 use crate::client_skeleton::{Driver, OpError, from_json, to_json};
 use crate::executable;
@@ -137,7 +137,7 @@ impl Target for Etcd {
         option("logger", "zap".into());
         option("heartbeat-interval", HEARTBEAT_MS.to_string());
         option("election-timeout", ELECTION_MS.to_string());
-        let members = joining::Joining {
+        let members = join_cluster::Joining {
             nodes: cluster
                 .iter()
                 .map(|node| (node.name.clone(), peer_url(node)))
@@ -154,7 +154,7 @@ impl Target for Etcd {
     /// A node that waits until it is added to the cluster.
     fn helper<'a>(&'a self, arguments: &'a [String]) -> BoxFuture<'a, io::Result<u8>> {
         Box::pin(async move {
-            let (joining, etcd) = joining::parse(arguments)?;
+            let (joining, etcd) = join_cluster::parse(arguments)?;
             joining.run(etcd).await
         })
     }

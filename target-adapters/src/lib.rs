@@ -16,14 +16,14 @@ mod etcd;
 mod executable;
 mod helper_process;
 mod http;
-mod linux;
+mod linux_syscalls;
 mod maelstrom;
 mod mariadb;
 mod micro_ops;
 mod nats;
 mod partita_servers;
 mod postgres;
-mod redis;
+mod redis_sentinel;
 mod target_facts;
 mod tcp;
 mod zookeeper;
@@ -39,7 +39,7 @@ pub use partita_target::{
 };
 
 pub use deprecated::*;
-pub use etcd::joining::Joining as EtcdJoining;
+pub use etcd::join_cluster::Joining as EtcdJoining;
 
 use partita_protocols::ProtocolKind;
 
@@ -52,7 +52,7 @@ static OTHERS: &[&dyn Target] = &[
     &etcd::PLAIN,
     &etcd::LEASED,
     &zookeeper::ZooKeeper,
-    &redis::RedisSentinel,
+    &redis_sentinel::RedisSentinel,
     &mariadb::SERVER,
     &mariadb::GALERA,
     &nats::Nats,

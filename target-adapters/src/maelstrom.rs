@@ -12,7 +12,7 @@ mod errors;
 mod message;
 mod message_log;
 mod observer;
-mod peers;
+mod peer_messages;
 mod services;
 
 use std::io;

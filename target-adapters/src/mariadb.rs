@@ -5,11 +5,11 @@
 mod client;
 mod connection;
 mod errors;
-mod observer;
 mod operations;
 mod protocol;
 mod session_settings;
 mod startup;
+mod status_observer;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -18,9 +18,9 @@ use std::time::Duration;
 
 use client::MariaDbClient;
 use connection::Connection;
-use observer::MariaDbObserver;
 use partita_history::object::{ACCOUNTS, IDS, LIST, MULTI_LIST, MULTI_REGISTER, REGISTER};
 use startup::{BootstrapRole, DATABASE_FOLDER, Startup, TEMPORARY_FOLDER};
+use status_observer::MariaDbObserver;
 
 use crate::client_skeleton::{Driver, within};
 use crate::helper_process::invalid;
@@ -195,7 +195,7 @@ impl Target for MariaDb {
         Box::pin(async move {
             if self.is_cluster {
                 for node in cluster {
-                    if !observer::is_synced(node.control, source).await {
+                    if !status_observer::is_synced(node.control, source).await {
                         return Err(format!("{} has not joined the cluster", node.name));
                     }
                 }

@@ -14,8 +14,8 @@
 mod client;
 mod connection;
 mod errors;
-mod observer;
 mod protocol;
+mod status_observer;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -23,10 +23,10 @@ use std::time::Duration;
 
 use client::NatsClient;
 use connection::{Connection, Reply};
-use observer::NatsObserver;
 use partita_history::object::REGISTER;
 use serde::Deserialize;
 use serde_json::json;
+use status_observer::NatsObserver;
 
 use crate::client_skeleton::Driver;
 use crate::target_facts::facts;

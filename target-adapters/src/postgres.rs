@@ -7,20 +7,20 @@ mod client;
 mod connection;
 mod errors;
 mod executable;
-mod observer;
 mod operations;
 mod patroni;
 mod schema;
 mod startup;
+mod status_observer;
 
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
 use client::PostgresClient;
-use observer::PostgresObserver;
 use partita_history::object::{ACCOUNTS, IDS, LIST, MULTI_LIST, MULTI_REGISTER, REGISTER};
 use patroni::Patroni;
+use status_observer::PostgresObserver;
 
 use crate::client_skeleton::Driver;
 use crate::target_facts::facts;

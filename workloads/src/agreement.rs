@@ -6,7 +6,7 @@ use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
+use crate::builtin_definition::Builtin;
 
 /// Several registers are in use at a time, each for a bounded number of operations. Clients of all nodes propose different
 /// values for the same register at about the same time, mostly for the newest. All must learn one value (agreement) that was

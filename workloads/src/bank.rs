@@ -4,7 +4,7 @@ use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
+use crate::builtin_definition::Builtin;
 use crate::settings::READ_PERCENT;
 
 /// The first read shows the accounts and their balances. Amounts go up to half of the average balance, so that some transfers

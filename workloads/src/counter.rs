@@ -4,8 +4,8 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
-use crate::keys::Keys;
+use crate::builtin_definition::Builtin;
+use crate::key_rotation::Keys;
 
 /// All amounts are positive, so a count is returned twice only if an addition was lost.
 pub(crate) const COUNTER: Builtin = Builtin {

@@ -3,7 +3,7 @@
 use partita_generator::{Generator, Random};
 use partita_history::Value;
 
-use crate::keys::Keys;
+use crate::key_rotation::Keys;
 use crate::transactions::{read, read_all};
 
 /// Registers that a final transaction reads.

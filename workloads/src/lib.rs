@@ -1,12 +1,12 @@
 //! Workloads: the operations that clients perform, and the model that must explain their results. Each has a file, and a line
-//! in [`ALL`]. `builtin` is the form in which they are declared; `keys`, `key_groups` and `transactions` are shared helpers.
+//! in [`ALL`]. `builtin_definition` is the form in which they are declared; `key_rotation`, `key_groups` and `transactions` are shared helpers.
 
 mod agreement;
 mod bank;
-mod builtin;
+mod builtin_definition;
 mod counter;
 mod key_groups;
-mod keys;
+mod key_rotation;
 mod list_append;
 mod lock;
 mod long_fork;

@@ -4,8 +4,8 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
-use crate::keys::Keys;
+use crate::builtin_definition::Builtin;
+use crate::key_rotation::Keys;
 
 /// Every item is unique, and a list shows its whole history, so lost, duplicated and reordered appends stay visible.
 pub(crate) const LIST_APPEND: Builtin = Builtin {

@@ -6,8 +6,8 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
-use crate::keys::Keys;
+use crate::builtin_definition::Builtin;
+use crate::key_rotation::Keys;
 
 /// Clients acquire locks, and release them by token. A client with an unknown outcome is replaced, and its lock would stay held
 /// forever. So a refused client learns the token, and releases the lock if no live client is known to hold it. In the end every

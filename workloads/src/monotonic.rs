@@ -6,7 +6,7 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
+use crate::builtin_definition::Builtin;
 use crate::settings::READ_PERCENT;
 use crate::transactions::{part, read, read_all, txn};
 

@@ -4,8 +4,8 @@ use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
-use crate::keys::Keys;
+use crate::builtin_definition::Builtin;
+use crate::key_rotation::Keys;
 use crate::transactions::{part, read};
 
 /// Registers come in groups that are checked separately, because the cost of checking grows fast with a group's size. Every

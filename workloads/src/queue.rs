@@ -6,8 +6,8 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
-use crate::keys::Keys;
+use crate::builtin_definition::Builtin;
+use crate::key_rotation::Keys;
 
 /// Every item is enqueued once. In the end all queues are drained, which reveals lost items.
 pub(crate) const QUEUE: Builtin = Builtin {

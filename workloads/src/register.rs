@@ -6,8 +6,8 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
-use crate::keys::Keys;
+use crate::builtin_definition::Builtin;
+use crate::key_rotation::Keys;
 
 /// Every write has a unique value, so a read identifies the write that it saw.
 pub(crate) const REGISTER: Builtin = Builtin {

@@ -4,8 +4,8 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
-use crate::keys::Keys;
+use crate::builtin_definition::Builtin;
+use crate::key_rotation::Keys;
 
 /// Additions and removals return whether they changed anything. Whole sets are read now and then, and at the end.
 pub(crate) const SET: Builtin = Builtin {

@@ -2,7 +2,7 @@
 
 use partita_history::object;
 
-use crate::builtin::Builtin;
+use crate::builtin_definition::Builtin;
 use crate::settings::{KEY_SKEW, READ_PERCENT, TXN_LENGTH};
 use crate::transactions::Mixed;
 

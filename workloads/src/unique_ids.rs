@@ -4,7 +4,7 @@ use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
+use crate::builtin_definition::Builtin;
 
 /// Clients ask a few generators for ids. These last for the whole run, so a new leader that has lost state repeats an id.
 pub(crate) const UNIQUE_IDS: Builtin = Builtin {

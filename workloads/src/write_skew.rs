@@ -4,7 +4,7 @@ use partita_generator::{Client, Generator, Op, Random};
 use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
-use crate::builtin::Builtin;
+use crate::builtin_definition::Builtin;
 use crate::key_groups::{Groups, read_each};
 use crate::transactions::{part, txn};
 

@@ -1,6 +1,6 @@
 //! Events paired into operations.
 
-mod call;
+mod call_and_return;
 mod independent_keys;
 mod interner;
 mod operation;
@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap;
 
 use crate::{Event, EventType, FaultEvent, OpEvent, Value};
 
-pub use call::Call;
+pub use call_and_return::Call;
 pub use operation::{Moment, Operation, Outcome};
 pub use pairing_error::PairingError;
 

@@ -3,8 +3,8 @@
 //! To most models a value is opaque: all that matters is whether two are equal. Numbers are equal if they are the same
 //! number, so that 1 is 1.0; otherwise values of different kinds differ, as do 5 and "5".
 
+mod exact_number;
 mod json;
-mod number;
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,7 +12,7 @@ use std::fmt;
 use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
-pub use number::Number;
+pub use exact_number::Number;
 
 /// How deep values may be nested.
 pub const DEPTH_MAX: usize = 100;

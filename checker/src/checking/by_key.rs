@@ -3,7 +3,7 @@
 use partita_history::{History, OpId, Value};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 
-use super::reason;
+use super::verdict_sentence;
 use crate::engine::one_key::{self, Judgement, KeyOutcome, Violation};
 use crate::engine::{Object, all_keys};
 use crate::explain::anomaly;
@@ -79,7 +79,11 @@ pub(super) fn judge<'h>(
     let budget = budget(options, stop);
     let mut judgements = all_keys::judge_all(&objects, budget, first_only);
     let chosen = try_others(&origins, &mut objects, &mut judgements, object, budget)?;
-    let results: Vec<KeyResult> = objects.iter().zip(&judgements).map(reason::key_result).collect();
+    let results: Vec<KeyResult> = objects
+        .iter()
+        .zip(&judgements)
+        .map(verdict_sentence::key_result)
+        .collect();
     let keys = objects
         .into_iter()
         .zip(&by_key)
@@ -92,7 +96,7 @@ pub(super) fn judge<'h>(
             entries: object.entries,
         })
         .collect();
-    let unexercised = reason::unexercised(history, origins.first(0));
+    let unexercised = verdict_sentence::unexercised(history, origins.first(0));
     let verdict = results
         .iter()
         .map(|key| key.verdict)
@@ -145,7 +149,7 @@ impl ByKey<'_> {
                 KeyOutcome::NotApplicable(why) => Some(why),
                 _ => None,
             });
-        reason::reason(
+        verdict_sentence::reason(
             self.analysis.verdict,
             self.history,
             &self.analysis.keys,

@@ -1,7 +1,7 @@
 //! The entry points. A check has two steps: the verdict, which is known early, and then the explanations.
 
 mod by_key;
-pub(crate) mod reason;
+pub(crate) mod verdict_sentence;
 
 use partita_history::{History, Outcome, Value};
 
@@ -144,10 +144,11 @@ fn judge_understood<'h>(
         verified_events: if is_valid { history.events() } else { 0 },
         configurations: 0,
     };
-    let (verdict, reason) = match reason::unexercised(history, &*(model.specification)(context.options)) {
-        Some(why) if is_valid => (Verdict::NotExercised, why.to_owned()),
-        _ => (found.verdict, found.reason),
-    };
+    let (verdict, reason) =
+        match verdict_sentence::unexercised(history, &*(model.specification)(context.options)) {
+            Some(why) if is_valid => (Verdict::NotExercised, why.to_owned()),
+            _ => (found.verdict, found.reason),
+        };
     let analysis = Analysis {
         checker: checker.name().to_owned(),
         model: model.name.to_owned(),

@@ -9,7 +9,7 @@ use partita_history::{History, OpId, Value};
 use crate::contradiction::{self, Contradiction, Rules};
 use crate::input_error::InputError;
 use crate::monitor::{self, Monitor, MonitorResult};
-use crate::search::layout::Layout;
+use crate::search::history_layout::Layout;
 use crate::search::{self, Budget, SearchResult, SpecialSearch, Strategy};
 use crate::specification::Specification;
 use crate::subhistory::{self, Classes, Entry, Subhistory};

@@ -4,7 +4,7 @@ use partita_history::OpId;
 
 use super::Object;
 use crate::monitor::MonitorResult;
-use crate::search::layout::Layout;
+use crate::search::history_layout::Layout;
 use crate::search::{self, Budget, SearchResult, Strategy};
 use crate::subhistory::Entry;
 

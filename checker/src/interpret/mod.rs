@@ -5,10 +5,10 @@
 //! [`interpret`] normalises such a history, chooses a model if none was named, and reports what it assumed ([`Note`],
 //! [`History::notes`]). If the verdict is then invalid, [`alternatives`] lists the assumptions that would make it valid.
 
-mod alternatives;
 mod call_mismatch;
 mod missing_keys;
 mod model_choice;
+mod other_assumptions;
 mod transactions;
 mod type_coercion;
 mod value_shapes;
@@ -20,9 +20,9 @@ use partita_history::{EventType, History, Operation, Outcome, PairingError, Valu
 use crate::registry::DEFAULT;
 use crate::specification::{Function, Model, Options};
 
-pub use self::alternatives::{Alternative, alternatives};
 pub use self::missing_keys::zero_value;
 pub use self::model_choice::{ModelMismatch, fitting};
+pub use self::other_assumptions::{Alternative, alternatives};
 pub use crate::deprecated::Misfit;
 
 /// An assumption that [`interpret`] made.

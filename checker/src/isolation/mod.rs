@@ -1,8 +1,8 @@
 //! Checks the isolation of transactions: calls `partita-transactions`, and converts its report.
 
-mod reason;
 #[cfg(test)]
 mod tests;
+mod verdict_sentence;
 
 use std::collections::BTreeSet;
 
@@ -111,7 +111,7 @@ fn found(history: &History, options: &Options, report: Report) -> CheckResult {
     let verdict = verdict(report.verdict);
     CheckResult {
         verdict,
-        reason: reason::reason(verdict, &isolation, &anomalies),
+        reason: verdict_sentence::reason(verdict, &isolation, &anomalies),
         anomalies,
         assumptions: report.notes,
         operations: Some(report.transactions),

@@ -2,9 +2,9 @@
 //!
 //! What can't be read as a history at all, such as a completion without an invocation, is not a finding. The reader rejects it.
 
-mod clients;
-mod coverage;
-mod values;
+mod client_mistakes;
+mod read_values;
+mod weak_tests;
 
 use std::fmt;
 
@@ -108,20 +108,23 @@ pub(crate) fn findings(
         applicable.contains(&kind).then(|| lint(&test))?
     };
     let mut findings: Vec<Finding> = [
-        only(FindingKind::FailedButSeen, values::failed_but_seen),
-        clients::indeterminate_fail(&test),
-        clients::goes_on_after_info(&test),
-        clients::time_backwards(&test),
-        only(FindingKind::OtherValueCompleted, values::other_value_completed),
-        coverage::only_null_reads(&test),
-        only(FindingKind::NothingSeen, coverage::nothing_seen),
-        coverage::no_concurrency(&test),
-        coverage::mostly_unknown(&test),
-        coverage::hardly_used_keys(&test),
-        only(FindingKind::RepeatedValues, values::repeated_values),
+        only(FindingKind::FailedButSeen, read_values::failed_but_seen),
+        client_mistakes::indeterminate_fail(&test),
+        client_mistakes::goes_on_after_info(&test),
+        client_mistakes::time_backwards(&test),
+        only(
+            FindingKind::OtherValueCompleted,
+            read_values::other_value_completed,
+        ),
+        weak_tests::only_null_reads(&test),
+        only(FindingKind::NothingSeen, weak_tests::nothing_seen),
+        weak_tests::no_concurrency(&test),
+        weak_tests::mostly_unknown(&test),
+        weak_tests::hardly_used_keys(&test),
+        only(FindingKind::RepeatedValues, read_values::repeated_values),
         only(
             FindingKind::RefusedWithoutObserved,
-            values::refused_without_observed,
+            read_values::refused_without_observed,
         ),
     ]
     .into_iter()

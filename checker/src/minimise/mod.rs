@@ -21,21 +21,21 @@
 //! No further single step keeps the result a violation, unless the budget was spent before.
 
 mod delta_debug;
-mod probe;
+mod still_fails;
 mod superseded_writes;
 
 use std::collections::BTreeSet;
 
 use partita_history::{OpId, Value};
 
-use self::probe::Probe;
+use self::still_fails::Probe;
 use self::superseded_writes::without_superseded;
 use crate::contradiction::orphan_read;
 use crate::engine::Object;
 use crate::engine::one_key::{self, Violation};
 use crate::monitor::MonitorResult;
 use crate::search::Budget;
-use crate::search::layout::Layout;
+use crate::search::history_layout::Layout;
 use crate::specification::Access;
 use crate::subhistory::Entry;
 

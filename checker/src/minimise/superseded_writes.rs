@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_history::Value;
 
-use super::probe::Probe;
+use super::still_fails::Probe;
 use crate::specification::Access;
 use crate::subhistory::Entry;
 

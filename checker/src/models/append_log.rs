@@ -11,8 +11,8 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, wrong};
-use crate::specification::describe::{self, Name, Quoted};
-use crate::specification::{Function, Model, NilReads, OpClass, Specification, functions, items_of};
+use crate::specification::shared_phrases::{self, Name, Quoted};
+use crate::specification::{Function, Model, NilReads, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
     name: "append-log",
@@ -25,7 +25,7 @@ pub(crate) const READ: &str = "read";
 
 const FUNCTIONS: &[Function] = &[
     Function::new(APPEND, &["send", "produce", "publish"]),
-    functions::READ,
+    function_names::READ,
 ];
 
 struct AppendLog(Setup);
@@ -101,7 +101,7 @@ impl Specification for AppendLog {
                 _ => format!(
                     "read {name} at offset {}{}",
                     Quoted(input),
-                    describe::found(operation)
+                    shared_phrases::found(operation)
                 ),
             };
         }
@@ -112,12 +112,16 @@ impl Specification for AppendLog {
         format!(
             "append {} to {name}{at}{}",
             Quoted(input),
-            describe::known(operation)
+            shared_phrases::known(operation)
         )
     }
 
     fn describe_state(&self, key: Option<&Value>, state: &Value) -> String {
-        format!("{} = [{}]", Name("log", key), describe::items(items_of(state)))
+        format!(
+            "{} = [{}]",
+            Name("log", key),
+            shared_phrases::items(items_of(state))
+        )
     }
 
     fn describe_need(&self, class: &OpClass) -> String {

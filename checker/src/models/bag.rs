@@ -15,8 +15,8 @@ use partita_history::{Operation, Value};
 
 use super::collection::{Collection, Effect, Kind, Next, effect};
 use super::helpers::last_mentions;
-use crate::specification::describe::{self, Name};
-use crate::specification::{Facts, Function, Model, OpClass, Specification, functions, items_of};
+use crate::specification::shared_phrases::{self, Name};
+use crate::specification::{Facts, Function, Model, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
     name: "bag",
@@ -28,7 +28,7 @@ pub(crate) const MODEL: Model = Model {
 static KIND: Kind = Kind {
     facts: Facts { model: MODEL.name },
     noun: "bag",
-    functions: &[functions::ENQUEUE, functions::DEQUEUE],
+    functions: &[function_names::ENQUEUE, function_names::DEQUEUE],
     next: Next::Largest,
     order: "",
     looser: &[],
@@ -172,7 +172,7 @@ impl Specification for Bag {
             0 => String::new(),
             n => format!(" (operations of unknown outcome may have taken up to {n})"),
         };
-        format!("{name} holds {}{less}", describe::items(&all))
+        format!("{name} holds {}{less}", shared_phrases::items(&all))
     }
 
     fn describe_need(&self, class: &OpClass) -> String {

@@ -11,8 +11,8 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, integer};
-use crate::specification::describe::{self, Name, Quoted};
-use crate::specification::{Function, Model, OpClass, Specification, functions, items_of};
+use crate::specification::shared_phrases::{self, Name, Quoted};
+use crate::specification::{Function, Model, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
     name: "bank",
@@ -28,7 +28,7 @@ pub(crate) const MODEL: Model = Model {
 
 const TRANSFER: &str = "transfer";
 const READ: &str = "read";
-const FUNCTIONS: &[Function] = &[Function::new(TRANSFER, &["move", "pay"]), functions::READ];
+const FUNCTIONS: &[Function] = &[Function::new(TRANSFER, &["move", "pay"]), function_names::READ];
 
 /// A read with a negative balance; its argument is that account and its balance.
 const OVERDRAWN: &str = "read an overdrawn account";
@@ -101,18 +101,18 @@ impl Specification for Bank {
             .key
             .map_or(String::new(), |key| format!(" of {}", Name("", Some(key))));
         match (operation.f, operation.input) {
-            (READ, _) => format!("read all accounts{bank}{}", describe::found(operation)),
+            (READ, _) => format!("read all accounts{bank}{}", shared_phrases::found(operation)),
             (_, Value::List(transfer)) if transfer.len() == 3 => format!(
                 "transfer {} from {} to {}{bank}{}",
                 transfer[2],
                 transfer[0],
                 transfer[1],
-                describe::known(operation)
+                shared_phrases::known(operation)
             ),
             (_, transfer) => format!(
                 "transfer {}{bank}{}",
                 Quoted(transfer),
-                describe::known(operation)
+                shared_phrases::known(operation)
             ),
         }
     }

@@ -11,7 +11,7 @@
 //! saw counts as a read, and if `fail` means "observed", any failed `cas` found another value than `from`.
 
 use super::register_common::Cell;
-use crate::specification::functions::{CAS, READ, WRITE};
+use crate::specification::function_names::{CAS, READ, WRITE};
 use crate::specification::{Function, Model};
 
 const FUNCTIONS: &[Function] = &[READ, WRITE, CAS];

@@ -12,7 +12,7 @@
 //! queue empty.
 
 use super::collection::{Collection, Kind, Next};
-use crate::specification::functions::{DEQUEUE, ENQUEUE};
+use crate::specification::function_names::{DEQUEUE, ENQUEUE};
 use crate::specification::{Facts, Function, Model};
 
 pub(crate) const MODEL: Model = Model {

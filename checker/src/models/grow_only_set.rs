@@ -12,8 +12,8 @@ use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, last_read_of_item};
 use super::set::{classify_read, describe_set, setup, with};
-use crate::specification::describe::{self, Name, Quoted};
-use crate::specification::{ClassifiedOp, Function, Model, OpClass, Specification, functions, items_of};
+use crate::specification::shared_phrases::{self, Name, Quoted};
+use crate::specification::{ClassifiedOp, Function, Model, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
     name: "grow-only-set",
@@ -26,7 +26,7 @@ pub(crate) const READ: &str = "read";
 
 const FUNCTIONS: &[Function] = &[
     Function::new(ADD, &["insert", "sadd", "broadcast"]),
-    functions::READ,
+    function_names::READ,
 ];
 
 struct GrowOnlySet(Setup);
@@ -75,11 +75,11 @@ impl Specification for GrowOnlySet {
     fn describe(&self, operation: &Operation) -> String {
         let name = Name("set", operation.key);
         match operation.f {
-            READ => format!("read {name}{}", describe::found_all(operation)),
+            READ => format!("read {name}{}", shared_phrases::found_all(operation)),
             _ => format!(
                 "add {} to {name}{}",
                 Quoted(operation.input),
-                describe::known(operation)
+                shared_phrases::known(operation)
             ),
         }
     }
@@ -91,7 +91,7 @@ impl Specification for GrowOnlySet {
     fn describe_need(&self, class: &OpClass) -> String {
         match class.action {
             ADD => format!("it adds {}", Quoted(&class.argument)),
-            _ => format!("it saw {{{}}}", describe::items(items_of(&class.result))),
+            _ => format!("it saw {{{}}}", shared_phrases::items(items_of(&class.result))),
         }
     }
 

@@ -14,8 +14,8 @@ use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function};
 use super::unknown_initial_state;
-use crate::specification::describe::{Name, Quoted};
-use crate::specification::{ClassifiedOp, Function, Model, NilReads, OpClass, Specification, functions};
+use crate::specification::shared_phrases::{Name, Quoted};
+use crate::specification::{ClassifiedOp, Function, Model, NilReads, OpClass, Specification, function_names};
 
 pub(crate) const MODEL: Model = Model {
     name: "kv",
@@ -37,7 +37,11 @@ pub(crate) const READ: &str = "read";
 pub(crate) const WRITE: &str = "write";
 pub(crate) const APPEND: &str = "append";
 
-const FUNCTIONS: &[Function] = &[functions::READ, functions::WRITE, functions::APPEND];
+const FUNCTIONS: &[Function] = &[
+    function_names::READ,
+    function_names::WRITE,
+    function_names::APPEND,
+];
 
 struct KeyValue(Setup);
 

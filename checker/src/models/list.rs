@@ -13,9 +13,9 @@ use rustc_hash::FxHashSet;
 
 use super::helpers::{Setup, class, common_methods, function, last_read_of_item, wrong};
 use super::unknown_initial_state;
-use crate::specification::describe::{self, Name, Quoted};
+use crate::specification::shared_phrases::{self, Name, Quoted};
 use crate::specification::{
-    ClassifiedOp, Function, Model, NilReads, OpClass, Specification, functions, items_of,
+    ClassifiedOp, Function, Model, NilReads, OpClass, Specification, function_names, items_of,
 };
 
 pub(crate) const MODEL: Model = Model {
@@ -32,7 +32,10 @@ pub(crate) const MODEL: Model = Model {
 pub(crate) const APPEND: &str = "append";
 pub(crate) const READ: &str = "read";
 
-const FUNCTIONS: &[Function] = &[Function::new(APPEND, &["push", "rpush", "add"]), functions::READ];
+const FUNCTIONS: &[Function] = &[
+    Function::new(APPEND, &["push", "rpush", "add"]),
+    function_names::READ,
+];
 
 struct List(Setup);
 
@@ -96,23 +99,27 @@ impl Specification for List {
     fn describe(&self, operation: &Operation) -> String {
         let name = Name("list", operation.key);
         match operation.f {
-            READ => format!("read {name}{}", describe::found_all(operation)),
+            READ => format!("read {name}{}", shared_phrases::found_all(operation)),
             _ => format!(
                 "append {} to {name}{}",
                 Quoted(operation.input),
-                describe::known(operation)
+                shared_phrases::known(operation)
             ),
         }
     }
 
     fn describe_state(&self, key: Option<&Value>, state: &Value) -> String {
-        format!("{} = [{}]", Name("list", key), describe::items(items_of(state)))
+        format!(
+            "{} = [{}]",
+            Name("list", key),
+            shared_phrases::items(items_of(state))
+        )
     }
 
     fn describe_need(&self, class: &OpClass) -> String {
         match class.action {
             APPEND => format!("it appends {}", Quoted(&class.argument)),
-            _ => format!("it saw [{}]", describe::items(items_of(&class.result))),
+            _ => format!("it saw [{}]", shared_phrases::items(items_of(&class.result))),
         }
     }
 

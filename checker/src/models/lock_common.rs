@@ -3,12 +3,12 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{false_as_fail, function};
-use crate::specification::describe::{self, Name};
-use crate::specification::{FailMeaning, Function, functions};
+use crate::specification::shared_phrases::{self, Name};
+use crate::specification::{FailMeaning, Function, function_names};
 
 pub(crate) const ACQUIRE: &str = "acquire";
 pub(crate) const RELEASE: &str = "release";
-pub(super) const FUNCTIONS: &[Function] = &[functions::ACQUIRE, functions::RELEASE];
+pub(super) const FUNCTIONS: &[Function] = &[function_names::ACQUIRE, function_names::RELEASE];
 /// It was refused because the lock (or too many permits) was held.
 pub(crate) const HELD: &str = "held";
 /// It was refused because the lock was not held.
@@ -48,6 +48,6 @@ pub(super) fn describe(operation: &Operation, noun: &'static str, what: &str) ->
     format!(
         "{} {name}{what}{}",
         operation.f,
-        describe::known(&false_as_fail(operation))
+        shared_phrases::known(&false_as_fail(operation))
     )
 }

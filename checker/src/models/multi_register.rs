@@ -17,8 +17,8 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, last_need, wrong};
-use crate::specification::describe::{self, Name, Quoted};
-use crate::specification::{Function, Model, NilReads, OpClass, Specification, functions, items_of};
+use crate::specification::shared_phrases::{self, Name, Quoted};
+use crate::specification::{Function, Model, NilReads, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
     name: "multi-register",
@@ -40,8 +40,8 @@ const WRITE: &str = "write";
 const TXN: &str = "txn";
 
 const FUNCTIONS: &[Function] = &[
-    functions::READ,
-    functions::WRITE,
+    function_names::READ,
+    function_names::WRITE,
     Function::new(TXN, &["transaction", "tx"]),
 ];
 
@@ -240,7 +240,7 @@ impl Specification for MultiRegister {
     }
 
     fn describe(&self, operation: &Operation) -> String {
-        let known = describe::known(operation);
+        let known = shared_phrases::known(operation);
         let of = operation.key;
         let of = of.map_or(String::new(), |_| format!(" in {}", Name("registers", of)));
         let f = operation.f;

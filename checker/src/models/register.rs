@@ -9,7 +9,7 @@
 //! outcome may have happened. A `fail` did nothing.
 
 use super::register_common::Cell;
-use crate::specification::functions::{READ, WRITE};
+use crate::specification::function_names::{READ, WRITE};
 use crate::specification::{Function, Model};
 
 const FUNCTIONS: &[Function] = &[READ, WRITE];

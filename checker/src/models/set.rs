@@ -17,9 +17,9 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, last_mentions, wrong};
-use crate::specification::describe::{self, Name, Quoted};
+use crate::specification::shared_phrases::{self, Name, Quoted};
 use crate::specification::{
-    FailMeaning, Function, Model, NilReads, OpClass, Options, Specification, functions, items_of,
+    FailMeaning, Function, Model, NilReads, OpClass, Options, Specification, function_names, items_of,
 };
 
 pub(crate) const MODEL: Model = Model {
@@ -37,7 +37,7 @@ const FUNCTIONS: &[Function] = &[
     Function::new(ADD, &["insert", "sadd"]),
     Function::new(REMOVE, &["delete", "del", "srem"]),
     Function::new(CONTAINS, &["has", "ismember", "exists"]),
-    functions::READ,
+    function_names::READ,
 ];
 
 /// The element was there, or was not, and the operation changed nothing.
@@ -95,7 +95,11 @@ fn without(state: &Value, element: &Value) -> Value {
 
 /// The set in words.
 pub(super) fn describe_set(key: Option<&Value>, state: &Value) -> String {
-    format!("{} = {{{}}}", Name("set", key), describe::items(items_of(state)))
+    format!(
+        "{} = {{{}}}",
+        Name("set", key),
+        shared_phrases::items(items_of(state))
+    )
 }
 
 /// The answer in a completion, yes or no, if there is one.
@@ -168,13 +172,13 @@ impl Specification for Set {
         let name = Name("set", operation.key);
         let Operation { f, input, output, .. } = *operation;
         let element = Quoted(input);
-        let known = describe::known(operation);
+        let known = shared_phrases::known(operation);
         let answer = match operation.outcome {
             Outcome::Ok => answer(f, input, output).unwrap_or_default(),
             Outcome::Fail | Outcome::Info => None,
         };
         match (f, answer) {
-            (READ, _) => format!("read {name}{}", describe::found_all(operation)),
+            (READ, _) => format!("read {name}{}", shared_phrases::found_all(operation)),
             (CONTAINS, Some(true)) => format!("{element} found in {name}"),
             (CONTAINS, Some(false)) => format!("{element} not found in {name}"),
             (CONTAINS, None) => format!("look for {element} in {name}{known}"),
@@ -198,7 +202,7 @@ impl Specification for Set {
             REMOVED => format!("it removed {element}, which was there before"),
             FOUND => format!("it found {element} there"),
             ABSENT => format!("it did not find {element} there"),
-            _ => format!("it saw {{{}}}", describe::items(items_of(&class.result))),
+            _ => format!("it saw {{{}}}", shared_phrases::items(items_of(&class.result))),
         }
     }
 

@@ -16,8 +16,8 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, wrong};
-use crate::specification::describe::{self, Name, Quoted};
-use crate::specification::{FailMeaning, Function, Model, NilReads, OpClass, Specification, functions};
+use crate::specification::shared_phrases::{self, Name, Quoted};
+use crate::specification::{FailMeaning, Function, Model, NilReads, OpClass, Specification, function_names};
 
 pub(crate) const MODEL: Model = Model {
     name: "versioned-register",
@@ -37,7 +37,7 @@ pub(crate) const MODEL: Model = Model {
 pub(crate) const READ: &str = "read";
 pub(crate) const WRITE: &str = "write";
 pub(crate) const CAS: &str = "cas";
-const FUNCTIONS: &[Function] = &[functions::READ, functions::WRITE, functions::CAS];
+const FUNCTIONS: &[Function] = &[function_names::READ, function_names::WRITE, function_names::CAS];
 /// It found the value, and does not know its version.
 pub(crate) const READ_VALUE: &str = "read value";
 /// It found another version than this one.
@@ -140,7 +140,7 @@ impl Specification for VersionedRegister {
     fn describe(&self, operation: &Operation) -> String {
         let name = Name("register", operation.key);
         let Operation { f, input, output, .. } = *operation;
-        let known = describe::known(operation);
+        let known = shared_phrases::known(operation);
         let made = match (operation.outcome, version_made(f, input, output)) {
             (Outcome::Ok, Ok(Value::Int(version))) => format!(", making version {version}"),
             _ => String::new(),
@@ -149,7 +149,7 @@ impl Specification for VersionedRegister {
             (READ, _, Some((version, value))) if operation.outcome == Outcome::Ok => {
                 format!("read {name} = {}, version {version}", Quoted(value))
             }
-            (READ, _, _) => format!("read {name}{}", describe::found(operation)),
+            (READ, _, _) => format!("read {name}{}", shared_phrases::found(operation)),
             (CAS, Some((version, value)), _) => {
                 let seen = match operation.observed.and_then(Value::as_pair) {
                     Some((version, value)) => format!(" (saw {}, version {version})", Quoted(value)),

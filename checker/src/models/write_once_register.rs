@@ -16,8 +16,8 @@ use rustc_hash::FxHashMap;
 
 use super::helpers::{Setup, class, common_methods, function, wrong};
 use super::unknown_initial_state;
-use crate::specification::describe::{self, Name, Quoted};
-use crate::specification::{ClassifiedOp, Function, Model, NilReads, OpClass, Specification, functions};
+use crate::specification::shared_phrases::{self, Name, Quoted};
+use crate::specification::{ClassifiedOp, Function, Model, NilReads, OpClass, Specification, function_names};
 
 pub(crate) const MODEL: Model = Model {
     name: "write-once-register",
@@ -28,7 +28,7 @@ pub(crate) const MODEL: Model = Model {
 pub(crate) const PROPOSE: &str = "propose";
 pub(crate) const READ: &str = "read";
 
-const FUNCTIONS: &[Function] = &[Function::new(PROPOSE, &["decide"]), functions::READ];
+const FUNCTIONS: &[Function] = &[Function::new(PROPOSE, &["decide"]), function_names::READ];
 
 struct WriteOnceRegister(Setup);
 
@@ -86,9 +86,9 @@ impl Specification for WriteOnceRegister {
 
     fn describe(&self, operation: &Operation) -> String {
         let name = Name("register", operation.key);
-        let known = describe::known(operation);
+        let known = shared_phrases::known(operation);
         match (operation.f, operation.outcome) {
-            (READ, _) => format!("read {name}{}", describe::found(operation)),
+            (READ, _) => format!("read {name}{}", shared_phrases::found(operation)),
             (_, Outcome::Ok) if !operation.output.is_null() => {
                 let (proposed, decided) = (Quoted(operation.input), Quoted(operation.output));
                 format!("propose {proposed} for {name}, which returned {decided}")

@@ -16,7 +16,7 @@ pub(crate) mod register;
 mod rising_levels;
 pub(crate) mod set;
 pub(crate) mod sweep;
-mod switch;
+mod two_state;
 pub(crate) mod versioned;
 
 use crate::specification::Specification;

@@ -35,7 +35,7 @@
 
 mod breadth_first;
 mod delay_buffer;
-mod key;
+mod one_key;
 mod register;
 mod register_zones;
 mod sweep;
@@ -50,7 +50,7 @@ use partita_history::{EventType, Moment, OpEvent, OpId, Operation, Outcome, Pair
 use rustc_hash::FxHashMap;
 
 use self::delay_buffer::Ready;
-use self::key::{Key, Known, Ticket};
+use self::one_key::{Key, Known, Ticket};
 use self::register::Ending;
 use self::whole_history::PrefixChecker;
 use crate::input_error::InputError;

@@ -14,8 +14,8 @@
 
 use super::bitset::Mask;
 use super::crashed_counts::Usages;
-use super::layout::Layout;
-use super::lookahead::Lookahead;
+use super::history_layout::Layout;
+use super::register_pruning::Lookahead;
 use super::transition_cache::Transitions;
 
 /// What has taken effect, at some level.

@@ -17,7 +17,7 @@ use partita_history::Value;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::hash_table::GrowingMap;
-use super::layout::Layout;
+use super::history_layout::Layout;
 use super::{Budget, SearchResult};
 use crate::models::collection::{self, Effect};
 use crate::subhistory::{Subhistory, intern};

@@ -7,13 +7,13 @@ mod crashed_counts;
 mod depth_first;
 pub(crate) mod fifo_queue;
 mod hash_table;
-pub(crate) mod layout;
-mod lookahead;
+pub(crate) mod history_layout;
+mod register_pruning;
 mod transition_cache;
 
 use self::configuration_graph::Graph;
-use self::layout::Layout;
-use self::lookahead::Lookahead;
+use self::history_layout::Layout;
+use self::register_pruning::Lookahead;
 use self::transition_cache::Transitions;
 use crate::subhistory::Subhistory;
 

@@ -5,7 +5,7 @@ use partita_history::{Operation, Value};
 use rustc_hash::FxHashMap;
 
 use super::register_history::RegisterHistory;
-use crate::search::layout::Layout;
+use crate::search::history_layout::Layout;
 use crate::search::{self, Budget, SearchResult, Strategy};
 use crate::specification::{Access, OpClass, Specification};
 use crate::subhistory::Subhistory;

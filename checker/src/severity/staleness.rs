@@ -9,7 +9,7 @@
 
 use super::register_history::{BEGINNING, Moment, NEVER, RegisterHistory, RegisterOp, length};
 use crate::monitor::register::NONE;
-use crate::monitor::register::chains::successors;
+use crate::monitor::register::version_chains::successors;
 use crate::monitor::register::versions::Versions;
 use crate::verdict::severity::Extent;
 

@@ -2,18 +2,18 @@
 //!
 //! A [`Model`] makes a [`Specification`] for given [`Options`]. The built-in ones are in `models/`.
 
-pub(crate) mod describe;
-pub(crate) mod functions;
-mod options;
+mod check_options;
+pub(crate) mod function_names;
+pub(crate) mod shared_phrases;
 
 use std::any::Any;
 
 use partita_history::{Operation, Outcome, Value};
 
-use self::describe::{Name, Quoted};
+use self::shared_phrases::{Name, Quoted};
 
-pub use self::functions::Function;
-pub use self::options::{Engine, FailMeaning, InitialState, NilReads, Options};
+pub use self::check_options::{Engine, FailMeaning, InitialState, NilReads, Options};
+pub use self::function_names::Function;
 
 /// A named kind of object, such as a register or a queue.
 #[derive(Clone, Copy, Debug)]
@@ -188,7 +188,7 @@ pub trait Specification: Typed + Send + Sync {
         // Many clients repeat the argument in the completion.
         let says_more = !operation.output.is_null() && operation.output != operation.input;
         if operation.outcome != Outcome::Ok || says_more {
-            text.push_str(&describe::found(operation));
+            text.push_str(&shared_phrases::found(operation));
         }
         text
     }

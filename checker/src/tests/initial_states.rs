@@ -267,7 +267,8 @@ fn any_beginning_is_one_that_all_agree_on() {
             let (analysis, witnesses) = check_with_witness(&history, model, &options, &|| false).unwrap();
             let expected = match (
                 from.is_empty(),
-                crate::checking::reason::unexercised(&history, &*(model.specification)(&options)).is_none(),
+                crate::checking::verdict_sentence::unexercised(&history, &*(model.specification)(&options))
+                    .is_none(),
             ) {
                 (true, _) => Verdict::Invalid,
                 (false, true) => Verdict::Valid,

@@ -4,7 +4,7 @@ use partita_history::{OpId, Outcome};
 
 use crate::cycle::{self, Link};
 use crate::display::name_and_client;
-use crate::findings::Findings;
+use crate::found_anomalies::Findings;
 use crate::graph::Graph;
 use crate::graph_view::{Shape, View, components};
 use crate::version_index::{Dependency, NONE, Txn, VersionIndex};

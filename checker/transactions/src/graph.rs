@@ -6,7 +6,7 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::real_time::Timeline;
+use crate::real_time_order::Timeline;
 use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 
 /// The dependencies, as adjacency lists.

@@ -1,7 +1,7 @@
 //! The subgraph that matters for one isolation level, and its strongly connected components.
 
 use crate::graph::Graph;
-use crate::real_time::After;
+use crate::real_time_order::After;
 use crate::version_index::{Dependency, Txn};
 
 /// A cursor that is past all successors.

@@ -28,7 +28,7 @@
 //! each key. That gives one dependency `graph`. A level forbids cycles in its own `graph_view`, so most checks take linear time
 //! and need no budget. `version_order` searches where the order of some writes is unknown. `visibility` and `g_single` decide
 //! the levels below snapshot isolation. `check_levels` drives them all. `cycle` finds a short cycle, and `explain_cycle` and
-//! `explain_edge` put it into words. `verify` independently replays a serial order.
+//! `explain_edge` put it into words. `verify_serial_order` independently replays a serial order.
 //!
 //! In explanations, `T17` is operation 17 of the history.
 
@@ -43,19 +43,19 @@ mod deprecated;
 mod display;
 mod explain_cycle;
 mod explain_edge;
-mod findings;
+mod found_anomalies;
 mod g_single;
 mod graph;
 mod graph_view;
 mod input_error;
-mod level;
+mod isolation_level;
 mod lists;
 mod micro_ops;
 mod options;
-mod real_time;
+mod real_time_order;
 mod registers;
 mod report;
-mod verify;
+mod verify_serial_order;
 mod version_index;
 mod version_order;
 mod visibility;
@@ -65,10 +65,10 @@ use partita_history::History;
 pub use anomaly::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder};
 pub use deprecated::*;
 pub use input_error::InputError;
-pub use level::Level;
+pub use isolation_level::Level;
 pub use options::{Initial, Objects, Options, Sources};
 pub use report::{Holds, LevelResult, Report};
-pub use verify::{OrderError, verify, verify_with};
+pub use verify_serial_order::{OrderError, verify, verify_with};
 
 /// Decides which levels a history of transactions satisfies, and finds anomalies that violate the others.
 ///

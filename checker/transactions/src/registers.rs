@@ -7,7 +7,7 @@ mod assumed_order;
 use partita_history::{History, OpId, Outcome, Value};
 use rustc_hash::FxHashMap;
 
-use crate::findings::Findings;
+use crate::found_anomalies::Findings;
 
 use crate::micro_ops::{MicroOp, items, micro};
 use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};

@@ -3,7 +3,7 @@
 use partita_history::{History, OpId, Outcome, Value};
 
 use crate::Objects;
-use crate::findings::Findings;
+use crate::found_anomalies::Findings;
 
 /// A transaction, by its number in the history.
 pub(crate) type Txn = u32;

@@ -3,17 +3,17 @@
 //! Every bug is tried many times, in virtual time and, on request, in real processes. The same trials without a bug must
 //! find nothing.
 //!
-//! - [`experiment`]: the trials of one bug. [`trial`]: their results.
-//! - [`schedules`]: fault schedules written for one bug.
-//! - [`time_to_find`]: one seed after another until a bug is found. [`speedup`]: how much sooner guided runs find it.
+//! - [`run_trials`]: the trials of one bug. [`trial_result`]: their results.
+//! - [`bug_schedules`]: fault schedules written for one bug.
+//! - [`time_to_find`]: one seed after another until a bug is found. [`guided_speedup`]: how much sooner guided runs find it.
 //! - [`render`]: the tables and the heat map.
 
-mod experiment;
+mod bug_schedules;
+mod guided_speedup;
 pub(crate) mod render;
-mod schedules;
-mod speedup;
+mod run_trials;
 mod time_to_find;
-pub(crate) mod trial;
+pub(crate) mod trial_result;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -29,11 +29,11 @@ use crate::files;
 use crate::hunt;
 use crate::names;
 use crate::units;
-use experiment::{Experiment, Faults};
+use bug_schedules::BugSchedule;
+use guided_speedup::Speedup;
 use render::Calibration;
-use schedules::BugSchedule;
-use speedup::Speedup;
-use trial::Row;
+use run_trials::{Experiment, Faults};
+use trial_result::Row;
 
 /// What to measure.
 #[derive(clap::Args)]

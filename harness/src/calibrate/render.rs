@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use partita_checker::Verdict;
 use serde::Serialize;
 
-use super::speedup::Speedup;
-use super::trial::Row;
+use super::guided_speedup::Speedup;
+use super::trial_result::Row;
 use crate::html::{Html, html, page};
 
 /// All that was measured.
@@ -209,7 +209,7 @@ fn cell(row: &Row, seconds: &str) -> Html {
 
 #[cfg(test)]
 mod tests {
-    use super::super::trial::Trial;
+    use super::super::trial_result::Trial;
     use super::*;
     use crate::cli::tests::pretty;
     use crate::formats::assert_documented;

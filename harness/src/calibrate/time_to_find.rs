@@ -6,7 +6,7 @@ use nix::time::{ClockId, clock_gettime};
 use partita_protocols::Defect;
 use partita_simulator::{Options, Simulator};
 
-use super::trial::{Trial, is_expected_in_simulation};
+use super::trial_result::{Trial, is_expected_in_simulation};
 
 /// The distance between the first seeds of two trials. No trial needs that many.
 const SEEDS_APART: u64 = 1 << 32;

@@ -10,8 +10,8 @@ use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
 
+use super::find_history::{self, Location};
 use super::interpret::{self, Interpretation};
-use super::locate::{self, Location};
 use super::run_settings::RunSettings;
 use crate::failure::Failure;
 use crate::names::{self, unknown};
@@ -187,7 +187,7 @@ impl InputOptions {
             let history = format::read(io::stdin().lock(), format, &options).context("standard input")?;
             return Ok(foreign(history));
         }
-        let file = match locate::find(path)? {
+        let file = match find_history::find(path)? {
             Location::History { file, note } => {
                 note.iter().for_each(|note| say(note));
                 file

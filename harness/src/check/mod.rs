@@ -1,11 +1,11 @@
 //! Checks recorded histories, for `partita check`, `verify` and `shrink`.
 //!
-//! - [`input`]: the options that say how a history is read. [`locate`]: finds it in a directory.
+//! - [`input`]: the options that say how a history is read. [`find_history`]: finds it in a directory.
 //! - [`interpret`]: chooses the model and what to assume. [`run_settings`]: a run's history is checked as the run did.
 
+mod find_history;
 pub(crate) mod input;
 pub(crate) mod interpret;
-mod locate;
 mod run_settings;
 
 use std::path::Path;

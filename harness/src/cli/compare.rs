@@ -3,7 +3,7 @@
 use partita_checker::Verdict;
 
 use super::{Failure, print, print_json, say};
-use crate::compare::sides::Sides;
+use crate::compare::gather_results::Sides;
 use crate::compare::table;
 
 /// Arguments of `compare`.

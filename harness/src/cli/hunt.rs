@@ -19,7 +19,7 @@ use crate::hunt::{self, EPISODE, FAULTS, Hunt};
 use crate::plan::{Options, Plan};
 use crate::progress::{self, Progress};
 use crate::run::directory;
-use crate::run::programs::Programs;
+use crate::run::node_programs::Programs;
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]

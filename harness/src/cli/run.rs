@@ -13,9 +13,9 @@ use partita_reports::run::Summary;
 use super::{Failure, config_file, last_run, say, terminal};
 use crate::files;
 use crate::plan::{Options, Plan};
-use crate::run::context::RunContext;
+use crate::run::node_programs::Programs;
 use crate::run::phases;
-use crate::run::programs::Programs;
+use crate::run::setup::RunContext;
 
 /// Arguments of `run`: the options that affect the run, and where and how its results appear.
 #[derive(clap::Args)]

@@ -4,12 +4,12 @@
 //! pairs it with a measure of the other side. Measures are compared pair by pair, so that differences between seeds don't
 //! hide differences between the sides.
 //!
-//! - [`sides`]: reads or runs each side.
+//! - [`gather_results`]: reads or runs each side.
 //! - [`measurements`]: the results of a side, from runs or from a night.
 //! - [`significance`]: confidence intervals.
 //! - [`table`]: the comparison, for people and for programs.
 
+pub(crate) mod gather_results;
 mod measurements;
-pub(crate) mod sides;
 mod significance;
 pub(crate) mod table;

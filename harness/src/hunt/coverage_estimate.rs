@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::corpus::Corpus;
+use super::saved_state::Corpus;
 
 /// An estimate from the episodes so far, which it assumes to be independent.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -61,8 +61,8 @@ fn more(once: f64, twice: f64, episodes: f64, more: f64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::corpus::ObservationCount;
     use super::super::coverage::ObservationKind;
+    use super::super::saved_state::ObservationCount;
     use super::*;
 
     fn corpus(episodes: u64, seen: &[(u64, u64)]) -> Corpus {

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 
-use super::corpus::Corpus;
+use super::saved_state::Corpus;
 use crate::files;
 
 /// The file with the state of the hunt.

@@ -12,8 +12,8 @@ use partita_history::{FaultOutcome, FaultPhase};
 use partita_reports::Run;
 use partita_targets::RecordedMessage;
 
-use super::corpus::{Corpus, EpisodeResult, Schedule, StoredViolation};
 use super::coverage::observe;
+use super::saved_state::{Corpus, EpisodeResult, Schedule, StoredViolation};
 use super::{Hunt, schedule};
 use crate::child::{self, Outcome};
 use crate::plan::Plan;

@@ -41,7 +41,7 @@ pub(super) fn first_faults(
 
 #[cfg(test)]
 mod tests {
-    use super::super::corpus::named;
+    use super::super::saved_state::named;
     use super::super::search_space::tests::possible;
     use super::*;
 

@@ -5,9 +5,8 @@
 //! - [`episodes`]: runs them until one finds a violation. [`reproduce`] repeats and shrinks that.
 //! - [`coverage`], [`coverage_estimate`]: what the system did, and how much more a longer hunt would see. This is only
 //!   reported: steering by it found bugs no sooner.
-//! - [`corpus`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
+//! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 
-pub(crate) mod corpus;
 pub(crate) mod coverage;
 pub(crate) mod coverage_estimate;
 pub(crate) mod directory;
@@ -15,6 +14,7 @@ pub(crate) mod episodes;
 mod fault_timing;
 mod first_schedule;
 pub(crate) mod reproduce;
+pub(crate) mod saved_state;
 mod schedule;
 mod search_space;
 pub(crate) mod summary;
@@ -26,8 +26,8 @@ use std::time::SystemTime;
 use anyhow::{Context, bail, ensure};
 use rand::RngExt;
 
-use self::corpus::{Corpus, Schedule};
 use self::directory::HuntDir;
+use self::saved_state::{Corpus, Schedule};
 pub(crate) use self::search_space::VARIED;
 use self::search_space::{SearchSpace, search_space};
 use crate::plan::{OnViolation, Options, Plan, node_names, words};

@@ -12,9 +12,9 @@ use partita_nemesis::fault::ShapeFacts;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-use super::corpus::{Corpus, Schedule, named};
 use super::fault_timing::{self, Track};
 use super::first_schedule::first_faults;
+use super::saved_state::{Corpus, Schedule, named};
 use super::search_space::{PossibleFault, SearchSpace};
 
 /// One in this many schedules slows something down all the time.
@@ -151,7 +151,7 @@ fn numbered(mut faults: Vec<PlannedFault>) -> Vec<PlannedFault> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::corpus::tests::{corpus, result};
+    use super::super::saved_state::tests::{corpus, result};
     use super::super::search_space::tests::possible;
     use super::*;
 

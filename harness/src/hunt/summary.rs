@@ -5,9 +5,9 @@ use std::path::Path;
 use partita_checker::Verdict;
 
 use super::Hunt;
-use super::corpus::Corpus;
 use super::episodes::Finding;
 use super::reproduce::Reproduction;
+use super::saved_state::Corpus;
 use crate::program::command;
 use crate::units::counted;
 

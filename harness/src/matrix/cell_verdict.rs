@@ -3,7 +3,7 @@
 use partita_checker::Verdict;
 use partita_protocols::Defect;
 
-use crate::calibrate::trial::is_expected_in_simulation;
+use crate::calibrate::trial_result::is_expected_in_simulation;
 use crate::night::cell::{Attempt, Cell, CellResult, Expected};
 
 impl Expected {

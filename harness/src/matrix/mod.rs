@@ -1,6 +1,6 @@
 //! Runs a matrix of targets, workloads, faults and seeds. The results are stored as a [night](crate::night).
 //!
-//! - [`config`]: the TOML file that lists what to run. [`source`]: errors with its line numbers.
+//! - [`config`]: the TOML file that lists what to run. [`error_lines`]: errors with its line numbers.
 //! - [`canary`]: runs with a deliberate bug that must be found.
 //! - [`scheduler`]: runs all cells: in which order, how many at a time, and until when.
 //! - [`run_cell`]: runs one cell as a child process. [`cell_verdict`]: judges its attempts.
@@ -8,9 +8,9 @@
 mod canary;
 mod cell_verdict;
 mod config;
+mod error_lines;
 mod run_cell;
 pub(crate) mod scheduler;
-mod source;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -24,7 +24,7 @@ use crate::registry;
 use crate::run::directory;
 use crate::units;
 use config::Shard;
-use source::CheckSimulation;
+use error_lines::CheckSimulation;
 
 /// The plan that runs on any machine.
 const BUILT_IN: &str = include_str!("../../nightly.toml");

@@ -11,8 +11,8 @@ use partita_history::History;
 use partita_reports::Run;
 use partita_reports::run::Summary;
 
-use super::context::RunContext;
-use super::timings::PhaseTimer;
+use super::phase_timings::PhaseTimer;
+use super::setup::RunContext;
 use super::{directory, message_diagram, sparse_files};
 use crate::{files, verdict};
 

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::lock;
-use super::operations::Operations;
+use super::operation_dispatch::Operations;
 
 /// Creates clients of one cluster.
 pub(super) struct ClientFactory {

@@ -2,13 +2,13 @@
 //!
 //! | step | modules |
 //! |---|---|
-//! | before anything starts | [`context`], [`programs`], [`directory`] |
-//! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`operator`]: starts and reconfigures nodes |
-//! | clients work under faults | [`load`], [`clients`], [`operations`], [`recorder`]; [`pacing`]: when faults come |
-//! | meanwhile | [`online_checker`], [`node_status`], [`timings`]; all that is seen goes into [`observations`] |
-//! | the cluster recovers | [`recovery`], [`failed_reads`], [`teardown`] |
+//! | before anything starts | [`setup`], [`node_programs`], [`directory`] |
+//! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
+//! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
+//! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`observations`] |
+//! | the cluster recovers | [`recovery`], [`failed_final_reads`], [`teardown`] |
 //! | the verdict | [`offline_checker`] and [`checks`], joined by [`crate::verdict`] |
-//! | after the verdict | [`explanation`], [`broken_clients`], [`remarks`]; [`artifacts`], [`message_diagram`], [`sparse_files`] |
+//! | after the verdict | [`explanation`], [`broken_clients`], [`node_remarks`]; [`artifacts`], [`message_diagram`], [`sparse_files`] |
 //!
 //! Beside runs: [`smoke_test`] tries each function once without faults, and [`retention`] removes old runs.
 
@@ -16,31 +16,31 @@ pub(crate) mod artifacts;
 pub(crate) mod broken_clients;
 mod checks;
 mod clients;
-pub(crate) mod context;
+mod cluster_operator;
 pub(crate) mod deployment;
 pub(crate) mod directory;
 pub(crate) mod explanation;
-mod failed_reads;
-mod load;
+mod failed_final_reads;
+mod load_phase;
 pub(crate) mod message_diagram;
+pub(crate) mod node_programs;
+pub(crate) mod node_remarks;
 mod node_status;
 mod observations;
 mod offline_checker;
 mod online_checker;
-mod operations;
-mod operator;
+mod operation_dispatch;
 mod pacing;
+mod phase_timings;
 pub(crate) mod phases;
-pub(crate) mod programs;
 mod recorder;
 mod recovery;
-pub(crate) mod remarks;
 pub(crate) mod retention;
+pub(crate) mod setup;
 pub(crate) mod smoke_test;
 mod sparse_files;
 mod startup;
 mod teardown;
-mod timings;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -16,8 +16,8 @@ use partita_targets::{BoxFuture, Checksum, Node, Observer, Status, Target};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::checks::leaders::Leaders;
-use super::checks::replicas::AppliedBlocks;
+use super::checks::election_safety::Leaders;
+use super::checks::replica_agreement::AppliedBlocks;
 use super::lock;
 use super::recorder::Recorder;
 use crate::verdict::CheckOutcome;

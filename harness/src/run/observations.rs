@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_targets::Remark;
 
-use super::failed_reads::FailedReads;
+use super::failed_final_reads::FailedReads;
 use crate::progress::Counts;
 use crate::verdict::{CheckOutcome, EndReason};
 

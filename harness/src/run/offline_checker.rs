@@ -13,8 +13,8 @@ use partita_checker::{Analysis, InitialState, InputError, Model, Verdict};
 use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
-use super::context::RunContext;
-use super::timings::PhaseTimer;
+use super::phase_timings::PhaseTimer;
+use super::setup::RunContext;
 use crate::names;
 use crate::plan::Plan;
 

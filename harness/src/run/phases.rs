@@ -9,15 +9,15 @@ use partita_history::History;
 use partita_nemesis::Cluster;
 use partita_reports::run::Summary;
 
-use super::checks::invariants::InvariantChecker;
-use super::checks::{self, replicas};
-use super::context::RunContext;
+use super::checks::protocol_invariants::InvariantChecker;
+use super::checks::{self, replica_agreement};
 use super::explanation::PendingExplanation;
 use super::observations::Observations;
 use super::offline_checker::{CHECK, OfflineChecker, checker_options, models};
 use super::online_checker::{self, OnlineChecker, Tap};
+use super::setup::RunContext;
 use super::startup::{self, LiveCluster};
-use super::{broken_clients, load, recovery, remarks, teardown};
+use super::{broken_clients, load_phase, node_remarks, recovery, teardown};
 use crate::verdict::{self, EndReason, Findings};
 
 /// How long the verdict waits for the online checker, which can be far behind when many outcomes are unknown.
@@ -80,11 +80,11 @@ async fn test(
     let announcing = tokio::spawn(async move { progress.line(&alarm.await.describe()) });
 
     // 3. and 4. Clients work while the nemesis injects faults. All events go to the history and to the online checker.
-    let next_process = load::apply(run, &live, online, invariants, observed).await?;
+    let next_process = load_phase::apply(run, &live, online, invariants, observed).await?;
 
     // 5. All faults are healed, and everything that was used is read once more.
-    let remarks = || remarks::of(cluster, live.clients.factory.target.remarks());
-    if observed.ended == EndReason::Violation || remarks::breach(&remarks()).is_some() {
+    let remarks = || node_remarks::of(cluster, live.clients.factory.target.remarks());
+    if observed.ended == EndReason::Violation || node_remarks::breach(&remarks()).is_some() {
         cluster.final_heal()?;
     } else {
         recovery::heal_and_read(run, &live, online, next_process, observed).await?;
@@ -96,7 +96,7 @@ async fn test(
     let offline = OfflineChecker::begin(run)?;
     if observed.ended != EndReason::Violation && !run.deployment.is_shared() {
         let _lap = run.times.lap("comparison of the nodes");
-        observed.replicas = replicas::compare(&live.status, &run.plan.nodes).await;
+        observed.replicas = replica_agreement::compare(&live.status, &run.plan.nodes).await;
     }
     metrics.stop().await?;
     announcing.abort();

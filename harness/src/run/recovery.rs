@@ -9,10 +9,10 @@ use partita_nemesis::fault::{self, Capability};
 use partita_nemesis::schedule;
 use tokio::sync::watch;
 
-use super::context::RunContext;
-use super::failed_reads::FailedReads;
+use super::failed_final_reads::FailedReads;
 use super::observations::Observations;
 use super::online_checker::OnlineChecker;
+use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::plan::OnViolation;
 use crate::verdict::EndReason;

@@ -9,8 +9,8 @@ use partita_nemesis::Cluster;
 use partita_targets::{ClientOptions, Completion, Reads, Request};
 
 use super::clients::prefixed;
-use super::context::RunContext;
-use super::operator::Launcher;
+use super::cluster_operator::Launcher;
+use super::setup::RunContext;
 use super::{node_status, startup, teardown};
 
 /// One operation that was tried.

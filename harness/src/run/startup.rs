@@ -10,15 +10,15 @@ use humantime::format_rfc3339_micros;
 use partita_nemesis::{Cluster, PortRole, disk, fault};
 use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
 
-use super::checks::processes;
+use super::checks::unexpected_exits;
 use super::clients::{ClientFactory, Clients};
-use super::context::RunContext;
+use super::cluster_operator::{Launcher, Operator};
 use super::node_status::StatusPoller;
 use super::observations::Observations;
 use super::online_checker::Tap;
-use super::operations::Operations;
-use super::operator::{Launcher, Operator};
+use super::operation_dispatch::Operations;
 use super::recorder::Recorder;
+use super::setup::RunContext;
 
 /// How long a node may take to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
@@ -114,7 +114,7 @@ pub(super) async fn start_nodes(
                 _ => {}
             }
         }
-        processes::unexpected_exits(cluster).into_iter().next()
+        unexpected_exits::unexpected_exits(cluster).into_iter().next()
     };
     let ready = async {
         let limit = target.start_limit();

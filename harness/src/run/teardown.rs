@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::bail;
 use partita_nemesis::{Cluster, UnexpectedExit};
 
-use super::checks::processes;
-use super::context::RunContext;
+use super::checks::unexpected_exits;
 use super::observations::Observations;
+use super::setup::RunContext;
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
 pub(super) const STOP_LIMIT: Duration = Duration::from_secs(30);
@@ -32,7 +32,7 @@ pub(super) async fn stop_nodes(
     observed.unexpected_exits = run
         .deployment
         .sees_processes()
-        .then(|| processes::unexpected_exits(cluster));
+        .then(|| unexpected_exits::unexpected_exits(cluster));
     let machine_failed = machine_failed(cluster, &run.directory);
     observed.facts.extend(cluster.facts().clone());
     observed.list("ended because of a fault", &cluster.excused_exits());
@@ -62,7 +62,7 @@ fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<String> {
         UNSUPPORTED.iter().any(|name| words.contains(name))
     };
     if exits.iter().all(was_refused)
-        && let Some(refusals) = super::remarks::refusals(cluster)
+        && let Some(refusals) = super::node_remarks::refusals(cluster)
     {
         return Some(format!(
             "{} ended, saying that something is not supported. {refusals}",

@@ -4,14 +4,14 @@
 //! - [`url`]: decodes a request, exactly once.
 //! - [`safe_open`]: opens files. **Nothing outside the served directory can be reached**: neither by `..` nor by an
 //!   absolute path, encoded or not, nor through a link.
-//! - [`runs`]: finds runs and nights. [`index`], [`trend`], [`side_by_side`]: the pages.
-//! - [`archive`]: streams a run as a tar file.
+//! - [`find_runs`]: finds runs and nights. [`index_page`], [`trend`], [`side_by_side`]: the pages.
+//! - [`tar_download`]: streams a run as a tar file.
 
-mod archive;
-mod index;
-mod runs;
+mod find_runs;
+mod index_page;
 mod safe_open;
 pub(crate) mod server;
 mod side_by_side;
+mod tar_download;
 mod trend;
 mod url;

@@ -21,10 +21,10 @@ use rustix::fs::FileType;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 
-use super::runs::{RunIndex, has_runs, is_night, is_run};
+use super::find_runs::{RunIndex, has_runs, is_night, is_run};
 use super::safe_open::{Entry, entries, open_beneath, open_directory};
 use super::url::{decode, encode, form};
-use super::{archive, index, side_by_side};
+use super::{index_page, side_by_side, tar_download};
 use crate::html::{Html, html};
 
 /// How long a client may take to send a request.
@@ -124,7 +124,7 @@ fn find(runs: &RunIndex, path: &str, query: &str) -> Response {
     };
     let form = form(query);
     if path == "/" {
-        return html(index::page(runs, &form));
+        return html(index_page::page(runs, &form));
     }
     if path == "/compare" {
         let row = |name: &str| {
@@ -144,7 +144,7 @@ fn find(runs: &RunIndex, path: &str, query: &str) -> Response {
         return directory.flatten().map_or_else(nothing, |directory| {
             let name = name.rsplit('/').next().unwrap_or(name).to_owned();
             streamed("application/x-tar", move |out| {
-                archive::write(&directory, &name, out)
+                tar_download::write(&directory, &name, out)
             })
         });
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::runs::RunRow;
+use super::find_runs::RunRow;
 use crate::html::{Html, html};
 
 /// `/compare?a=...&b=...`.
@@ -84,7 +84,7 @@ fn text(name: &str, values: [impl std::fmt::Display; 2]) -> Html {
 
 #[cfg(test)]
 mod tests {
-    use super::super::runs::tests::row;
+    use super::super::find_runs::tests::row;
     use super::*;
     use crate::html::STYLE;
 

@@ -5,11 +5,11 @@
 //! it fails.
 //!
 //! - [`fn@shrink`]: the search.
-//! - [`steps`]: how a plan is made smaller.
+//! - [`plan_reductions`]: how a plan is made smaller.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`subhistory`]: some operations of a history.
 
 pub(crate) mod history;
-mod steps;
+mod plan_reductions;
 mod subhistory;
 mod transactions;
 
@@ -215,11 +215,13 @@ impl Search<'_> {
     /// Tries each kind of change in turn.
     fn search(&mut self) -> anyhow::Result<()> {
         let violated_ms = self.violated_ms;
-        self.change("less time", |plan| steps::end_after(plan, violated_ms))?;
+        self.change("less time", |plan| plan_reductions::end_after(plan, violated_ms))?;
         self.leave_out()?;
         for nodes in [3, 4] {
             if self.best.nodes.len() > nodes
-                && self.change(&format!("{nodes} nodes"), |plan| steps::with_nodes(plan, nodes))?
+                && self.change(&format!("{nodes} nodes"), |plan| {
+                    plan_reductions::with_nodes(plan, nodes)
+                })?
             {
                 break;
             }
@@ -229,14 +231,14 @@ impl Search<'_> {
                 plan.concurrency = plan.concurrency.div_ceil(2)
             })?
         {}
-        while self.best.rate > steps::RATE_MIN
+        while self.best.rate > plan_reductions::RATE_MIN
             && self.change("half the operations", |plan| {
-                plan.rate = (plan.rate / 2.0).max(steps::RATE_MIN)
+                plan.rate = (plan.rate / 2.0).max(plan_reductions::RATE_MIN)
             })?
         {}
         // The violation may now come earlier.
         let violated_ms = self.violated_ms;
-        self.change("less time", |plan| steps::end_after(plan, violated_ms))?;
+        self.change("less time", |plan| plan_reductions::end_after(plan, violated_ms))?;
         Ok(())
     }
 

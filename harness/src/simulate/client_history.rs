@@ -5,7 +5,7 @@ use partita_protocols::Decode as _;
 use partita_protocols::store::{Command, Operation, SessionSequence};
 use partita_simulator::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse};
 
-use super::store::{complete, from_store};
+use super::store_operations::{complete, from_store};
 
 struct Client {
     process: u64,

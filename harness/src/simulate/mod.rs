@@ -1,7 +1,7 @@
 //! Runs our own protocols in virtual time, with the workloads, the checker and the reports of real runs.
 //!
-//! - [`Simulation`]: a protocol and its clients. [`sweep`] runs many seeds of it; [`scenario`] stores one run.
-//! - [`workload`]: a workload as the simulator's load. [`store`] and [`bank`] translate its operations.
+//! - [`Simulation`]: a protocol and its clients. [`seed_sweep`] runs many seeds of it; [`scenario`] stores one run.
+//! - [`workload`]: a workload as the simulator's load. [`store_operations`] and [`bank`] translate its operations.
 //! - [`client_history`], [`fault_events`]: the history of the built-in load, and of the faults.
 //! - [`run_directory`]: one run as a run directory with a report. [`diagram`]: its messages.
 
@@ -11,8 +11,8 @@ pub(crate) mod diagram;
 mod fault_events;
 pub(crate) mod run_directory;
 pub(crate) mod scenario;
-mod store;
-pub(crate) mod sweep;
+pub(crate) mod seed_sweep;
+mod store_operations;
 mod workload;
 
 use crate::names;

@@ -16,7 +16,7 @@ use partita_simulator::{
 };
 use partita_workloads::Workload;
 
-use super::{SimulatedRun, bank, store};
+use super::{SimulatedRun, bank, store_operations};
 use crate::names;
 
 /// The name of the property that the checker decides.
@@ -63,7 +63,7 @@ pub(super) fn simulate(
     };
     overrides.load = Some(Box::new(WorkloadLoad {
         object: workload.object(),
-        has_reads: store::has_reads(workload),
+        has_reads: store_operations::has_reads(workload),
         generator: workload.generator(),
         random: partita_generator::random(seed, "operations"),
         clients: (0..options.clients as u64).map(client).collect(),
@@ -174,7 +174,7 @@ impl WorkloadLoad {
         };
         let operation = match self.object {
             bank::OBJECT => bank::read_balances(&event),
-            object => store::operation(object, &event),
+            object => store_operations::operation(object, &event),
         }?;
         self.clients[client].invoked = Some(event.clone());
         self.record(event, now_us);
@@ -212,7 +212,7 @@ impl Load for WorkloadLoad {
                     return Ok(());
                 }
             }
-            ClientResponse::Answer(answer) => store::complete(&mut event, answer)?,
+            ClientResponse::Answer(answer) => store_operations::complete(&mut event, answer)?,
             ClientResponse::Refused => event.kind = EventType::Fail,
             ClientResponse::Unknown => {
                 event.kind = EventType::Info;

@@ -3,7 +3,7 @@
 //! Real and simulated runs both end here, so nothing in this module needs a cluster, a plan or Linux. [`conclude`] goes
 //! the whole way. A real run takes the same steps one by one, because it prints the verdict before the report is ready.
 
-mod kinds;
+mod check_kinds;
 
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use partita_history::{History, Outcome, counted};
 use partita_reports::Run;
 use partita_reports::run::{Outcomes, Rate, Summary, Tested};
 
-pub(crate) use self::kinds::{CheckKind, CheckOutcome, EndReason, Findings};
+pub(crate) use self::check_kinds::{CheckKind, CheckOutcome, EndReason, Findings};
 use crate::files;
 
 /// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.

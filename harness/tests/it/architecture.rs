@@ -306,7 +306,7 @@ const CYCLES: &[(&str, &str, &str)] = &[
     ),
     (
         "target-adapters/interface",
-        "administrator command_fault compatibility target",
+        "administrator command_fault target upgrade_support",
         "they are one interface: `Target` returns these types, whose released methods take a `Target` or its `Program`",
     ),
 ];

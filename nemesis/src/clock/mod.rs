@@ -11,7 +11,7 @@
 //! - [`read_clock`]: what a process's clock shows.
 //! - [`time_namespace`]: another time since boot, which takes a start.
 //! - [`faketime`]: a fallback for the wall clock, where ptrace is not allowed.
-//! - [`detect`]: what this machine allows.
+//! - [`detect_support`]: what this machine allows.
 //!
 //! Not affected: kernel timers (sleep, poll with a timeout, timerfd), and programs that make the system call themselves. A
 //! thread that is in a signal handler which interrupted one of our functions is not noticed when they are removed.
@@ -22,7 +22,7 @@ mod arch;
 #[cfg(not(target_arch = "x86_64"))]
 #[path = "unsupported_arch.rs"]
 mod arch;
-mod detect;
+mod detect_support;
 mod distortion;
 mod faketime;
 #[cfg(target_arch = "x86_64")]
@@ -46,7 +46,7 @@ use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use detect::{Mechanism, mechanism};
+pub(crate) use detect_support::{Mechanism, mechanism};
 pub(crate) use distortion::{ClockFault, UNIT};
 pub(crate) use faketime::own_shared_memory;
 pub(crate) use time_namespace::{boot_ahead, shift_boot_time, try_boot};
@@ -501,7 +501,7 @@ mod tests {
 
     #[test]
     fn every_process_of_a_node_is_hit_and_what_it_starts_later() {
-        if let Some(unsupported) = detect::obstacle() {
+        if let Some(unsupported) = detect_support::obstacle() {
             partita_skip::skip_optional(&format!("clocks that can be changed: {}", unsupported.why), false);
             return;
         }

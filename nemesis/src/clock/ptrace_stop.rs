@@ -334,7 +334,7 @@ fn stop_of(thread: i32) -> Option<Stop> {
 mod tests {
     use std::process::{Command, Stdio};
 
-    use super::super::detect::obstacle;
+    use super::super::detect_support::obstacle;
     use super::super::read_clock;
     use super::super::vdso::Image;
     use super::*;

@@ -89,7 +89,7 @@ fn mapped(pid: i32) -> Result<Option<Range<u64>>, ClockError> {
 mod tests {
     use std::process::{Child, Command};
 
-    use super::super::detect::obstacle;
+    use super::super::detect_support::obstacle;
     use super::super::distortion::UNIT;
     use super::super::{CLOCKS, ClockKind, Epoch, shows};
     use super::*;

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use partita_target::{FaultCommands, ProcessEnv};
 
 use super::{Cluster, ClusterError};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 
 /// How long a command may take. One that heals may wait until a node is back.
 const LIMIT: Duration = Duration::from_secs(60);

@@ -14,13 +14,13 @@ use parking_lot::Mutex;
 
 use super::Options;
 use super::fd_cache::proc_path;
+use super::file_operations::Volume;
 use super::fuse::Session;
 use super::inode_table::InodeTable;
 use super::io_faults::IoFaults;
 use super::passthrough::Passthrough;
-use super::power::{Power, PowerSwitch};
+use super::power_state::{Power, PowerSwitch};
 use super::rollback::{self, Extent, Loss};
-use super::volume::Volume;
 use crate::fd_limit;
 use crate::namespaces::{self, Unsupported};
 

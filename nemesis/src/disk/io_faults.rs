@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::file_pattern::FilePattern;
-use super::power::PowerSwitch;
+use super::power_state::PowerSwitch;
 
 /// A kind of call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -26,6 +26,7 @@
 mod backend;
 mod corruption;
 mod fd_cache;
+mod file_operations;
 mod file_pattern;
 mod fuse;
 mod fuse_disk;
@@ -33,14 +34,13 @@ mod inode;
 mod inode_table;
 mod io_faults;
 mod passthrough;
-mod power;
+mod power_state;
 mod rollback;
 mod seccomp;
 mod seccomp_disk;
 mod undo_log;
 mod undo_record;
 mod unlinked_files;
-mod volume;
 
 #[cfg(test)]
 mod tests;

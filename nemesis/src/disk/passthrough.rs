@@ -16,14 +16,14 @@ use nix::unistd::{Gid, Uid, Whence, fchownat, getegid, geteuid, lseek};
 use parking_lot::Mutex;
 use rustix::fs::RenameFlags;
 
+use super::file_operations::Volume;
 use super::fuse::{
     self, Attributes, DirectoryEntry, FileSystem, FuseRequest, Operation, Reply, SetAttributes,
 };
 use super::inode::Inode;
 use super::inode_table::InodeTable;
-use super::power::Power;
+use super::power_state::Power;
 use super::undo_record::DirEntry;
-use super::volume::Volume;
 
 /// A volume, and what the kernel knows of it.
 pub(super) struct Passthrough {

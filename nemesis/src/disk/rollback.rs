@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::file_operations::{Volume, forget};
 use super::inode::Inode;
 use super::undo_log::{Change, FileKey};
 use super::undo_record::{OldData, OldName, read_up_to};
-use super::volume::{Volume, forget};
 
 /// What a power cut took.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use nix::errno::Errno;
 
 use super::io_faults::{Call, IoFaults};
-use super::power::PowerSwitch;
+use super::power_state::PowerSwitch;
 use super::seccomp::{self, Listener, ListenerSocket, SyncCall};
 use crate::namespaces::reset_sigchld;
 

@@ -13,10 +13,10 @@ use rand::seq::IndexedRandom as _;
 
 use super::Options;
 use super::fd_cache::OPEN_MAX;
+use super::file_operations::Volume;
 use super::inode::Inode;
 use super::rollback::{Extent, roll_back};
 use super::undo_record::DirEntry;
-use super::volume::Volume;
 
 /// Nothing is written back by age while a test runs.
 const FOR_EVER: Options = Options {
@@ -464,7 +464,7 @@ fn power_goes_in_the_middle_of_the_next_long_write() {
         .volume
         .is_armed
         .store(true, std::sync::atomic::Ordering::Relaxed);
-    let is_cut = || scene.volume.gate.power() == super::power::Power::Cut;
+    let is_cut = || scene.volume.gate.power() == super::power_state::Power::Cut;
     scene.volume.write(&file, 0, &[1; 100], false).unwrap();
     assert!(!is_cut(), "100 bytes lie within a sector");
     let volume = &scene.volume;

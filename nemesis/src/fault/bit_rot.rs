@@ -6,13 +6,13 @@
 
 use std::time::Duration;
 
-use super::builtin::Builtin;
-use super::disk_io::FILES;
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
+use super::disk_io_common::FILES;
 use super::kill::{self, Killed};
 use super::{Allowed, Category, Context, Setting};
 use crate::disk::{Damage, DamageKind, FilePattern};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;
 use crate::shape::nodes::{ALL, LEADER, MAJORITY, MINORITY, ONE};
 use crate::shape::{Shapes, shapes};

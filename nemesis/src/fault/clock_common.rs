@@ -7,11 +7,11 @@ use partita_generator::{Random, random};
 use partita_history::ClockChange;
 use rand::RngExt;
 
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
 use super::{Allowed, Category, Setting};
 use crate::clock::{self, ClockFault, ClockKind, Mechanism, UNIT};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 
 /// The defaults of a fault that changes clocks.
 pub(super) const CLOCK_FAULT: Builtin = Builtin {

@@ -3,7 +3,7 @@
 use partita_generator::Random;
 use partita_generator::settings::Settings;
 
-use super::builtin::Builtin;
+use super::builtin_definition::Builtin;
 use super::clock_common::{self, CLOCK, CLOCK_FAULT, WALL, either_way, span};
 use super::{Allowed, Setting};
 use crate::clock::{ClockFault, ClockKind};

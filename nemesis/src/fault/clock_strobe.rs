@@ -4,7 +4,7 @@ use partita_generator::Random;
 use partita_generator::settings::Settings;
 use rand::RngExt;
 
-use super::builtin::Builtin;
+use super::builtin_definition::Builtin;
 use super::clock_common::{self, CLOCK, CLOCK_FAULT, either_way, span};
 use crate::clock::{ClockFault, ClockKind};
 

@@ -1,8 +1,8 @@
 //! Disks have no room left.
 
 use super::Category;
-use super::builtin::Builtin;
-use super::disk_io::{self, Description, FILES};
+use super::builtin_definition::Builtin;
+use super::disk_io_common::{self, Description, FILES};
 use crate::disk::{Calls, DiskSupport, IoError, IoFault};
 
 pub(super) const DISK_FULL: Builtin = Builtin {
@@ -25,7 +25,7 @@ pub(super) const DISK_FULL: Builtin = Builtin {
             exit_reason: Some("its disk was full"),
         };
         let io_fault = IoFault::Refuse(calls, IoError::NoSpace);
-        Box::pin(disk_io::inject(hit, io_fault, description))
+        Box::pin(disk_io_common::inject(hit, io_fault, description))
     },
     ..Builtin::PLAIN
 };

@@ -4,9 +4,9 @@ use partita_generator::random;
 use partita_generator::settings::Settings;
 use rand::RngExt as _;
 
-use super::builtin::Builtin;
-use super::disk_io::{self, Description, FILES};
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
+use super::disk_io_common::{self, Description, FILES};
 use super::{Allowed, Category, Setting};
 use crate::disk::{self, Calls, DiskSupport, IoError, IoFault};
 
@@ -90,5 +90,5 @@ async fn inject(hit: Hit<'_>) -> Injection {
         sync: [FSYNC, ALL].contains(&on),
         allocate: on == ALL,
     };
-    disk_io::inject(hit, IoFault::Refuse(refused, IoError::Io), description).await
+    disk_io_common::inject(hit, IoFault::Refuse(refused, IoError::Io), description).await
 }

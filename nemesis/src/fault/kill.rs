@@ -5,10 +5,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Context;
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
 use crate::cluster::Cluster;
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;
 
 pub(super) const KILL: Builtin = Builtin {

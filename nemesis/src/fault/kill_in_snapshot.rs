@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
 use super::kill::{self, Killed};
 use super::{Administrator, Capability, Changed};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 
 pub(super) const KILL_IN_SNAPSHOT: Builtin = Builtin {
     name: "kill-in-snapshot",

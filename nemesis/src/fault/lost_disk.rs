@@ -6,8 +6,8 @@
 use partita_history::counted;
 
 use super::bit_rot::{CORRUPTING_NODES, CORRUPTING_SHAPES, corruptible};
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
 use super::kill::{self, Killed};
 use super::{Capability, Category};
 

@@ -10,12 +10,12 @@ use partita_generator::random;
 use rand::RngExt as _;
 use tokio::time::Instant;
 
-use super::administrator::{Administrator, who_agrees};
-use super::builtin::Builtin;
-use super::hit::{ByHand, Hit, Injection};
+use super::admin_interface::{Administrator, who_agrees};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{ByHand, Hit, Injection};
 use super::kill::{self, Killed};
 use super::{BoxFuture, Capability, Changed, Context};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 use crate::shape::{Course, nodes};
 
 pub(super) const MEMBERSHIP: Builtin = Builtin {

@@ -1,65 +1,65 @@
-//! All faults. Each is a constant of type `Builtin` (`builtin.rs`) in a file of its own, with a line in [`ALL`].
+//! All faults. Each is a constant of type `Builtin` (`builtin_definition.rs`) in a file of its own, with a line in [`ALL`].
 //!
 //! | a fault that | starts from | for example |
 //! |---|---|---|
 //! | hits nodes | `Builtin::PLAIN` | `restart_storm.rs` |
-//! | cuts links | `link_cut::CUT` | `partition.rs` |
-//! | changes the traffic over links | `link_traffic::PACKETS` or `STREAMS` | `loss.rs` |
+//! | cuts links | `link_cut_common::CUT` | `partition.rs` |
+//! | changes the traffic over links | `link_traffic_common::PACKETS` or `STREAMS` | `packet_loss.rs` |
 //! | changes clocks | `clock_common::CLOCK_FAULT` | `clock_skew.rs` |
 //!
 //! A built-in fault acts on a node only through the requests in `node/requests.rs`, and never on this machine's processes or
 //! files. A fault from another crate implements [`Fault`] itself, and is registered with [`add`].
 
-mod administrator;
+mod admin_interface;
+mod bandwidth_limit;
 mod bit_rot;
-mod builtin;
+mod builtin_definition;
+mod cgroup_freeze;
+mod chosen_victims;
 mod clock_common;
 mod clock_jump;
 mod clock_skew;
 mod clock_strobe;
-mod corrupt;
-mod cpu;
-mod delay;
+mod connection_reject;
+mod cpu_throttle;
+mod descriptor_limit;
 mod disk_full;
-mod disk_io;
-mod duplicate;
-mod file_descriptors;
-mod flapping;
-mod freeze;
-mod hit;
-mod hold;
-mod injected;
+mod disk_io_common;
+mod flapping_partition;
+mod force_snapshot;
+mod graceful_stop;
+mod injection_result;
 mod io_errors;
 mod kill;
 mod kill_in_snapshot;
-mod link_cut;
-mod link_traffic;
-mod loss;
+mod leader_transfer;
+mod link_cut_common;
+mod link_traffic_common;
 mod lost_disk;
 mod membership;
-mod memory;
-mod other_boot;
+mod memory_limit;
+mod named_sets;
+mod packet_corruption;
+mod packet_delay;
+mod packet_duplication;
+mod packet_hold;
+mod packet_loss;
+mod packet_reordering;
 mod partition;
 mod pause;
 mod power_cut;
-mod rate;
 mod registry;
-mod reject;
-mod reorder;
-mod resource_limit;
+mod resource_limit_common;
 mod restart_storm;
 mod rolling_restart;
-mod sets;
 mod settings;
 mod slow_fsync;
-mod snapshot;
-mod snapshot_lag;
-mod stop;
 mod stuck_fsync;
 mod torn_writes;
-mod transfer;
 mod upgrade;
+mod uptime_change;
 mod user_commands;
+mod wait_for_lag;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -69,11 +69,11 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 pub use partita_target::{BoxFuture, Capability, Changed, Status};
 
-pub use self::administrator::Administrator;
-pub use self::injected::{Healed, Injected};
+pub use self::admin_interface::Administrator;
+pub use self::injection_result::{Healed, Injected};
 pub use self::membership::restore_members;
+pub use self::named_sets::{SETS, Set};
 pub use self::registry::{add, all, find, find_with};
-pub use self::sets::{SETS, Set};
 pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
 #[expect(deprecated, reason = "the old paths stay")]
@@ -85,23 +85,23 @@ use crate::shape::{is_grudge, parse_grudge, too_few};
 /// All built-in faults.
 pub const ALL: &[&dyn Fault] = &[
     &partition::PARTITION,
-    &reject::REJECT,
-    &delay::DELAY,
-    &loss::LOSS,
-    &duplicate::DUPLICATE,
-    &reorder::REORDER,
-    &corrupt::CORRUPT,
-    &rate::RATE,
-    &hold::HOLD,
+    &connection_reject::REJECT,
+    &packet_delay::DELAY,
+    &packet_loss::LOSS,
+    &packet_duplication::DUPLICATE,
+    &packet_reordering::REORDER,
+    &packet_corruption::CORRUPT,
+    &bandwidth_limit::RATE,
+    &packet_hold::HOLD,
     &kill::KILL,
     &pause::PAUSE,
-    &stop::STOP,
+    &graceful_stop::STOP,
     &rolling_restart::ROLLING_RESTART,
     &restart_storm::RESTART_STORM,
-    &freeze::FREEZE,
-    &cpu::CPU,
-    &memory::MEMORY,
-    &file_descriptors::FILE_DESCRIPTORS,
+    &cgroup_freeze::FREEZE,
+    &cpu_throttle::CPU,
+    &memory_limit::MEMORY,
+    &descriptor_limit::FILE_DESCRIPTORS,
     &upgrade::UPGRADE,
     &power_cut::POWER_CUT,
     &torn_writes::TORN_WRITES,
@@ -112,13 +112,13 @@ pub const ALL: &[&dyn Fault] = &[
     &bit_rot::BIT_ROT,
     &lost_disk::LOST_DISK,
     &membership::MEMBERSHIP,
-    &transfer::TRANSFER,
-    &snapshot::SNAPSHOT,
+    &leader_transfer::TRANSFER,
+    &force_snapshot::SNAPSHOT,
     &kill_in_snapshot::KILL_IN_SNAPSHOT,
     &clock_jump::CLOCK_JUMP,
     &clock_skew::CLOCK_SKEW,
     &clock_strobe::CLOCK_STROBE,
-    &other_boot::OTHER_BOOT,
+    &uptime_change::OTHER_BOOT,
 ];
 
 /// Asks the nodes for their state, for the nemesis.

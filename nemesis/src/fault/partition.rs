@@ -1,13 +1,13 @@
 //! Links are cut, in both directions or one. Connections stay open and silent, as when a cable is pulled.
 
-use super::builtin::Builtin;
-use super::link_cut::{self, CUT};
+use super::builtin_definition::Builtin;
+use super::link_cut_common::{self, CUT};
 use crate::network::Interference;
 
 pub(super) const PARTITION: Builtin = Builtin {
     name: "partition",
     summary: "Cuts network links: packets are dropped, connections stay open.",
     is_standard: true,
-    inject: |hit| Box::pin(link_cut::inject(hit, Interference::Stall)),
+    inject: |hit| Box::pin(link_cut_common::inject(hit, Interference::Stall)),
     ..CUT
 };

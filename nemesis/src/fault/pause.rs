@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
 use super::{Context, PAUSES_MS};
 use crate::cluster::Cluster;
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 
 pub(super) const PAUSE: Builtin = Builtin {
     name: "pause",

@@ -2,8 +2,8 @@
 
 use partita_history::counted;
 
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
 use super::kill::{self, Killed};
 use super::{Category, Injected};
 use crate::disk::{DiskSupport, Extent, Loss};

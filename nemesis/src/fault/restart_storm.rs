@@ -6,10 +6,10 @@ use std::time::Duration;
 use partita_generator::random;
 use rand::RngExt as _;
 
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
 use super::kill::{self, Killed};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 
 pub(super) const RESTART_STORM: Builtin = Builtin {
     name: "restart-storm",

@@ -1,9 +1,9 @@
 //! Nodes are restarted one after another, as at every deployment.
 
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection, nothing_to_heal};
-use super::{kill, stop};
-use crate::evidence::Evidence;
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection, nothing_to_heal};
+use super::{graceful_stop, kill};
+use crate::fault_evidence::Evidence;
 use crate::shape::nodes::{ALL, FOLLOWERS};
 use crate::shape::shapes;
 
@@ -25,7 +25,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
             continue;
         }
         restarted.push(node);
-        evidence.add(stop::stop(hit.cluster, &[node]).await);
+        evidence.add(graceful_stop::stop(hit.cluster, &[node]).await);
         evidence.add(kill::restart(hit.context.clone(), vec![node]).await);
     }
     Ok(hit.injected(hit.or_none_ran(restarted)?, evidence, nothing_to_heal))

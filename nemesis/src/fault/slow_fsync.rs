@@ -5,8 +5,8 @@ use std::time::Duration;
 use partita_generator::random;
 use rand::seq::IndexedRandom as _;
 
-use super::builtin::Builtin;
-use super::disk_io::{self, Description, FILES};
+use super::builtin_definition::Builtin;
+use super::disk_io_common::{self, Description, FILES};
 use super::{Allowed, Category, Setting};
 use crate::disk::{self, DiskSupport, IoFault};
 
@@ -27,7 +27,7 @@ pub(super) const SLOW_FSYNC: Builtin = Builtin {
             exit_reason: None,
         };
         let io_fault = IoFault::Slow(Some(Duration::from_millis(delay)));
-        Box::pin(disk_io::inject(hit, io_fault, description))
+        Box::pin(disk_io_common::inject(hit, io_fault, description))
     },
     slows: true,
     ..Builtin::PLAIN

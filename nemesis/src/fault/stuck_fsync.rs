@@ -1,8 +1,8 @@
 //! Syncs never return until the fault is healed.
 
 use super::Category;
-use super::builtin::Builtin;
-use super::disk_io::{self, Description, FILES};
+use super::builtin_definition::Builtin;
+use super::disk_io_common::{self, Description, FILES};
 use crate::disk::{self, DiskSupport, IoFault};
 
 pub(super) const STUCK_FSYNC: Builtin = Builtin {
@@ -19,7 +19,7 @@ pub(super) const STUCK_FSYNC: Builtin = Builtin {
             calls: "fsyncs held up",
             exit_reason: None,
         };
-        Box::pin(disk_io::inject(hit, IoFault::Slow(None), description))
+        Box::pin(disk_io_common::inject(hit, IoFault::Slow(None), description))
     },
     ..Builtin::PLAIN
 };

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::Category;
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection};
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
 use super::power_cut::cut_power;
 use crate::disk::{DiskSupport, Extent};
 

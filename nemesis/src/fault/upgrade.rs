@@ -1,10 +1,10 @@
 //! Restarts nodes with another release, one after another. Healing returns to the first release if the target supports that;
 //! otherwise all nodes keep the other one.
 
-use super::builtin::Builtin;
-use super::hit::{Hit, Injection};
-use super::{Administrator, Context, kill, stop};
-use crate::evidence::Evidence;
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
+use super::{Administrator, Context, graceful_stop, kill};
+use crate::fault_evidence::Evidence;
 
 pub(super) const UPGRADE: Builtin = Builtin {
     name: "upgrade",
@@ -110,7 +110,9 @@ async fn change(context: &Context, nodes: &[usize], other: bool) -> Evidence {
         }
     }
     // A node that does not exit when asked is killed, and gets the program all the same.
-    evidence.notes.extend(stop::stop(cluster, &ours).await.notes);
+    evidence
+        .notes
+        .extend(graceful_stop::stop(cluster, &ours).await.notes);
     evidence.add(kill::restart(context.clone(), ours.clone()).await);
     evidence.and(
         ours.iter()

@@ -6,10 +6,10 @@ use futures_util::future::join_all;
 use partita_generator::faults::PlannedFault;
 use partita_target::{BoxFuture, CommandFault};
 
-use super::hit::{ByHand, Hit, Injection};
+use super::chosen_victims::{ByHand, Hit, Injection};
 use super::{Context, Fault, Injected, Shape};
 use crate::cluster::Cluster;
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 use crate::sandbox::NetworkKind;
 use crate::shape::nodes;
 

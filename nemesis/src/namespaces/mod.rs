@@ -2,7 +2,7 @@
 //! (namespaces(7), pid_namespaces(7), user_namespaces(7)).
 
 mod netns_thread;
-mod trial;
+mod try_in_child;
 
 use std::io::{self, Read, Write};
 use std::os::fd::OwnedFd;
@@ -19,7 +19,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Gid, Pid, Uid, fork, pipe2, setpgid};
 
 pub(crate) use self::netns_thread::NetnsThread;
-pub(crate) use self::trial::{
+pub(crate) use self::try_in_child::{
     CONTAINER, Unsupported, attempt, becomes_possible, first_that_works, is_possible, isolation,
     why_unsupported,
 };

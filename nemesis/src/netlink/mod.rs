@@ -2,7 +2,7 @@
 //! to depend on a program or a library.
 
 pub(crate) mod redirect;
-pub(crate) mod sockets;
+pub(crate) mod socket_diag;
 
 use std::fs::File;
 use std::io;

@@ -8,7 +8,7 @@ use super::netns::{Expected, Netns};
 use super::proxy::{Proxy, Traffic};
 use super::switch::Counters;
 use super::{NOT_OURS, Network, traffic_probe};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 
 /// The traffic of the links of a fault when it began, for comparison when it ends.
 #[derive(Clone, Debug)]

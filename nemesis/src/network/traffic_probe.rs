@@ -7,7 +7,7 @@ use super::link::{Interference, Jitter, Link};
 use super::netns::Netns;
 use super::switch::Counters;
 use super::udp_prober::Arrivals;
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 
 /// Datagrams at a time.
 const COUNT: u32 = 24;

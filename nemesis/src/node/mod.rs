@@ -7,10 +7,10 @@
 //! - [`requests`]: the list of requests. To add one, add a line there and a method of that name to `LocalNode`.
 //! - [`local`]: a node that Partita starts on this machine.
 //! - [`AttachedNode`]: a node that somebody else started.
-//! - [`process`]: how a node is started, and the state of its process.
+//! - [`process_spec`]: how a node is started, and the state of its process.
 
 mod local;
-mod process;
+mod process_spec;
 mod requests;
 #[cfg(test)]
 mod tests;
@@ -20,7 +20,7 @@ use std::{fmt, io};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use local::{LocalNode, Resource};
-pub use process::{CommandSpec, Exit, ProcessState, UnexpectedExit};
+pub use process_spec::{CommandSpec, Exit, ProcessState, UnexpectedExit};
 use requests::{Request, Response};
 
 /// Carries out requests on one node. Call it through the typed methods that [`requests`] defines on `dyn Node`.

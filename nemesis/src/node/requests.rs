@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::process::Exits;
+use super::process_spec::Exits;
 use super::{CommandSpec, LocalNode, Node, OsError, ProcessState, Resource};
 use crate::clock::{ClockFault, ClockKind};
 use crate::disk::{self, Damage, DamageKind, DiskSupport, Extent, FilePattern, Hits, IoFault, Loss};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 
 /// For each `fn name(arguments) -> Answer => refused;` this defines a variant of `Request` and of `Response`, a method of
 /// `dyn Node` that makes the request, and its dispatch to `LocalNode::name`. If a node can't serve the request, `refused`

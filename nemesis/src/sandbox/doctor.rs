@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{NetworkKind, SandboxOptions, SearchPath, decide, kind, trials};
+use super::{NetworkKind, SandboxOptions, SearchPath, decide, kind, preflight};
 use crate::namespaces::{self, Unsupported};
 use crate::network::tcp_recovery::BACK_OFF;
 use crate::{clock, disk};
@@ -104,7 +104,7 @@ fn program(search: &SearchPath, name: &'static str, package: &str) -> Finding {
 
 fn network(search: &SearchPath) -> Finding {
     const NAME: &str = "a network that can be cut";
-    let attempt = namespaces::isolation(true).and_then(|isolation| trials::network(isolation, search));
+    let attempt = namespaces::isolation(true).and_then(|isolation| preflight::network(isolation, search));
     match attempt {
         Ok(tools) => Finding::passed(NAME, format!("bridge, veth and {} work", tools.restore_name())),
         Err(Unsupported { why, remedy }) => Finding::failed(NAME, why, remedy),
@@ -115,7 +115,7 @@ fn switch() -> Finding {
     const NAME: &str = "a switch of our own";
     const CAN: &str = "packets can be lost, delayed, duplicated, reordered, corrupted and held";
     let attempt = namespaces::isolation(true)
-        .and_then(|isolation| trials::switch(isolation).map(|()| trials::fast_path(isolation)));
+        .and_then(|isolation| preflight::switch(isolation).map(|()| preflight::fast_path(isolation)));
     match attempt {
         Ok(Ok(())) => Finding::passed(
             NAME,
@@ -151,7 +151,7 @@ fn back_off(search: &SearchPath) -> Finding {
     let Some(ss) = search.find("ss") else {
         return Finding::failed(NAME, SILENT, "apt-get install iproute2, or Linux 6.15");
     };
-    match namespaces::isolation(true).and_then(|isolation| trials::reset(isolation, &ss)) {
+    match namespaces::isolation(true).and_then(|isolation| preflight::reset(isolation, &ss)) {
         Ok(()) => Finding::passed(
             NAME,
             "connections over healed links are reset (ss -K), as this kernel has no tcp_rto_max_ms",

@@ -6,8 +6,8 @@
 //! either process is killed, everything ends.
 
 mod doctor;
+mod preflight;
 mod search_path;
-mod trials;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -227,13 +227,13 @@ fn kind(backend: Option<&NetnsBackend>) -> NetworkKind {
 /// threads. If threads already run, the result is `None`.
 pub(crate) fn why_no_switch() -> Option<String> {
     static TRIED: OnceLock<Option<String>> = OnceLock::new();
-    tried_once(&TRIED, || namespaces::isolation(true).and_then(trials::switch))
+    tried_once(&TRIED, || namespaces::isolation(true).and_then(preflight::switch))
 }
 
 /// Why processes can't get another time since boot here, and how to change that. Tried like [`why_no_switch`].
 pub(crate) fn why_no_time_namespace() -> Option<String> {
     static TRIED: OnceLock<Option<String>> = OnceLock::new();
-    tried_once(&TRIED, || namespaces::isolation(false).and_then(trials::boot))
+    tried_once(&TRIED, || namespaces::isolation(false).and_then(preflight::boot))
 }
 
 fn tried_once(
@@ -385,10 +385,10 @@ fn decide(options: SandboxOptions, search: &SearchPath) -> Result<Decision, Ente
 fn attempt(way: NetworkKind, search: &SearchPath) -> Result<(Isolation, NetnsBackend), Unsupported> {
     let isolation = namespaces::isolation(true)?;
     let backend = if way == NetworkKind::Switch {
-        trials::switch(isolation)?;
+        preflight::switch(isolation)?;
         NetnsBackend::Switch
     } else {
-        NetnsBackend::Filters(trials::network(isolation, search)?)
+        NetnsBackend::Filters(preflight::network(isolation, search)?)
     };
     Ok((isolation, backend))
 }

@@ -8,7 +8,7 @@ use super::TEXTS;
 use super::downsample::{Keep, Level};
 use super::values::{self, Texts, number, zigzag};
 use crate::display;
-use crate::events;
+use crate::history_queries;
 
 /// Functions, nodes and errors are clipped to this many characters.
 const NAME_CHARS_MAX: usize = 120;
@@ -78,7 +78,7 @@ const COLUMNS: [&str; 11] = [
 
 /// Writes the operations that are kept.
 pub(super) fn rows(history: &History, keep: &Keep<'_>, level: &Level) -> Rows {
-    let timed = events::is_timed(history);
+    let timed = history_queries::is_timed(history);
     let mut writer = Writer {
         timed,
         tick_ns: level.tick_ns,

@@ -5,7 +5,7 @@ use partita_history::{FaultEvent, Operation, Outcome, Value};
 
 use super::{Evidence, changes_clocks, ended, injected, moment, were};
 use crate::display;
-use crate::load::Run;
+use crate::load_run::Run;
 use crate::op_labels::OpLabels;
 
 /// This many reads must agree on each side of the fault. A single one may just have been stale.

@@ -12,8 +12,8 @@ use std::ops::RangeInclusive;
 use partita_checker::Anomaly;
 use partita_history::{ClockChange, FaultEvent, FaultPhase, Operation, clock};
 
-use crate::events::{ended, injected, phase_of};
-use crate::load::Run;
+use crate::history_queries::{ended, injected, phase_of};
+use crate::load_run::Run;
 use crate::op_labels::OpLabels;
 use crate::{display, roles};
 use partitions::CutOff;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use partita_history::{DirectedLink, FaultEvent, FaultOutcome, FaultPhase};
 
 use super::moment;
-use crate::events::{began, phase_of};
+use crate::history_queries::{began, phase_of};
 
 /// Links that a fault cut, and for how long. All times are in nanoseconds.
 struct Cut<'a> {

@@ -142,7 +142,7 @@ fn the_logs_of_a_node_whose_clock_was_changed_are_not_believed() {
     let (mut run, _) = stale();
     run.metrics.clear();
     run.summary.time_zero_us = Some(0);
-    run.logs = vec![crate::load::NodeLog {
+    run.logs = vec![crate::load_run::NodeLog {
         node: "n3".into(),
         lines: vec![r#"1970-01-01T00:00:02Z now {"role":"leader","term":2,"leader":"n3"}"#.into()],
         cut: false,
@@ -252,7 +252,7 @@ fn cut(faults: &[(&str, &str, FaultOutcome, &[&str], u64)]) -> Option<String> {
         planned.value.what = format!("{shape}: in words");
         events.extend([planned, injected]);
     }
-    crate::legacy::fill_in_effects(&mut events);
+    crate::old_run_formats::fill_in_effects(&mut events);
     let nodes = [1, 2, 3, 4, 5].map(|n| format!("n{n}"));
     partitions::cut_off(&events, &nodes, "n1", 20_000 * MS).map(|cut| cut.long)
 }

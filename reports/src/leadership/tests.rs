@@ -3,7 +3,7 @@ use partita_history::{DirectedLink, Event, EventType, FaultEffect, FaultValue, O
 use partita_history::FaultOutcome;
 
 use super::*;
-use crate::load::NodeLog;
+use crate::load_run::NodeLog;
 use crate::roles;
 
 const MS: u64 = 1_000_000;

@@ -15,8 +15,8 @@ use partita_history::{Operation, Outcome, Value, clock};
 use serde::Serialize;
 
 use crate::display;
-use crate::events;
-use crate::load::Run;
+use crate::history_queries;
+use crate::load_run::Run;
 
 /// What became of an item, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -124,7 +124,7 @@ pub(crate) fn item_table(
             .map_or(0, |operation| operation.invoked.position);
         (row.fate, at)
     });
-    let timed = events::is_timed(&run.history);
+    let timed = history_queries::is_timed(&run.history);
     let mut more: BTreeMap<Fate, usize> = BTreeMap::new();
     for row in rows.iter().skip(rows_max) {
         *more.entry(row.fate).or_default() += 1;

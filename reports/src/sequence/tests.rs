@@ -1,6 +1,6 @@
 use super::layout::Layout;
 use super::*;
-use crate::load::Run;
+use crate::load_run::Run;
 
 impl layout::Label {
     fn width(&self) -> f64 {

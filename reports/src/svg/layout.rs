@@ -3,7 +3,7 @@
 use partita_history::{OpId, Operation, Outcome};
 
 use super::{BAR, CHAR, LANE, TOP};
-use crate::{display, transactions};
+use crate::{display, transaction_labels};
 
 /// The least distance of two moments, in pixels.
 const GAP: f64 = 26.0;
@@ -22,7 +22,7 @@ pub(super) struct Layout {
 
 /// The label above a bar. Explanations refer to transactions by number.
 pub(super) fn label(id: OpId, operation: &Operation) -> String {
-    let text = transactions::numbered(id, operation, display::operation(operation));
+    let text = transaction_labels::numbered(id, operation, display::operation(operation));
     display::clip(&text, LABEL_CHARS_MAX)
 }
 

@@ -2,10 +2,10 @@
 //! contradiction, and the explanation below.
 //!
 //! - `layout`: where moments go, so that no label lies on another.
-//! - `order`: a valid history, with the order that explains it.
+//! - `linearization`: a valid history, with the order that explains it.
 
 mod layout;
-mod order;
+mod linearization;
 
 use std::fmt::Write as _;
 
@@ -13,12 +13,12 @@ use partita_checker::Edge;
 use partita_history::{OpId, Operation, Outcome};
 
 use crate::evidence;
-use crate::load::Run;
+use crate::load_run::Run;
 use crate::markup::escape_line;
 use crate::op_labels::{self, OpLabels};
 use crate::{display, headline, view};
 use layout::Layout;
-pub use order::order;
+pub use linearization::order;
 
 const LANE: f64 = 46.0;
 const BAR: f64 = 15.0;

@@ -9,12 +9,12 @@ use serde::Serialize;
 use super::faults::Band;
 use super::{isolation, seconds, severity};
 use crate::display;
-use crate::events;
 use crate::evidence;
-use crate::load::Run;
+use crate::history_queries;
+use crate::load_run::Run;
 use crate::lost_items::{self, ItemTable};
 use crate::op_labels::OpLabels;
-use crate::transactions::KeyFilter;
+use crate::transaction_labels::KeyFilter;
 
 /// How many anomalies are drawn. The rest is counted.
 pub(super) const ANOMALIES_MAX: usize = 20;
@@ -163,10 +163,14 @@ fn draw(run: &Run, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -> Drawi
         allowed_by: None,
         story: display::story(&anomaly.story),
         evidence: evidence::evidence(run, anomaly).sentences,
-        moment: seconds(history.get(anomaly.culprit).map_or(0, |it| events::ended(&it))),
+        moment: seconds(
+            history
+                .get(anomaly.culprit)
+                .map_or(0, |it| history_queries::ended(&it)),
+        ),
         confirmed: (display::is_linearizability(check) && !is_of_transactions && !anomaly.is_unreadable())
             .then_some(anomaly.confirmed),
-        timed: events::is_timed(history),
+        timed: history_queries::is_timed(history),
         lanes: lanes(history, &core, &context),
         operations: drawn
             .iter()

@@ -4,7 +4,7 @@ use partita_checker::{Analysis, Verdict};
 use serde::Serialize;
 
 use crate::display;
-use crate::load::Run;
+use crate::load_run::Run;
 use crate::run::FaultCount;
 
 /// How many keys are named.

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::seconds;
 use crate::display;
-use crate::events;
+use crate::history_queries;
 
 /// How many bands and how many rows are shown. The rest is counted, and is in `faults.jsonl`.
 const ROWS_MAX: usize = 1000;
@@ -85,7 +85,7 @@ fn band(fault: &FaultEvent, in_force: bool, end: f64) -> Band {
     Band {
         name: fault.f.clone(),
         what: display::clip(&fault.value.what, display::WHY_CHARS_MAX),
-        from: seconds(events::began(fault)),
+        from: seconds(history_queries::began(fault)),
         to: if in_force { end.max(time) } else { time },
         outcome: outcome(fault),
         in_force,

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::seconds;
 use crate::display;
-use crate::transactions::KeyFilter;
+use crate::transaction_labels::KeyFilter;
 
 /// How many keys and transactions are in the table of what was seen.
 const KEYS_MAX: usize = 4;

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::seconds;
 use crate::leadership::{Change, End, Gap, leadership};
-use crate::load::Run;
+use crate::load_run::Run;
 use crate::roles::RoleSamples;
 use crate::run::Metric;
 

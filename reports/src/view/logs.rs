@@ -7,8 +7,8 @@ use super::anomaly::ANOMALIES_MAX;
 use super::seconds;
 use crate::columns;
 use crate::display;
-use crate::events;
-use crate::load::Run;
+use crate::history_queries;
+use crate::load_run::Run;
 use crate::log_timestamps;
 
 /// How many lines are shown, over all nodes.
@@ -159,7 +159,7 @@ fn violations(run: &Run, node: usize) -> impl Iterator<Item = Line> {
             culprit.process,
             display::operation(&culprit)
         );
-        let time = events::ended(&culprit);
+        let time = history_queries::ended(&culprit);
         let said = display::clip(&display::printable(&said), LINE_CHARS_MAX);
         Some(Line(Some(seconds(time)), node, said))
     })
@@ -168,7 +168,7 @@ fn violations(run: &Run, node: usize) -> impl Iterator<Item = Line> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::NodeLog;
+    use crate::load_run::NodeLog;
 
     fn run() -> Run {
         let log = |node: &str, offset: u64| NodeLog {

@@ -1,6 +1,6 @@
 //! The message sequence diagram of a run, with the roles of its nodes.
 
-use crate::load::Run;
+use crate::load_run::Run;
 use crate::roles;
 use crate::sequence::{Diagram, State, StateKind};
 

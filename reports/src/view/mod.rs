@@ -21,11 +21,11 @@ pub(crate) use anomaly::core;
 
 use crate::columns::{self, Columns};
 use crate::display;
-use crate::events;
 use crate::evidence;
-use crate::failover::no_failover;
 use crate::headline::Headline;
-use crate::load::Run;
+use crate::history_queries;
+use crate::load_run::Run;
+use crate::missing_failover::no_failover;
 use crate::run::Outcomes;
 use crate::sequence::MarkKind;
 
@@ -153,7 +153,7 @@ fn windows(run: &Run) -> Vec<columns::Window> {
 /// When the first contradiction became certain.
 fn first_moment(run: &Run) -> Option<u64> {
     let (_, anomaly) = run.anomalies().next()?;
-    Some(events::ended(&run.history.get(anomaly.culprit)?))
+    Some(history_queries::ended(&run.history.get(anomaly.culprit)?))
 }
 
 fn violated(run: &Run) -> Vec<Violated> {

@@ -10,7 +10,7 @@ use super::latency::quantile_ms;
 use super::leaders::{self, Leaders};
 use super::seconds;
 use crate::display;
-use crate::load::Run;
+use crate::load_run::Run;
 use crate::roles::RoleSamples;
 use crate::run::Metric;
 

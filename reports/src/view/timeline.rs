@@ -9,8 +9,8 @@ use super::latency::{self, Latency};
 use super::node_roles::{self, Strip};
 use super::performance::{self, Measures};
 use super::seconds;
-use crate::events;
-use crate::load::Run;
+use crate::history_queries;
+use crate::load_run::Run;
 use crate::roles;
 
 /// How many buckets of time there are at most.
@@ -68,7 +68,7 @@ pub(super) fn timeline(run: &Run, bands: Vec<Band>) -> Option<Timeline> {
 
 /// The time of the last event of the run.
 pub(super) fn end_ns(run: &Run) -> u64 {
-    let operations = run.history.operations().map(|op| events::ended(&op));
+    let operations = run.history.operations().map(|op| history_queries::ended(&op));
     let faults = run.history.faults.iter().map(|fault| fault.time);
     let metrics = run.metrics.iter().map(|metric| metric.time);
     operations.chain(faults).chain(metrics).max().unwrap_or(0)

@@ -9,24 +9,24 @@
 //! | module | what it has |
 //! |---|---|
 //! | `event_queue` | virtual time |
-//! | `conditions`, `options` | [`Options`] of a run; [`Options::guided`] and [`Stress`] for runs that find bugs sooner |
+//! | `baseline_conditions`, `options` | [`Options`] of a run; [`Options::guided`] and [`Stress`] for runs that find bugs sooner |
 //! | [`schedule`] | faults as data |
-//! | `report`, `trace`, `fingerprint` | the [`Report`] of a run, its [`TraceEvent`]s, and its hash |
+//! | `run_result`, `trace`, `fingerprint` | the [`Report`] of a run, its [`TraceEvent`]s, and its hash |
 //! | `event` | the events of the loop |
 //! | [`invariants`] | what must hold after every step |
 //! | `load` | the [`Load`] of clients; [`Lists`] and [`Registers`] are built in |
 //! | `random_faults` | draws faults, at random times or after steps |
 //! | `cluster` | nodes with their disks and clocks, and the network |
 //! | `simulation` | the loop, with clients, the operator, fault injection, and a [`FaultRecord`] for each phase of a fault |
-//! | `scenario`, `minimize`, `search` | a stored [`Scenario`], how to [`minimize()`] it, and [`find_failure`] |
+//! | `scenario`, `minimize`, `seed_search` | a stored [`Scenario`], how to [`minimize()`] it, and [`find_failure`] |
 //! | `registry` | the built-in protocols: [`Simulator`], [`simulate_kind`] |
 //! | `step_replay` | [`Repeat`] checks the same invariants on the steps of real processes |
 //!
 //! **Invariant.** A crash drops the core, and keeps the synced writes and some prefix of the others. An event of an
 //! earlier incarnation of a node, such as a tick or a completed write, never reaches a later one.
 
+mod baseline_conditions;
 mod cluster;
-mod conditions;
 mod deprecated;
 mod event;
 mod event_queue;
@@ -37,24 +37,24 @@ mod minimize;
 mod options;
 mod random_faults;
 mod registry;
-mod report;
+mod run_result;
 mod scenario;
 pub mod schedule;
-mod search;
+mod seed_search;
 mod simulation;
 mod step_replay;
 mod trace;
 
-pub use conditions::Stress;
+pub use baseline_conditions::Stress;
 pub use deprecated::*;
 pub use invariants::{Invariant, Observed};
 pub use load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, Lists, Load, Registers};
 pub use minimize::{Run, minimize};
 pub use options::Options;
 pub use registry::{Simulator, simulate_kind};
-pub use report::{Counts, Report, Violation};
+pub use run_result::{Counts, Report, Violation};
 pub use scenario::Scenario;
-pub use search::{Failure, find_failure, find_failure_guided};
+pub use seed_search::{Failure, find_failure, find_failure_guided};
 pub use simulation::{FaultRecord, Overrides, Phase, Recorded, simulate, simulate_with};
 pub use step_replay::{Repeat, repeat};
 pub use trace::{EventKind, TraceEvent};

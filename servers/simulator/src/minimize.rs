@@ -4,7 +4,7 @@
 //! candidate is therefore tried with several. The result is small, not minimal.
 
 use crate::options::Options;
-use crate::report::Violation;
+use crate::run_result::Violation;
 use crate::scenario::Scenario;
 use crate::schedule::{Schedule, Turn};
 use crate::simulation::{Overrides, Recorded};

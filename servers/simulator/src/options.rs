@@ -6,7 +6,7 @@ use partita_protocols::{Defect, Random};
 use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::conditions::Stress;
+use crate::baseline_conditions::Stress;
 use crate::event_queue::MILLISECOND;
 
 /// The sizes, durations and settings of a run.

@@ -3,7 +3,7 @@
 use partita_protocols::{Protocol, ProtocolKind, ProtocolVisitor};
 
 use crate::options::Options;
-use crate::report::Report;
+use crate::run_result::Report;
 use crate::simulation::{FaultRecord, Overrides, Recorded, simulate, simulate_with, simulate_with_faults};
 
 /// The simulation functions of one protocol.

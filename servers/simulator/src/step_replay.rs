@@ -9,7 +9,7 @@ use partita_protocols::{
 use rand::SeedableRng as _;
 
 use crate::invariants::{self, Invariant, Observed};
-use crate::report::Violation;
+use crate::run_result::Violation;
 
 /// Replays the steps of a real cluster on copies of its protocol cores.
 pub trait Repeat {

@@ -113,12 +113,12 @@
 mod administrator;
 mod client;
 mod command_fault;
-mod compatibility;
 mod deprecated;
 mod diagnostics;
-mod observer;
 mod recorded_message;
+mod status_observer;
 mod target;
+mod upgrade_support;
 
 use std::future::Future;
 use std::net::SocketAddr;
@@ -127,15 +127,15 @@ use std::pin::Pin;
 pub use administrator::{Administrator, Capability, Change, Changed};
 pub use client::{Client, ClientOptions, Completion, Reads, Request};
 pub use command_fault::{CommandFault, FaultCommands};
-pub use compatibility::{Compatibility, Downgrade};
 pub use deprecated::*;
 pub use diagnostics::Remark;
-pub use observer::{Checksum, Observer, Status};
 pub use partita_history::{Outcome, Value};
 pub use recorded_message::{MESSAGES, RecordedMessage};
+pub use status_observer::{Checksum, Observer, Status};
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,
 };
+pub use upgrade_support::{Compatibility, Downgrade};
 
 /// A future that can be sent to another thread. It makes traits with async methods usable as objects.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;

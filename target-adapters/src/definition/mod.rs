@@ -4,19 +4,19 @@
 //! - [`template`]: strings with placeholders. [`placeholders`]: the values for a node.
 //! - [`http_client`], [`program_client`]: the two kinds of client. [`request_log`]: what they sent and received.
 //! - [`response`], [`http_outcome`], [`error_heuristics`]: from a response to an outcome.
-//! - [`observer`]: status and checksums. [`administrator`]: changes. [`subprocess`]: runs the definition's commands.
+//! - [`status_observer`]: status and checksums. [`administrator`]: changes. [`subprocess`]: runs the definition's commands.
 
 mod administrator;
 mod error_heuristics;
 mod http_client;
 mod http_outcome;
-mod observer;
 mod parse;
 mod placeholders;
 mod program_client;
 mod request_log;
 mod response;
 mod spec;
+mod status_observer;
 mod subprocess;
 mod template;
 mod toml_schema;
@@ -32,11 +32,11 @@ use std::time::{Duration, Instant};
 
 use self::administrator::DefinedAdministrator;
 use self::http_client::{HttpClient, HttpRequest};
-use self::observer::DefinedObserver;
 use self::placeholders::NodeContext;
 use self::program_client::{Launch, ProgramClient, ReadBehavior};
 use self::request_log::RequestLog;
 use self::spec::{Clients, Definition, NodeSpec};
+use self::status_observer::DefinedObserver;
 use self::subprocess::CommandSpec;
 use self::template::Template;
 use crate::client_skeleton::Driver;

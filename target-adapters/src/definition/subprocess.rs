@@ -107,7 +107,7 @@ pub(super) fn spawn(mut command: Command) -> io::Result<Child> {
     });
     let controller = getpid();
     let tie = move || {
-        crate::linux::set_pdeathsig(Signal::SIGKILL)?;
+        crate::linux_syscalls::set_pdeathsig(Signal::SIGKILL)?;
         // The controller may have died before that took effect.
         if getppid() == controller {
             Ok(())

@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use super::members::{Member, member_at, peer_url};
-use super::observer::{self, Header, StatusBody, number};
+use super::status_observer::{self, Header, StatusBody, number};
 use super::{COMPACTED, GatewayResponse, errors, upgrades};
 use crate::error_table::{KnownError, definite};
 use crate::http;
@@ -131,7 +131,7 @@ impl EtcdAdministrator {
         let asked = async {
             let body = json!({ "key": "AA==", "serializable": true });
             let replies: RangeResponse = http::query(&self.http, at, "/v3/kv/range", body).await?;
-            let before = observer::compact_revision(&self.http, at).await?;
+            let before = status_observer::compact_revision(&self.http, at).await?;
             Ok::<_, String>((number(&replies.header.revision), before))
         };
         let (revision, before) = read_only_step(deadline, asked).await?;
@@ -164,7 +164,7 @@ impl EtcdAdministrator {
             // state, and the node may have been deposed without knowing it.
             let RangeResponse { .. } =
                 http::query(&self.http, at, "/v3/kv/range", json!({ "key": "AA==" })).await?;
-            observer::members(&self.http, at).await
+            status_observer::members(&self.http, at).await
         };
         Ok((at, read_only_step(deadline, asked).await?.members))
     }
@@ -174,7 +174,7 @@ impl EtcdAdministrator {
         let mut asked = JoinSet::new();
         for (node, Node { control, .. }) in self.cluster.iter().enumerate() {
             let (http, control) = (self.http.clone(), *control);
-            asked.spawn(async move { (node, observer::status(&http, control).await) });
+            asked.spawn(async move { (node, status_observer::status(&http, control).await) });
         }
         let soon = deadline.min(Instant::now() + STATUS_TIMEOUT);
         let mut replies = Vec::new();

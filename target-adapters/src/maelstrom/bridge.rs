@@ -26,7 +26,7 @@ use tokio::sync::mpsc;
 use super::diagnostics::{Diagnostic, DiagnosticKind, quoted};
 use super::message::{BodyHeader, Hello, Message};
 use super::message_log::MessageLog;
-use super::peers::Peers;
+use super::peer_messages::Peers;
 use super::services;
 use crate::helper_process::{self, exit_code, invalid, log};
 use crate::lock;

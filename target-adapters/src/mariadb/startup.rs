@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use super::observer::is_synced;
+use super::status_observer::is_synced;
 use crate::Options;
 use crate::drop_root::drop_root;
 use crate::helper_process::{invalid, log, not_started, process};

@@ -162,7 +162,7 @@ pub(super) fn run(arguments: &[String]) -> io::Result<u8> {
     forget_dead_server(&config.data.join(DATABASE))?;
     drop_root(postgres::NOT_AS_ROOT)?;
     // Patroni detaches the server, which must stay part of this node so that it is killed with it.
-    crate::linux::set_child_subreaper(true)?;
+    crate::linux_syscalls::set_child_subreaper(true)?;
     let server = postgres::locate(None).map_err(io::Error::other)?;
     let file = config.data.join("patroni.yml");
     // JSON is YAML.

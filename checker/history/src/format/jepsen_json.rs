@@ -2,8 +2,8 @@
 
 use std::io::BufRead;
 
-use super::builder::Builder;
 use super::byte_reader::ByteReader;
+use super::history_builder::Builder;
 use super::json::Reader;
 use super::json_objects::{JsonObjects, without_comments};
 use super::{Format, Options, ReadError, records};

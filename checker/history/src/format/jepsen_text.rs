@@ -12,9 +12,9 @@
 
 use std::io::BufRead;
 
-use super::builder::{Builder, event_type};
 use super::byte_reader::{ByteReader, Location, read_line};
 use super::edn::{self, Read, Reader};
+use super::history_builder::{Builder, event_type};
 use super::jepsen_log::{self, word};
 use super::{Format, Options, ReadError};
 use crate::history::Record;

@@ -15,8 +15,8 @@ use serde_json::value::RawValue;
 use field_visitors::{KindSeed, OptionalText, ProcessSeed, Text, Whole, Words};
 use value_buffer::Slot;
 
-use super::builder::{Builder, TRANSACTION, is_transaction};
 use super::byte_reader::RelativeError;
+use super::history_builder::{Builder, TRANSACTION, is_transaction};
 use crate::history::Record;
 use crate::{EventType, FaultEvent, FaultValue, Value};
 

@@ -13,8 +13,8 @@ use std::io::{self, BufRead, Write};
 
 use serde::Serialize;
 
-use super::builder::Builder;
 use super::byte_reader::{Location, read_line};
+use super::history_builder::Builder;
 use super::json::Reader;
 use super::json_objects::{is_comment, without_comments};
 use super::{Format, Options, jepsen_json, records};

@@ -7,13 +7,12 @@
 //! the history. Readers of whole operations hold all of them, to sort them. An operation may be [`LINE_BYTES_MAX`]
 //! long. Decompression uses at most 128 MiB, and refuses frames that need more. More than 2^32 - 1 events are an error.
 
-mod builder;
 mod byte_reader;
 mod date;
 pub mod edn;
-mod encoding;
 mod error;
 mod function_map;
+mod history_builder;
 mod jepsen_json;
 mod jepsen_log;
 mod jepsen_text;
@@ -22,9 +21,10 @@ mod json_objects;
 mod json_wrapper;
 pub mod jsonl;
 mod line_prefixes;
-mod missing_key;
+mod missing_key_errors;
 mod porcupine_kv;
 mod records;
+mod text_encoding;
 mod unknown_fields;
 mod zstd;
 
@@ -33,7 +33,7 @@ use std::io::{BufRead, BufReader, Cursor, Read};
 pub use error::ReadError;
 use flate2::bufread::MultiGzDecoder;
 pub use function_map::Functions;
-pub use missing_key::is_no_such_key;
+pub use missing_key_errors::is_no_such_key;
 pub use records::columns::Columns;
 
 use crate::History;
@@ -261,12 +261,12 @@ fn text_of<'a>(input: impl BufRead + 'a, format: Option<&Format>) -> Result<Text
     if let Some((_, why)) = FOREIGN.iter().find(|(begin, _)| first_bytes.starts_with(begin)) {
         return Err(ReadError::at(1, *why));
     }
-    let mut text = Text::new(encoding::utf8(&first_bytes, input).map_err(unreadable)?)?;
-    if encoding::has_lone_returns(&text.first_bytes) {
-        text = Text::new(encoding::with_newlines(text.input))?;
+    let mut text = Text::new(text_encoding::utf8(&first_bytes, input).map_err(unreadable)?)?;
+    if text_encoding::has_lone_returns(&text.first_bytes) {
+        text = Text::new(text_encoding::with_newlines(text.input))?;
     }
-    if encoding::has_hard_spaces(&text.first_bytes) {
-        text = Text::new(encoding::with_plain_spaces(text.input))?;
+    if text_encoding::has_hard_spaces(&text.first_bytes) {
+        text = Text::new(text_encoding::with_plain_spaces(text.input))?;
     }
     let is_known = |text: &[u8]| match format {
         Some(format) => (format.sniff)(text),

@@ -1,8 +1,8 @@
 //! Fields and columns that a reader does not know. Most are ignored. One that may carry meaning is refused, because
 //! ignoring it would check a different history.
 
-use super::missing_key::{is_no_such_key, words};
-use super::records::{function_names, outcome};
+use super::missing_key_errors::{is_no_such_key, words};
+use super::records::{function_names, outcome_words};
 use super::{Columns, ReadError};
 use crate::{History, Outcome};
 
@@ -327,7 +327,7 @@ impl UnknownFields {
         }
         // Most are numbers, and only HTTP status codes have a known meaning.
         let is_mute = text.len() != 3 && text.bytes().all(|byte| byte.is_ascii_digit());
-        let said = if is_mute { None } else { outcome::named(text) };
+        let said = if is_mute { None } else { outcome_words::named(text) };
         let may_matter = said.is_some() || beside.lacks_value && !member.is_instead_of_value;
         let is_remark = said == Some(Outcome::Ok) || may_matter && is_no_such_key(text, "");
         member.is_instead_of_value |= beside.lacks_value && !is_remark;

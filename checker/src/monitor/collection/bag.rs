@@ -2,7 +2,7 @@
 //! Priority queues and bags).
 
 use super::item_table::ItemTable;
-use super::presence::{counts, place_empties};
+use super::presence_intervals::{counts, place_empties};
 use super::{Conflict, Schedule};
 
 /// An item is put in as late as possible, and taken as early; so it is there only when it must be.

@@ -14,7 +14,7 @@ mod crashed_removals;
 mod duplicate_items;
 mod item_table;
 mod min_tree;
-mod presence;
+mod presence_intervals;
 mod priority_queue;
 mod queue;
 mod queue_front;

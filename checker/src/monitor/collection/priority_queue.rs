@@ -11,7 +11,7 @@ use std::collections::BinaryHeap;
 
 use super::item_table::{Item, ItemTable, Moment, Span};
 use super::min_tree::MinTree;
-use super::presence::{Cover, place_empties};
+use super::presence_intervals::{Cover, place_empties};
 use super::{Conflict, Schedule};
 
 /// In one gap: what was put in before is seen and taken, the largest first; what finds nothing there; what stays is

@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::item_table::{Item, ItemTable, Moment, Span};
-use super::presence::{counts, place_empties};
+use super::presence_intervals::{counts, place_empties};
 use super::queue_front::{Front, Fronts};
 use super::{Conflict, NONE};
 

@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 use self::owned_mutex::Owned;
 use self::semaphore::Permits;
 use super::online_sweep::{OnlineSweep, Translated};
-use super::switch::{self, Switch};
+use super::two_state::{self, Switch};
 use super::{Monitor, MonitorResult};
 use crate::models::lock_common::{ACQUIRE, HELD, NOT_HELD, RELEASE};
 use crate::specification::{OpClass, Specification};
@@ -41,12 +41,12 @@ fn mutex(specification: &dyn Specification) -> Translated<Switch> {
     Translated::new(Switch::new(is_held), |class| Ok(turn(class)))
 }
 
-fn turn(class: &OpClass) -> switch::Step {
+fn turn(class: &OpClass) -> two_state::Step {
     match class.action {
-        ACQUIRE => switch::Step::Turn(true),
-        RELEASE => switch::Step::Turn(false),
-        HELD => switch::Step::Saw(true),
-        _ => switch::Step::Saw(false),
+        ACQUIRE => two_state::Step::Turn(true),
+        RELEASE => two_state::Step::Turn(false),
+        HELD => two_state::Step::Saw(true),
+        _ => two_state::Step::Saw(false),
     }
 }
 

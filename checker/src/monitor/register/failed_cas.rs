@@ -1,6 +1,6 @@
 //! Places failed compare-and-sets, which only say that the value was not u (docs/algorithms.md, Refusals).
 
-use super::chains::{Bound, Chains, at, successors, written};
+use super::version_chains::{Bound, Chains, at, successors, written};
 use super::versions::Versions;
 use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
 

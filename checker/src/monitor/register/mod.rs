@@ -12,16 +12,16 @@
 //! refusal is known ("not u") makes the problem NP-complete. It is judged here if the linearization of all else
 //! happens to have room for it, or if u was certainly there all the while.
 
-pub(crate) mod chains;
 mod counterexample;
 mod failed_cas;
+pub(crate) mod version_chains;
 pub(crate) mod versions;
 
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 
-use self::chains::Chains;
+use self::version_chains::Chains;
 use self::versions::Versions;
 use super::{Failure, Monitor, MonitorResult};
 use crate::specification::{Access, Specification};

@@ -5,11 +5,11 @@
 //! states it ran. Changes without a known number are pending. They may fill the gaps, each before the end of the first
 //! operation that needs it; gaps are filled from the left with the change that began first.
 
-mod gaps;
-mod models;
+mod model_steps;
+mod version_gaps;
 
-pub(super) use self::models::counting;
-pub(crate) use self::models::{append_log, versioned_register};
+pub(super) use self::model_steps::counting;
+pub(crate) use self::model_steps::{append_log, versioned_register};
 use super::rising_levels::{self, Inversion, Leveled};
 use super::sweep::{NEVER, Operation};
 use super::{Failure, Monitor, MonitorResult, online_sweep};
@@ -98,7 +98,7 @@ fn closed(operations: &[Operation<Step>], named: &[u32]) -> Vec<u32> {
 
 /// Operations in the order of their states.
 fn order(operations: &[Operation<Step>]) -> Result<Vec<u32>, Failure> {
-    let filled = gaps::fill(operations)?;
+    let filled = version_gaps::fill(operations)?;
     // Those that fill gaps did so in time.
     let violation = |Inversion(first, second)| Failure::Violation(vec![first, second]);
     let found = rising_levels::check(&leveled(operations, &filled, false)).map_err(violation)?;
@@ -110,7 +110,7 @@ fn order(operations: &[Operation<Step>]) -> Result<Vec<u32>, Failure> {
         .map_err(|_| Failure::NotApplicable("a refusal depends on when a version was made"))
 }
 
-fn leveled(operations: &[Operation<Step>], filled: &gaps::Filled, refusals: bool) -> Vec<Leveled> {
+fn leveled(operations: &[Operation<Step>], filled: &version_gaps::Filled, refusals: bool) -> Vec<Leveled> {
     let level = |operation: &Operation<Step>| {
         // Changes have even levels, from 2; what is observed between them has odd ones, from 1.
         let observed = |state: i64| 2 * state.max(0).unsigned_abs() + 1;

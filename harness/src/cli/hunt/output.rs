@@ -10,10 +10,10 @@ use super::super::terminal::painted;
 use super::units::counted;
 use crate::console::json_result;
 use crate::hunt::Hunt;
-use crate::hunt::corpus::{Corpus, named};
 use crate::hunt::coverage::ObservationKind;
 use crate::hunt::coverage_estimate::Estimate;
 use crate::hunt::episodes::Episode;
+use crate::hunt::saved_state::{Corpus, named};
 use crate::hunt::summary::{HuntSummary, minutes};
 use crate::program::{command, quoted};
 
@@ -187,9 +187,9 @@ mod tests {
     use crate::child::{Anomaly, Outcome};
     use crate::cli::tests::pretty;
     use crate::formats::assert_documented;
-    use crate::hunt::corpus::tests::{corpus, result, schedule};
     use crate::hunt::episodes::Finding;
     use crate::hunt::reproduce::Reproduction;
+    use crate::hunt::saved_state::tests::{corpus, result, schedule};
     use crate::plan::tests::plan;
     use crate::shrink::Shrunk;
 
@@ -298,7 +298,7 @@ mod tests {
         assert_eq!(with(0, false).verdict(), Verdict::Valid);
         assert_eq!(with(0, true).verdict(), Verdict::NotExercised);
         assert_eq!(with(1, true).verdict(), Verdict::Unknown);
-        let nothing = crate::hunt::corpus::tests::corpus();
+        let nothing = crate::hunt::saved_state::tests::corpus();
         assert_eq!(ended(&nothing).verdict(), Verdict::NotExercised);
     }
 }

@@ -11,9 +11,9 @@ use partita_reports::{Part, Run};
 use super::super::{print, print_painted, say, terminal, units};
 use crate::program::quoted;
 use crate::progress::OnInterrupt;
-use crate::run::context::RunContext;
 use crate::run::explanation::PendingExplanation;
-use crate::run::{artifacts, broken_clients, directory, remarks};
+use crate::run::setup::RunContext;
+use crate::run::{artifacts, broken_clients, directory, node_remarks};
 use crate::{files, verdict};
 
 /// The progress message while only the report is missing.
@@ -134,7 +134,7 @@ impl Output<'_> {
                 run
             }
         };
-        for (name, text) in remarks::shown(&run.summary).filter(|_| !self.json) {
+        for (name, text) in node_remarks::shown(&run.summary).filter(|_| !self.json) {
             self.run.progress.make_room();
             print(&terminal::fitted(&format!("  {name}: {text}\n\n")));
         }

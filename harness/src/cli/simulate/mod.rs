@@ -17,7 +17,7 @@ pub(crate) use self::arguments::check;
 pub(super) use self::output::smaller;
 use super::{Failure, last_run, print, print_json, say};
 use crate::simulate::run_directory::RunDirectory;
-use crate::simulate::sweep::{Sweep, Totals};
+use crate::simulate::seed_sweep::{Sweep, Totals};
 use crate::simulate::{Simulation, diagram, scenario, silence_panics};
 use crate::units::counted;
 

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::arguments::Arguments;
 use crate::console::json_result;
 use crate::program::quoted;
-use crate::simulate::sweep::Totals;
+use crate::simulate::seed_sweep::Totals;
 use crate::units::counted;
 
 /// The first seed that violated each property, with its `command`. One bug fails many seeds, which must not hide a rarer one.

@@ -3,20 +3,20 @@
 //! Most are functions of the history and the [`Observations`]. Three need the running nodes, so their phase leaves their
 //! result among the observations.
 
-mod answers;
-mod exercised;
-pub(super) mod invariants;
-pub(super) mod leaders;
-pub(super) mod processes;
+pub(super) mod election_safety;
+pub(super) mod protocol_invariants;
+mod ran_as_planned;
+mod reads_without_result;
 mod recovery;
-pub(super) mod replicas;
+pub(super) mod replica_agreement;
+pub(super) mod unexpected_exits;
 
 use partita_checker::Analysis;
 use partita_history::History;
 use partita_reports::run::Summary;
 
+use super::node_remarks;
 use super::observations::Observations;
-use super::remarks;
 use crate::plan::Plan;
 use crate::verdict::{self, CheckKind, CheckOutcome, Findings};
 
@@ -25,13 +25,13 @@ type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
 const CHECKS: [(CheckKind, Check); 7] = [
-    (CheckKind::Answers, answers::check),
+    (CheckKind::Answers, reads_without_result::check),
     (CheckKind::Invariants, |run| run.observed.invariants.clone()),
-    (CheckKind::Processes, processes::check),
+    (CheckKind::Processes, unexpected_exits::check),
     (CheckKind::Recovery, recovery::check),
     (CheckKind::Replicas, |run| run.observed.replicas.clone()),
     (CheckKind::Leaders, |run| run.observed.leaders.clone()),
-    (CheckKind::Exercised, exercised::check),
+    (CheckKind::Exercised, ran_as_planned::check),
 ];
 
 /// All that a check may look at.
@@ -71,12 +71,12 @@ pub(super) fn judge(
     }
     summary.time_zero_us = observed.time_zero_us;
     summary.snapshots_installed = observed.snapshots_installed;
-    let breach = remarks::breach(&observed.remarks);
+    let breach = node_remarks::breach(&observed.remarks);
     summary
         .facts
         .extend(breach.map(|text| (verdict::BREACH.to_owned(), text)));
     verdict::decide(summary, history, findings);
-    remarks::record(summary, &observed.remarks);
+    node_remarks::record(summary, &observed.remarks);
 }
 
 #[cfg(test)]

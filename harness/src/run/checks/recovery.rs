@@ -2,14 +2,14 @@
 
 use partita_history::FaultPhase;
 
-use super::{Evidence, answers};
-use crate::run::{broken_clients, remarks};
+use super::{Evidence, reads_without_result};
+use crate::run::{broken_clients, node_remarks};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
 use crate::verdict::EndReason;
 
 pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
     let observed = run.observed;
-    if remarks::breach(&observed.remarks).is_some() {
+    if node_remarks::breach(&observed.remarks).is_some() {
         return Some(Undecided(
             "not judged, because a node did not keep to the protocol".into(),
         ));
@@ -65,7 +65,7 @@ fn blame_clients(
     let failed = observed.failed_reads.as_ref()?;
     if plan.target.definition().is_some()
         && (!broken_clients::never_succeeded(plan, history, observed).is_empty()
-            || answers::without_result(history).next().is_some())
+            || reads_without_result::without_result(history).next().is_some())
     {
         let advice = "`partita check-target` shows what is sent and answered";
         return Some(format!(

@@ -8,7 +8,7 @@ use partita_history::{Event, FaultEvent, FaultOutcome, FaultPhase, FaultValue};
 
 use super::*;
 use crate::plan::tests::plan;
-use crate::run::failed_reads::FailedReads;
+use crate::run::failed_final_reads::FailedReads;
 use crate::verdict::EndReason;
 
 fn rich_history() -> History {

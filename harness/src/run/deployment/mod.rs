@@ -11,7 +11,7 @@ use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Target};
 
-use super::operator::Launcher;
+use super::cluster_operator::Launcher;
 use crate::plan::Plan;
 
 /// One way to get at the nodes of a cluster.

@@ -9,7 +9,7 @@ use partita_targets::{BoxFuture, Options, Program, Start, Target};
 
 use super::{Deployment, Launcher};
 use crate::plan::Plan;
-use crate::run::remarks;
+use crate::run::node_remarks;
 
 /// How many lines of each node's log are shown when the cluster does not start.
 const TAIL_LINES: usize = 15;
@@ -46,7 +46,7 @@ impl Deployment for Started {
             format!("--- the end of {name}'s log\n{tail}")
         };
         let tails = Vec::from_iter((0..cluster.len()).map(tail)).join("\n");
-        let remarks = remarks::of_failed_start(cluster, &target.remarks());
+        let remarks = node_remarks::of_failed_start(cluster, &target.remarks());
         format!("{} did not start: {why}\n{remarks}{tails}", target.name())
     }
 

@@ -16,10 +16,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use self::pacer::{Action, Impact, Limits, Measured, Pacer, RunState, median};
-use super::context::RunContext;
 use super::directory;
 use super::observations::Observations;
 use super::online_checker::OnlineChecker;
+use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::plan::{Options, Plan};
 

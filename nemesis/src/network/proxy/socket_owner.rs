@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 
-use crate::netlink::sockets;
+use crate::netlink::socket_diag;
 use crate::procfs;
 
 /// Finds the end whose process holds the socket with this local address, connected to `remote`. `None` if it
@@ -25,7 +25,7 @@ pub(super) fn who(local: SocketAddr, remote: SocketAddr, leaders: &BTreeMap<usiz
 /// The inode of a socket, if the kernel tells it.
 fn asked(local: SocketAddr, remote: SocketAddr) -> Option<u64> {
     match (local, remote) {
-        (SocketAddr::V4(local), SocketAddr::V4(remote)) => sockets::inode(local, remote).ok(),
+        (SocketAddr::V4(local), SocketAddr::V4(remote)) => socket_diag::inode(local, remote).ok(),
         _ => None,
     }
 }

@@ -19,7 +19,7 @@ use parking_lot::{Condvar, Mutex};
 use super::expected_exit::{ExpectedExit, ExpectedExits};
 use crate::mark::{Mark, VARIABLE};
 use crate::namespaces::NetnsThread;
-use crate::node::process::{CommandSpec, Exit, Exits, ProcessState, UnexpectedExit};
+use crate::node::process_spec::{CommandSpec, Exit, Exits, ProcessState, UnexpectedExit};
 use crate::{fd_limit, procfs};
 
 /// How many lines of its log are kept with an unexpected exit.

@@ -9,7 +9,7 @@ use nix::time::{ClockId, clock_gettime};
 
 use super::LocalNode;
 use crate::clock::{self, ClockError, ClockFault, ClockKind, Mechanism, Reading, on_own_thread};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 use crate::node::OsError;
 
 /// The file from which libfaketime reads the offset, in the node's folder.

@@ -10,7 +10,7 @@ use super::{ExpectedExit, Held, LocalNode, Worker, kill, poll};
 use crate::disk::{
     self, Damage, DamageKind, Disk, DiskSupport, Extent, FilePattern, FuseDisk, Hits, IoFault, Loss,
 };
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 use crate::node::OsError;
 
 /// Where its disk keeps deleted files until their deletion is durable, in its folder.

@@ -6,7 +6,7 @@ use rustix::process::{self, Pid, prlimit};
 use serde::{Deserialize, Serialize};
 
 use super::{ExpectedExit, Held, LocalNode};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 use crate::procfs;
 
 /// A resource that can be limited.

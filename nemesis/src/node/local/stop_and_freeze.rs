@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::{Held, LocalNode, Worker, poll};
 use crate::cgroup::{self, Freezer};
-use crate::evidence::Evidence;
+use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;
 use crate::procfs;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rand::RngExt;
 
 use super::defects;
-use super::disk::Deferred;
+use super::disk_waits::Deferred;
 use super::leader::Leadership;
 use super::leader_transfer::Handover;
 use super::log::{Payload, Position};

@@ -8,7 +8,7 @@ use super::log::{Entry, Log, Payload, Position};
 use super::membership_change::MembershipChange;
 use super::message::{Body, Message};
 use super::node::{Effects, Raft, Role};
-use super::progress::{Progress, SendContext};
+use super::peer_progress::{Progress, SendContext};
 use super::read::LeaseClock;
 use super::wal_record::Record;
 use crate::common::read_rounds::ReadRounds;

@@ -14,7 +14,7 @@ use super::log::Payload;
 use super::membership::Membership;
 use super::message::{Body, Message};
 use super::node::{Effects, Raft, Role};
-use super::progress::Progress;
+use super::peer_progress::Progress;
 use crate::common::{refusal, refuse};
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};

@@ -21,8 +21,8 @@
 //!
 //! | file | what it adds | source |
 //! |---|---|---|
-//! | `disk.rs`, `wal_record.rs` | promises wait for the disk; the log as it is stored | figure 2: "before responding to RPCs" |
-//! | `progress.rs` | the pipeline: what each peer is sent, and when | thesis 10.2.1, 10.2.2 |
+//! | `disk_waits.rs`, `wal_record.rs` | promises wait for the disk; the log as it is stored | figure 2: "before responding to RPCs" |
+//! | `peer_progress.rs` | the pipeline: what each peer is sent, and when | thesis 10.2.1, 10.2.2 |
 //! | `read.rs` | reads without a log entry, by read index or by lease | thesis 6.4 |
 //! | `snapshot.rs` | cutting the log, and sending a snapshot to those who are behind | paper 7, thesis 5 |
 //! | `membership.rs`, `membership_change.rs` | changing the members: learners, joint consensus | paper 6, thesis 4.2, 4.3 |
@@ -47,7 +47,7 @@
 
 mod commit;
 mod defects;
-mod disk;
+mod disk_waits;
 mod election;
 mod follower;
 pub mod invariants;
@@ -58,7 +58,7 @@ mod membership;
 mod membership_change;
 mod message;
 mod node;
-mod progress;
+mod peer_progress;
 mod read;
 mod snapshot;
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! A node's state, and the dispatch of its inputs.
 
-use super::disk::{Deferred, Disk};
+use super::disk_waits::{Deferred, Disk};
 use super::leader::Leadership;
 use super::log::Log;
 use super::membership::{Membership, Memberships};

@@ -26,7 +26,7 @@
 //! | `reconfiguration.rs` | epochs: StartEpoch, EpochStarted | 7 |
 //! | `epoch_end.rs` | an epoch has ended, and nobody knows with which operation | |
 //! | `leader_transfer.rs` | the primary lets another replica lead | |
-//! | `disk.rs`, `wal_record.rs` | promises wait for the disk; the log as it is stored | |
+//! | `disk_waits.rs`, `wal_record.rs` | promises wait for the disk; the log as it is stored | |
 //! | `invariants/` | what the paper proves, as checks that the simulator makes after every step | 8.1 |
 //!
 //! A line with `defects::` is a deliberate bug: it spoils a decision, and only if that bug is switched on. Skip these lines.
@@ -57,7 +57,7 @@
 
 mod backup;
 mod defects;
-mod disk;
+mod disk_waits;
 mod epoch_end;
 pub mod invariants;
 mod leader_transfer;

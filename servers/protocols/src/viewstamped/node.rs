@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rand::RngExt;
 
-use super::disk::{Deferred, Disk};
+use super::disk_waits::{Deferred, Disk};
 use super::log::{Entry, Log};
 use super::message::{Body, Message, NewState};
 use super::primary::Primary;

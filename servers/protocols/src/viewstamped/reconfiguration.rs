@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use rand::seq::IndexedRandom;
 
 use super::defects;
-use super::disk::Deferred;
+use super::disk_waits::Deferred;
 use super::log::Operation;
 use super::message::Body;
 use super::node::{Effects, ReplicaState, Viewstamped};

@@ -24,7 +24,7 @@
 use std::collections::BTreeMap;
 
 use super::defects;
-use super::disk::Deferred;
+use super::disk_waits::Deferred;
 use super::message::{Body, Condition};
 use super::node::{Effects, ReplicaState, Viewstamped};
 use super::wal_record::Record;

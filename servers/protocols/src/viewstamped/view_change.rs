@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 
 use super::defects;
-use super::disk::Deferred;
+use super::disk_waits::Deferred;
 use super::log::{Entry, Position};
 use super::message::Body;
 use super::node::{Effects, ReplicaState, Viewstamped};

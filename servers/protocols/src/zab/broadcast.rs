@@ -1,11 +1,11 @@
 //! Phase 3: the leader makes transactions, and commits them (paper section 4.3).
 
 use super::defects;
+use super::follower_progress::SyncState;
 use super::history::{Payload, Transaction};
 use super::leader::Phase;
 use super::message::Body;
 use super::node::{Deferred, Effects, State, Zab};
-use super::progress::SyncState;
 use super::zxid::Zxid;
 use crate::common::refuse;
 use crate::protocol::Proposal;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::defects;
+use super::follower_progress::{Peer, SendContext, SyncState};
 use super::history::Payload;
 use super::leader_transfer::Handover;
 use super::membership::MembershipChange;
 use super::message::{Accepted, Body};
 use super::node::{Deferred, Effects, State, Zab};
-use super::progress::{Peer, SendContext, SyncState};
 use super::read::PendingRead;
 use super::zxid::{Recency, Zxid};
 use crate::common::read_rounds::ReadRounds;

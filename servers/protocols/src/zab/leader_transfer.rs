@@ -4,10 +4,10 @@
 //! the leader stops taking proposals, waits until its successor has everything, and tells its followers the outcome of
 //! the next election round. If the successor does not become leader, they hold a normal election.
 
+use super::follower_progress::SyncState;
 use super::leader::Phase;
 use super::message::Body;
 use super::node::{Effects, State, Zab};
-use super::progress::SyncState;
 use crate::config::NodeId;
 use crate::protocol::{Effect, RequestId};
 

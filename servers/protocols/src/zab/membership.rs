@@ -9,10 +9,10 @@
 use std::collections::btree_map::Entry;
 
 use super::defects;
+use super::follower_progress::{Peer, SyncState};
 use super::history::Payload;
 use super::leader::Phase;
 use super::node::{Effects, State, Zab};
-use super::progress::{Peer, SyncState};
 use crate::config::NodeId;
 use crate::protocol::{Administration, Effect, RequestId};
 

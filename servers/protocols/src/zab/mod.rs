@@ -15,7 +15,7 @@
 //! |---|---|---|
 //! | 0 election | a node that looks for a leader takes over the best vote: current epoch, zxid, name | `election.rs`; Medeiros 4.2 |
 //! | 1 discovery | CEPOCH, NEWEPOCH, ACK-E: a quorum promises an epoch later than any before | `leader.rs`, `follower.rs`; paper phase 1 |
-//! | 2 synchronization | DIFF, TRUNC or SNAP, then NEWLEADER, ACK-LD, UPTODATE: a quorum takes over the leader's history | `progress.rs`, `leader.rs`, `follower.rs`, `snapshot.rs`; paper phase 2 |
+//! | 2 synchronization | DIFF, TRUNC or SNAP, then NEWLEADER, ACK-LD, UPTODATE: a quorum takes over the leader's history | `follower_progress.rs`, `leader.rs`, `follower.rs`, `snapshot.rs`; paper phase 2 |
 //! | 3 broadcast | PROPOSE, ACK, COMMIT | `broadcast.rs`, `follower.rs`; paper phase 3 |
 //!
 //! The script `scripts/an_epoch.txt` plays all four, step by step. The rest makes it practical:
@@ -47,7 +47,7 @@
 //! ACK-LD leaves when both are durable. While a follower is being synchronized, its current epoch stays what it was, so it never
 //! claims a history that it may lack. Whatever it loses by TRUNC or SNAP was not committed.
 //!
-//! **The network.** Zab is written for channels that keep order (TCP). Ours lose, duplicate and reorder messages; `progress.rs` says what
+//! **The network.** Zab is written for channels that keep order (TCP). Ours lose, duplicate and reorder messages; `follower_progress.rs` says what
 //! takes the place of the order.
 
 mod broadcast;
@@ -55,6 +55,7 @@ mod defects;
 mod election;
 mod ensemble;
 mod follower;
+mod follower_progress;
 mod history;
 pub mod invariants;
 mod leader;
@@ -62,7 +63,6 @@ mod leader_transfer;
 mod membership;
 mod message;
 mod node;
-mod progress;
 mod read;
 mod snapshot;
 #[cfg(test)]

@@ -15,13 +15,13 @@ use rand::{RngExt, SeedableRng};
 use self::disk::Disk;
 use self::network::Network;
 pub(crate) use self::node::{AtSync, Node};
-use crate::conditions::Unreliability;
+use crate::baseline_conditions::Unreliability;
 use crate::event::{Event, NodeEvent, Outcome};
 use crate::event_queue::{MILLISECOND, Queue, Time};
 use crate::fingerprint::Fingerprint;
 use crate::invariants::{self, Invariant};
 use crate::random_faults::{GuidedFaults, speed_percent};
-use crate::report::{Counts, Violation};
+use crate::run_result::{Counts, Violation};
 use crate::trace::{EventKind, Recorder};
 
 /// All nodes, and the network between them.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use partita_protocols::{NodeId, Random};
 use rand::RngExt;
 
-use crate::conditions::{Conditions, Unreliability};
+use crate::baseline_conditions::{Conditions, Unreliability};
 use crate::event_queue::{MILLISECOND, Time};
 
 /// The network between nodes. Messages overtake each other, as each has a delay of its own.

@@ -11,7 +11,7 @@ use super::node::AtSync;
 use crate::event::{NodeEvent, Outcome, Request};
 use crate::event_queue::MILLISECOND;
 use crate::invariants::{self, Observed};
-use crate::report::Violation;
+use crate::run_result::Violation;
 use crate::trace::{EventKind, shortened};
 
 impl<P: Protocol> Cluster<P> {

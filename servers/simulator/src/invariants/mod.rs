@@ -20,7 +20,7 @@ pub use state_machine_safety::StateMachineSafety;
 
 use partita_protocols::Protocol;
 
-use crate::report::Violation;
+use crate::run_result::Violation;
 
 /// The invariants of a protocol, in their initial state.
 pub(crate) fn of<P: Protocol>() -> Vec<Box<dyn Invariant<P>>> {

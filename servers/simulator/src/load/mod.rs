@@ -1,13 +1,13 @@
 //! What simulated clients request, and how their answers are checked.
 
-mod lists;
-mod registers;
+mod single_writer_lists;
+mod write_once_registers;
 
 use partita_protocols::store::Answer;
 use partita_protocols::{Command, NodeId, Protocol, Random, Serves};
 
-pub use self::lists::Lists;
-pub use self::registers::Registers;
+pub use self::single_writer_lists::Lists;
+pub use self::write_once_registers::Registers;
 use crate::options::Options;
 
 /// A request of a client.

@@ -9,7 +9,7 @@ use rand::seq::IndexedRandom;
 
 use super::membership::{self, Timing};
 use super::{ClusterView, speed_percent, split};
-use crate::conditions::Stress;
+use crate::baseline_conditions::Stress;
 use crate::event_queue::{MILLISECOND, Time};
 use crate::schedule::{Entry, Fault};
 

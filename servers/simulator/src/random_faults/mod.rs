@@ -1,15 +1,15 @@
-//! Draws the faults of a run from its seed: [`timed`] at random times, or [`guided`] right after steps of nodes.
+//! Draws the faults of a run from its seed: [`random_times`] at random times, or [`guided`] right after steps of nodes.
 
 mod guided;
 mod membership;
-mod timed;
+mod random_times;
 
 use partita_protocols::{NodeId, Random};
 use rand::RngExt;
 use rand::seq::SliceRandom;
 
 pub(crate) use self::guided::GuidedFaults;
-pub(crate) use self::timed::TimedFaults;
+pub(crate) use self::random_times::TimedFaults;
 use crate::event_queue::Time;
 use crate::schedule::Fault;
 

@@ -4,7 +4,7 @@ use partita_protocols::{NodeId, Proposal, Query, Random, RequestId};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
-use crate::conditions::ClientBehaviour;
+use crate::baseline_conditions::ClientBehaviour;
 use crate::event::{Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, Load};

@@ -4,7 +4,7 @@ use partita_protocols::{Administration, NodeId, Protocol};
 
 use super::Simulation;
 use crate::cluster::AtSync;
-use crate::report::Violation;
+use crate::run_result::Violation;
 use crate::schedule::{Edge, Fault};
 use crate::trace::EventKind;
 

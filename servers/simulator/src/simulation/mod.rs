@@ -17,14 +17,14 @@ use self::fault_log::FaultLog;
 pub use self::fault_log::{FaultRecord, Phase};
 use self::operator::Operator;
 use self::requests::Requester;
+use crate::baseline_conditions::Conditions;
 use crate::cluster::Cluster;
-use crate::conditions::Conditions;
 use crate::event::Event;
 use crate::event_queue::{MILLISECOND, Time};
 use crate::load::{self, ClientEvent, Load};
 use crate::options::Options;
 use crate::random_faults::{ClusterView, GuidedFaults, TimedFaults};
-use crate::report::{Counts, Report, Violation};
+use crate::run_result::{Counts, Report, Violation};
 use crate::schedule::{Schedule, Timetable, Turn};
 use crate::trace::{EventKind, Recorder, TraceEvent};
 

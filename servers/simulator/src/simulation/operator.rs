@@ -10,7 +10,7 @@ use rand::RngExt;
 
 use crate::event::Outcome;
 use crate::event_queue::{MILLISECOND, Time};
-use crate::report::Counts;
+use crate::run_result::Counts;
 
 /// The operator's requests, and what is known of their outcomes.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use super::Simulation;
 use super::clients::Timeout;
 use crate::event::{Event, NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
-use crate::report::Violation;
+use crate::run_result::Violation;
 use crate::schedule::Turn;
 use crate::trace::{EventKind, shortened};
 

@@ -9,18 +9,18 @@
 //! Keywords and strings are text. Tags are ignored, except that of `jepsen.independent`'s tuples:
 //! `#jepsen.independent/tuple [key value]`. Unknown fields are ignored unless they may carry meaning.
 
-mod form;
+mod parser;
 mod write;
 
 use std::io::BufRead;
 
-pub(super) use form::Reader;
+pub(super) use parser::Reader;
 pub use write::write;
 
-use form::{Form, to_text};
+use parser::{Form, to_text};
 
-use super::builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
 use super::byte_reader::{ByteReader, Location};
+use super::history_builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
 use super::json_objects::is_comment;
 use super::{Format, Options, ReadError};
 use crate::history::Record;

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::{self, DeserializeSeed, Deserializer, Visitor};
 
 use super::{Kind, Process};
-use crate::format::builder::{event_type, is_nemesis};
+use crate::format::history_builder::{event_type, is_nemesis};
 
 pub(super) struct ProcessSeed<'s> {
     pub(super) name: &'s mut String,

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 
 use super::cell::Cell;
 use super::columns::{Assignment, Column, Columns, Name, Rows};
-use super::{Records, etcd};
+use super::{Records, etcd_robustness};
 use crate::format::byte_reader::ByteReader;
 use crate::format::json::mistake;
 use crate::format::json_objects::{JsonObjects, without_comments};
@@ -42,7 +42,7 @@ pub(in crate::format) fn read(
             Err(_) if options.cut_short && elements.is_at_end() => return Ok(()),
             Err(error) => return Err(error),
         };
-        if *is_etcd.get_or_insert_with(|| etcd::is_request(&element)) {
+        if *is_etcd.get_or_insert_with(|| etcd_robustness::is_request(&element)) {
             let operation = serde_json::from_slice(&element).map_err(|error| place.plus(mistake(error)))?;
             records
                 .add_request(operation, place.line)

@@ -9,19 +9,19 @@
 //! ```
 //! A record is an operation with the times of its call and return, or one of these two events. [`columns`] knows common
 //! column names, and the user can add others (`--columns`); the history gets a note on the mapping. [`csv`] and
-//! [`json`] parse files, [`etcd`] reads the reports of etcd's own tests, and [`ordering`] sorts the operations into
+//! [`json`] parse files, [`etcd_robustness`] reads the reports of etcd's own tests, and [`event_order`] sorts the operations into
 //! events.
 
 mod cell;
 pub(super) mod columns;
 pub(super) mod csv;
-mod etcd;
+mod etcd_robustness;
+mod event_order;
 pub(super) mod function_names;
 pub(super) mod json;
 mod ok_flag;
-mod ordering;
-pub(super) mod outcome;
-mod record;
+mod operation_fields;
+pub(super) mod outcome_words;
 mod time;
 
 use std::fmt::Write as _;
@@ -30,12 +30,12 @@ use rustc_hash::FxHashMap;
 
 use cell::Cell;
 use columns::{Assignment, Column, Name};
-use ordering::{Details, Row, Rows, Timestamp};
-use record::Record;
+use event_order::{Details, Row, Rows, Timestamp};
+use operation_fields::Record;
 use time::{Time, Unit};
 
-use super::builder::same_key;
 use super::byte_reader::Location;
+use super::history_builder::same_key;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Options, ReadError};
 use crate::{History, Outcome, Value};
@@ -54,7 +54,7 @@ pub(super) struct Records<'o> {
     clock: Option<Clock>,
     /// A word that some call a refusal, and that was taken for unknown.
     doubtful: Option<(String, u64)>,
-    etcd: etcd::Seen,
+    etcd: etcd_robustness::Seen,
     /// What `--columns` named and no record had so far.
     missing: Option<String>,
     unused: UnknownFields,
@@ -78,7 +78,7 @@ impl<'o> Records<'o> {
             position: 0,
             clock: None,
             doubtful: None,
-            etcd: etcd::Seen::default(),
+            etcd: etcd_robustness::Seen::default(),
             missing: None,
             unused: UnknownFields::new(&options.columns),
         }
@@ -237,7 +237,7 @@ impl<'o> Records<'o> {
         // Beside a function, a type may say how it ended.
         let by_type = kind
             .filter(|_| record.assignment.has(Column::Function) && !record.assignment.has(Column::Status))
-            .and_then(|kind| outcome::named(&kind.plain()));
+            .and_then(|kind| outcome_words::named(&kind.plain()));
         let outcome = match end {
             None => Outcome::Info,
             Some(_) => by_type.filter(|_| said == Outcome::Ok).unwrap_or(said),
@@ -349,7 +349,7 @@ impl<'o> Records<'o> {
         let f = record.cell(Column::Function).filter(|f| !f.is_absent());
         let f = f.map_or(String::new(), function_name);
         // Porcupine's events have a truth for a kind: is it a return?
-        if outcome::begins(&kind) || kind == "false" {
+        if outcome_words::begins(&kind) || kind == "false" {
             let id = self.invoke(record, &f, when)?;
             if self.open.insert(common, id).is_some() {
                 let text = format!("{who} begins `{f}` while its previous operation is still open");
@@ -359,7 +359,7 @@ impl<'o> Records<'o> {
         }
         let by_type = match kind.as_str() {
             "true" => Some(Outcome::Ok),
-            kind => outcome::ends(kind),
+            kind => outcome_words::ends(kind),
         };
         let Some(by_type) = by_type else {
             let text =
@@ -405,7 +405,7 @@ impl<'o> Records<'o> {
 
     fn remember_doubt(&mut self, record: &Record<'_>) {
         let word = record.text(Column::Status);
-        if self.doubtful.is_none() && outcome::is_doubtful(&word) && !record.is_ok_false() {
+        if self.doubtful.is_none() && outcome_words::is_doubtful(&word) && !record.is_ok_false() {
             self.doubtful = Some((word, record.place.line));
         }
     }

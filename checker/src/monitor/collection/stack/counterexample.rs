@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::peel::{Step, Stuck};
 use crate::monitor::collection::Conflict;
 use crate::monitor::collection::item_table::ItemTable;
-use crate::monitor::collection::presence::Cover;
+use crate::monitor::collection::presence_intervals::Cover;
 
 /// How many items are tried for a beginning.
 const BEGINNINGS: usize = 32;

@@ -14,7 +14,7 @@ mod peel;
 
 use super::Conflict;
 use super::item_table::{Item, ItemTable, Moment};
-use super::presence::{counts, place_empties};
+use super::presence_intervals::{counts, place_empties};
 
 /// A linearization.
 pub(super) fn order(table: &ItemTable) -> Result<Vec<u32>, Conflict> {

@@ -13,9 +13,9 @@
 //! That what is decided was proposed by a client (validity) is for the clients to see.
 
 mod acceptance_kept;
-mod acceptances;
 mod agreement;
 mod ballots_grow;
+mod observed_acceptances;
 mod only_chosen_learned;
 mod p2b;
 mod p2c;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::acceptances::Acceptances;
+use super::observed_acceptances::Acceptances;
 use super::{decisions, shown};
 use crate::paxos::{Key, Paxos};
 use crate::{Invariant, Observed};

@@ -1,6 +1,6 @@
 //! Once a value is chosen, no other is proposed with a higher ballot.
 
-use super::acceptances::Acceptances;
+use super::observed_acceptances::Acceptances;
 use super::shown;
 use crate::paxos::Paxos;
 use crate::{Invariant, Observed};

@@ -1,6 +1,6 @@
 //! What is proposed follows from what some majority has accepted.
 
-use super::acceptances::{Acceptances, History};
+use super::observed_acceptances::{Acceptances, History};
 use super::shown;
 use crate::paxos::{Ballot, Paxos};
 use crate::{Invariant, NodeId, Observed, Protocol as _};

@@ -9,7 +9,7 @@
 
 mod acknowledgements;
 mod commitment;
-mod no_step_back;
+mod no_ack_in_old_view;
 mod view_change_safety;
 
 use crate::invariant::invariants;
@@ -18,7 +18,7 @@ use crate::viewstamped::Viewstamped;
 invariants! {
     Viewstamped:
     view_change_safety::ViewChangeSafety,
-    no_step_back::NoStepBack,
+    no_ack_in_old_view::NoStepBack,
     acknowledgements::Acknowledgements,
     commitment::Commitment,
 }

@@ -13,12 +13,12 @@
 //! At most one established leader an epoch is `ElectionSafety`; and that equal places have equal commands
 //! is `StateMachineSafety`.
 
-mod activation;
-mod establishment;
 mod integrity;
 mod primary_integrity;
 mod primary_order;
 mod promises_kept;
+mod quorum_before_broadcast;
+mod reconfiguration;
 mod total_order;
 
 use crate::Effect;
@@ -32,8 +32,8 @@ invariants! {
     primary_order::PrimaryOrder,
     primary_integrity::PrimaryIntegrity,
     promises_kept::PromisesKept,
-    establishment::Establishment,
-    activation::Activation,
+    quorum_before_broadcast::Establishment,
+    reconfiguration::Activation,
 }
 
 /// The transactions that a step delivered, with their indexes. (A log is cut only by a later step.)

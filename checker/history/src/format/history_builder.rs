@@ -1,0 +1,230 @@
+//! Builds a history from the events that a reader parses.
+
+use rustc_hash::FxHashMap;
+
+use super::missing_key_errors::is_no_such_key;
+use super::records::function_names::canonical;
+use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
+use super::{Columns, Functions, Options, ReadError};
+use crate::history::Record;
+use crate::{Event, EventType, FaultEvent, History, Operation, Value};
+
+/// The function of an operation that names none, if its value can only be a transaction's: as Elle has it.
+pub(super) const TRANSACTION: &str = "txn";
+
+/// Whether this is a list of micro-operations, such as `["append", "x", 1]`.
+pub(super) fn is_transaction(value: &Value) -> bool {
+    let is_micro_operation = |item: &Value| match item {
+        Value::List(parts) => matches!(&parts[..], [Value::Str(_), _, _]),
+        _ => false,
+    };
+    matches!(value, Value::List(items) if items.iter().all(is_micro_operation))
+}
+
+/// The type of a client's event. Some programs write it in capitals.
+pub(super) fn event_type(name: &str) -> Option<EventType> {
+    let types = [
+        ("invoke", EventType::Invoke),
+        ("ok", EventType::Ok),
+        ("fail", EventType::Fail),
+        ("info", EventType::Info),
+    ];
+    let name = name.trim();
+    let known = types.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
+    known.map(|(_, kind)| *kind)
+}
+
+/// Whether a process of this name is not a client.
+pub(super) fn is_nemesis(name: &str) -> bool {
+    name.get(..7)
+        .is_some_and(|begin| begin.eq_ignore_ascii_case("nemesis"))
+}
+
+/// Whether a completion that names a key names that of its call.
+///
+/// # Errors
+/// A description of the mismatch.
+pub(super) fn same_key(f: &str, called: Option<&Value>, completed: &Value) -> Result<(), String> {
+    let called = match called {
+        Some(called) if called == completed || called.to_string() == completed.to_string() => return Ok(()),
+        Some(called) => format!("on key `{called}`"),
+        None => "without a key".to_owned(),
+    };
+    Err(format!(
+        "this `{f}` completes on key `{completed}`, but it was called {called}"
+    ))
+}
+
+/// The number that stands for the first process with a name, until all are known.
+const FIRST_NAMED: u64 = u64::MAX / 2;
+
+/// Takes events one by one.
+pub(super) struct Builder {
+    history: History,
+    /// The processes that have names, each with the number that stands for it.
+    named: FxHashMap<String, u64>,
+    independent: bool,
+    functions: Functions,
+    last_index: Option<u64>,
+    pub(super) columns: Columns,
+    unused: UnknownFields,
+}
+
+impl Builder {
+    pub(super) fn new(options: &Options) -> Builder {
+        Builder {
+            history: History::default(),
+            named: FxHashMap::default(),
+            independent: options.independent,
+            functions: options.functions.clone(),
+            last_index: None,
+            columns: options.columns.clone(),
+            unused: UnknownFields::new(&options.columns),
+        }
+    }
+
+    /// The history of all events so far.
+    ///
+    /// # Errors
+    /// If an ignored field may carry meaning.
+    pub(super) fn finish(self) -> Result<History, ReadError> {
+        self.finish_with(|_| true)
+    }
+
+    /// The same in a format in which `--columns` can name only some columns.
+    pub(super) fn finish_with(mut self, can_name: fn(&str) -> bool) -> Result<History, ReadError> {
+        self.history.name_processes(self.named);
+        if self.independent {
+            self.history
+                .take_keys_out_of_values()
+                .expect("memory ends long before the numbers of values do");
+        }
+        self.unused.finish(&mut self.history, can_name)?;
+        Ok(self.history)
+    }
+
+    /// Records the unknown fields of the next event, each with its value as text.
+    pub(super) fn note_unknown_fields(&mut self, record: &Record<'_>, members: &[(String, String)]) {
+        if members.is_empty() {
+            return;
+        }
+        let f = self
+            .functions
+            .get(record.f)
+            .unwrap_or_else(|| canonical(record.f));
+        let is_failed = matches!(record.kind, EventType::Fail | EventType::Info);
+        let open = self.open_operation(record.process);
+        let beside = RecordContext {
+            is_ok: record.kind == EventType::Ok,
+            is_write: f == "write",
+            is_failed_read: is_failed && f == "read" && lacks_answer(record.error),
+            lacks_value: record.value.is_null() && open.is_none_or(|open| open.input.is_null()),
+        };
+        for (name, text) in members {
+            if !is_failed || beside.is_failed_read && is_no_such_key(text, "") {
+                self.unused.add(name, false, false, text, beside);
+            }
+        }
+    }
+
+    /// Counts an event of a process with a name that has no type of ours: a remark, unless the process is a client.
+    ///
+    /// # Errors
+    /// A description, if the process has an open operation that this event may complete.
+    pub(super) fn add_remark(&mut self, name: &str, kind: &str) -> Result<(), String> {
+        match self
+            .named
+            .get(name)
+            .and_then(|&process| self.open_operation(process))
+        {
+            Some(_) => Err(format!(
+                "unknown type `{kind}`, expected invoke, ok, fail or info"
+            )),
+            None => self.add_other(),
+        }
+    }
+
+    /// The number that stands for a process with a name.
+    pub(super) fn process(&mut self, name: &str) -> u64 {
+        let next = FIRST_NAMED + self.named.len() as u64;
+        match self.named.get(name) {
+            Some(&process) => process,
+            None => *self.named.entry(name.to_owned()).or_insert(next),
+        }
+    }
+
+    /// The operation that a process has open.
+    pub(super) fn open_operation(&self, process: u64) -> Option<Operation<'_>> {
+        self.history.open_operation(process)
+    }
+
+    /// Adds what a client did next.
+    ///
+    /// # Errors
+    /// A description, if the event is invalid at this point.
+    pub(super) fn add_op(&mut self, index: Option<u64>, record: Record<'_>) -> Result<(), String> {
+        let mut record: Record<'_> = record;
+        if let Some(f) = self.functions.get(record.f) {
+            record.f = f;
+        }
+        let index = self.next_index(index)?;
+        let process = record.process;
+        // What somebody says who never began anything is a remark, as a nemesis makes them.
+        if process >= FIRST_NAMED && record.kind == EventType::Info && self.open_operation(process).is_none()
+        {
+            self.last_index = index;
+            return self.add_other();
+        }
+        if let Some(key) = record.key.filter(|_| record.kind != EventType::Invoke)
+            && let Some(open) = self.open_operation(process).filter(|open| open.f == record.f)
+        {
+            same_key(record.f, open.key, key)?;
+        }
+        self.history.record(record).map_err(|error| {
+            let name = self.named.iter().find(|&(_, &number)| number == process);
+            let message = error.to_string();
+            match name {
+                Some((name, _)) => message.replace(&process.to_string(), &format!("`{name}`")),
+                None => message,
+            }
+        })?;
+        self.last_index = index;
+        Ok(())
+    }
+
+    /// Adds a phase of a fault.
+    ///
+    /// # Errors
+    /// As [`Builder::add_op`].
+    pub(super) fn add_fault(&mut self, index: Option<u64>, fault: FaultEvent) -> Result<(), String> {
+        self.last_index = self.next_index(index)?;
+        self.add(Event::Fault(fault))
+    }
+
+    /// Counts an event that does not affect the verdict.
+    ///
+    /// # Errors
+    /// As [`Builder::add_op`].
+    pub(super) fn add_other(&mut self) -> Result<(), String> {
+        self.add(Event::Other)
+    }
+
+    fn add(&mut self, event: Event) -> Result<(), String> {
+        self.history.push(event).map_err(|error| error.to_string())
+    }
+
+    /// The last index if this one is added. Indexes have to increase: the order of events is that in which they are
+    /// read, and a file whose lines were sorted, merged or doubled would be judged as something that never happened.
+    fn next_index(&self, index: Option<u64>) -> Result<Option<u64>, String> {
+        match (index, self.last_index) {
+            (Some(index), Some(last)) if index == last => Err(format!(
+                "index {index} for the second time: each event has its own, and they increase"
+            )),
+            (Some(index), Some(last)) if index < last => Err(format!(
+                "index {index} comes after index {last}: events are expected in the order in which they happened"
+            )),
+            (None, last) => Ok(last),
+            (index, _) => Ok(index),
+        }
+    }
+}

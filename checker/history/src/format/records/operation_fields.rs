@@ -1,0 +1,174 @@
+//! Extracts an operation's fields from the cells of one record.
+
+use super::cell::{Cell, integer};
+use super::columns::{Assignment, Column, Name};
+use super::event_order::Details;
+use super::outcome_words;
+use crate::format::byte_reader::Location;
+use crate::format::{ReadError, is_no_such_key};
+use crate::{Outcome, Value};
+
+/// One record, and what its parts are taken for.
+pub(super) struct Record<'a> {
+    pub(super) names: &'a [Name],
+    pub(super) cells: &'a [Cell],
+    pub(super) assignment: &'a Assignment,
+    pub(super) place: Location,
+}
+
+impl Record<'_> {
+    pub(super) fn cell(&self, column: Column) -> Option<&Cell> {
+        let (place, _) = self.assignment.places[column as usize]?;
+        self.cells.get(place)
+    }
+
+    pub(super) fn text(&self, column: Column) -> String {
+        self.cell(column)
+            .filter(|cell| !cell.is_absent())
+            .map_or(String::new(), Cell::plain)
+    }
+
+    pub(super) fn value(&self, column: Column) -> Result<Value, ReadError> {
+        self.cell(column)
+            .map_or(Ok(Value::Null), Cell::value)
+            .map_err(|message| self.error(column, &message))
+    }
+
+    /// An error in this column.
+    pub(super) fn error(&self, column: Column, message: &str) -> ReadError {
+        let place = self
+            .cell(column)
+            .and_then(|cell| cell.place)
+            .unwrap_or(self.place);
+        match self.assignment.places[column as usize] {
+            Some((name, _)) => place.error(format!("`{}`: {message}", self.names[name])),
+            None => place.error(message),
+        }
+    }
+
+    /// The argument; a compare-and-set has two.
+    pub(super) fn input(&self, is_cas: bool) -> Result<Value, ReadError> {
+        let column = match self.assignment.has(Column::Input) {
+            true => Column::Input,
+            false => Column::Value,
+        };
+        let input = self.value(column)?;
+        match self.cell(Column::Expected) {
+            Some(expected) if is_cas => {
+                let expected = expected
+                    .value()
+                    .map_err(|message| self.error(Column::Expected, &message))?;
+                Ok(Value::pair(expected, input))
+            }
+            _ => Ok(input),
+        }
+    }
+
+    /// How it ended, and what it returned, if that is not its argument again.
+    pub(super) fn outcome_and_output(&self) -> Result<(Outcome, Option<Value>), ReadError> {
+        let mut outcome = Outcome::Ok;
+        if let Some(status) = self.cell(Column::Status).filter(|cell| !cell.is_absent()) {
+            let name = self.assignment.places[Column::Status as usize]
+                .map_or("", |(place, _)| &self.names[place].name);
+            let is_truth = !matches!(name.to_lowercase().as_str(), "status" | "state" | "outcome");
+            outcome = match status.plain().as_str() {
+                "1" if is_truth => Outcome::Ok,
+                "0" if is_truth => Outcome::Info,
+                word if self.is_refusal(word) => Outcome::Info,
+                word => outcome_words::named(word).ok_or_else(|| {
+                    let text = format!(
+                        "`{word}` is not known: expected ok, fail (it certainly did not happen) or info (nobody knows, as \
+                         after a timeout)"
+                    );
+                    self.error(Column::Status, &text)
+                })?,
+            };
+        }
+        let is_unknown = self.flag(Column::Unknown) == Some(true);
+        if is_unknown || self.problem().is_some() && outcome == Outcome::Ok {
+            outcome = Outcome::Info;
+        }
+        let Some(output) = self.cell(Column::Output) else {
+            let has_argument = self.assignment.has(Column::Input);
+            let value =
+                (has_argument && self.assignment.has(Column::Value)).then(|| self.value(Column::Value));
+            return Ok((outcome, value.transpose()?));
+        };
+        // `result` is often no result, but how it went.
+        let as_outcome = match output.plain().as_str() {
+            "true" | "false" | "yes" | "no" | "" => None,
+            word if self.assignment.has(Column::Status) || word.bytes().all(|byte| byte.is_ascii_digit()) => {
+                None
+            }
+            word => outcome_words::named(word),
+        };
+        match as_outcome {
+            Some(said) => Ok((if outcome == Outcome::Ok { said } else { outcome }, None)),
+            None if output.is_absent() && self.assignment.has(Column::Value) => Ok((outcome, None)),
+            None => Ok((outcome, Some(self.value(Column::Output)?))),
+        }
+    }
+
+    /// What went wrong, in the record's words.
+    pub(super) fn problem(&self) -> Option<String> {
+        let error = self.text(Column::Error);
+        let is_none = matches!(
+            error.to_lowercase().as_str(),
+            "" | "ok" | "0" | "false" | "no" | "{}" | "[]" | "success" | "no error" | "errnone"
+        );
+        match is_none {
+            true => Some(self.text(Column::Status)).filter(|status| self.is_refusal(status)),
+            false => Some(error),
+        }
+    }
+
+    /// Whether these words are an answer, though no success. What they mean depends on the function.
+    fn is_refusal(&self, words: &str) -> bool {
+        !words.is_empty()
+            && words != "ok"
+            && (outcome_words::is_mismatch(words) || is_no_such_key(words, &self.text(Column::Key)))
+    }
+
+    fn flag(&self, column: Column) -> Option<bool> {
+        match self.text(column).to_lowercase().as_str() {
+            "true" | "t" | "yes" | "y" | "1" => Some(true),
+            "false" | "f" | "no" | "n" | "0" => Some(false),
+            _ => None,
+        }
+    }
+
+    /// Whether its result has `Ok: false` and no error, and nobody said what that means.
+    pub(super) fn is_ok_false(&self) -> bool {
+        let name = self.assignment.places[Column::Status as usize].map(|(place, _)| &self.names[place]);
+        // A plain `ok` says how it went, unless the record has another place for failures.
+        let may_be_other =
+            |name: &Name| name.name != "ok" || name.is_inner() || self.assignment.has(Column::Error);
+        name.is_some_and(|name| name.name.eq_ignore_ascii_case("ok") && may_be_other(name))
+            && !self.assignment.is_status_explicit
+            && self.flag(Column::Status) == Some(false)
+            && self.flag(Column::Unknown) != Some(true)
+            && self.problem().is_none()
+    }
+
+    /// What it says beside argument and result.
+    pub(super) fn details(&self) -> Result<Details, ReadError> {
+        let version = |column| match self.text(column).as_str() {
+            "" => Ok(None),
+            text => integer(text)
+                .map(Some)
+                .ok_or_else(|| self.error(column, "expected a whole number")),
+        };
+        let word = self.cell(Column::Output).map(Cell::plain);
+        let word =
+            word.filter(|word| !self.assignment.has(Column::Status) && outcome_words::named(word).is_some());
+        Ok(Details {
+            found: self.flag(Column::Found),
+            is_ok_false: self.is_ok_false(),
+            is_found_ok: self.assignment.places[Column::Found as usize]
+                .is_some_and(|(place, _)| self.names[place].name.eq_ignore_ascii_case("ok")),
+            version: version(Column::Version)?,
+            if_version: version(Column::IfVersion)?,
+            word: word.filter(|_| self.problem().is_none() && self.flag(Column::Unknown) != Some(true)),
+        })
+    }
+}

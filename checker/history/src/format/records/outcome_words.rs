@@ -1,0 +1,86 @@
+//! Maps words for outcomes to `ok`, `fail` and `info`.
+//!
+//! Whatever may have happened must count as unknown, or a valid history is called invalid. So only words for a refusal
+//! are `fail`; after an error or a timeout the operation may still take effect. Reads lose nothing by this, since
+//! neither failed nor unknown reads constrain the history.
+
+use super::columns::plain;
+use crate::Outcome;
+use crate::format::missing_key_errors::words;
+
+/// The outcome that a word stands for; `None` if it is not known.
+pub(in crate::format) fn named(word: &str) -> Option<Outcome> {
+    let word = plain(word);
+    match word.as_str() {
+        "ok" | "okay" | "success" | "succeeded" | "successful" | "true" | "yes" | "done" | "committed"
+        | "complete" | "completed" => Some(Outcome::Ok),
+        "fail" | "refused" | "rejected" | "notexecuted" => Some(Outcome::Fail),
+        "info" | "unknown" | "indeterminate" | "maybe" | "error" | "err" | "failed" | "failure"
+        | "exception" | "false" | "no" | "timeout" | "timedout" | "deadlineexceeded" | "cancelled"
+        | "canceled" | "aborted" | "crashed" | "crash" | "lost" | "pending" | "open" | "unavailable" => {
+            Some(Outcome::Info)
+        }
+        // Those of HTTP: 200 to 299 say that it was done, but 202 only that it was accepted.
+        "202" => Some(Outcome::Info),
+        _ if word.len() == 3 && word.starts_with('2') && word.parse::<u16>().is_ok() => Some(Outcome::Ok),
+        _ if word.len() == 3 && word.starts_with(['3', '4', '5']) && word.parse::<u16>().is_ok() => {
+            Some(Outcome::Info)
+        }
+        _ => None,
+    }
+}
+
+/// Whether this error says that a compare-and-set failed its condition, and so had no effect.
+pub(super) fn is_mismatch(error: &str) -> bool {
+    let error = words(error).concat();
+    let phrases = [
+        "errversion",
+        "badversion",
+        "wrongversion",
+        "versionmismatch",
+        "versionconflict",
+        "preconditionfailed",
+        "comparefailed",
+    ];
+    phrases.iter().any(|phrase| error.contains(phrase))
+}
+
+/// Whether this word means a refusal in some programs, and any error in others.
+pub(super) fn is_doubtful(word: &str) -> bool {
+    matches!(
+        word.trim().to_lowercase().as_str(),
+        "failed" | "failure" | "false" | "no" | "aborted"
+    )
+}
+
+/// Whether an event of this type invokes an operation.
+pub(super) fn begins(word: &str) -> bool {
+    let names = [
+        "invoke",
+        "invoked",
+        "invocation",
+        "call",
+        "called",
+        "begin",
+        "start",
+        "started",
+        "request",
+        "req",
+        "send",
+        "sent",
+    ];
+    names.contains(&word.trim_start_matches(':').to_lowercase().as_str())
+}
+
+/// The outcome of an operation that an event of this name ends.
+pub(super) fn ends(word: &str) -> Option<Outcome> {
+    let names = [
+        "return", "returned", "response", "resp", "reply", "end", "ended", "finish", "finished", "receive",
+        "received", "recv", "result", "respond",
+    ];
+    let word = word.trim_start_matches(':').to_lowercase();
+    if names.contains(&word.as_str()) {
+        return Some(Outcome::Ok);
+    }
+    named(&word)
+}

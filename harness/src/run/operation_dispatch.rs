@@ -1,0 +1,139 @@
+//! Hands out the workload's operations to the clients at the planned rate, and records their results.
+
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+use partita_generator::pace::Pace;
+use partita_generator::{Client, Generator, Op, Random, UntilOk, random};
+use partita_history::{EventType, OpEvent, Outcome};
+use partita_targets::Completion;
+
+use super::failed_final_reads::FailedReads;
+use super::lock;
+use super::online_checker::Tap;
+use super::recorder::Recorder;
+use crate::plan::Plan;
+
+/// Hands out operations, and reports their events to the recorder, the generator and the online checker.
+///
+/// One lock covers all of that, so that the generator and the checker see events in the order of the history.
+pub(crate) struct Operations {
+    recorder: Arc<Recorder>,
+    inner: Mutex<Inner>,
+}
+
+struct Inner {
+    generator: Box<dyn Generator>,
+    pace: Pace,
+    rng: Random,
+    tap: Option<Tap>,
+    /// None before the final reads.
+    failed_reads: Option<FailedReads>,
+}
+
+impl Operations {
+    /// The operations of the workload, at the plan's rate.
+    pub(super) fn new(plan: &Plan, recorder: Arc<Recorder>, tap: Tap) -> Operations {
+        let inner = Inner {
+            generator: plan.workload.generator_with(&plan.settings()),
+            pace: Pace::new(plan.seed, plan.rate),
+            rng: random(plan.seed, "operations"),
+            tap: Some(tap),
+            failed_reads: None,
+        };
+        Operations {
+            recorder,
+            inner: Mutex::new(inner),
+        }
+    }
+
+    /// When the next operation should begin.
+    pub(super) fn next_begin(&self) -> Instant {
+        let now = self.recorder.now();
+        let begin = lock(&self.inner).pace.next(now);
+        self.recorder.moment(begin)
+    }
+
+    /// Draws an operation for `client` and records that it begins now; `None` when there are no more.
+    pub(super) fn invoke(&self, client: Client, node: Option<&str>) -> io::Result<Option<Op>> {
+        let mut inner = lock(&self.inner);
+        let inner = &mut *inner;
+        let Some(op) = inner.generator.next(client, &mut inner.rng) else {
+            return Ok(None);
+        };
+        let invocation = OpEvent {
+            key: op.key.clone(),
+            node: node.map(str::to_owned),
+            ..OpEvent::new(client.process, EventType::Invoke, op.f, op.value.clone())
+        };
+        inner.record(&self.recorder, invocation)?;
+        Ok(Some(op))
+    }
+
+    /// Records that the operation of `process` ended now.
+    pub(super) fn complete(
+        &self,
+        process: u64,
+        op: Op,
+        node: Option<&str>,
+        completion: Completion,
+    ) -> io::Result<()> {
+        let kind = match completion.outcome {
+            Outcome::Ok => EventType::Ok,
+            Outcome::Fail => EventType::Fail,
+            Outcome::Info => EventType::Info,
+        };
+        let completion = OpEvent {
+            key: op.key,
+            observed: completion.observed,
+            node: completion.node.or_else(|| node.map(str::to_owned)),
+            error: completion.error,
+            ..OpEvent::new(process, kind, op.f, completion.value)
+        };
+        lock(&self.inner).record(&self.recorder, completion)
+    }
+
+    /// From now on, gives out the workload's final operations, at the pace given.
+    pub(super) fn finally(&self, pace: Pace) {
+        let mut inner = lock(&self.inner);
+        let generator = std::mem::replace(&mut inner.generator, Box::new(UntilOk::new([], 0)));
+        inner.generator = generator.finally();
+        inner.pace = pace;
+        inner.failed_reads = Some(FailedReads::default());
+    }
+
+    /// From now on, operations begin at this pace.
+    pub(super) fn set_pace(&self, pace: Pace) {
+        lock(&self.inner).pace = pace;
+    }
+
+    /// Inspects the failures of the final reads; `None` if those have not begun.
+    pub(super) fn failed_reads<T>(&self, look: impl FnOnce(&FailedReads) -> T) -> Option<T> {
+        lock(&self.inner).failed_reads.as_ref().map(look)
+    }
+
+    /// Whether the final reads have begun.
+    pub(super) fn are_final(&self) -> bool {
+        lock(&self.inner).failed_reads.is_some()
+    }
+
+    /// Stops sending events to the online checker, and returns the tap.
+    pub(super) fn untap(&self) -> Option<Tap> {
+        lock(&self.inner).tap.take()
+    }
+}
+
+impl Inner {
+    fn record(&mut self, recorder: &Recorder, event: OpEvent) -> io::Result<()> {
+        let event = recorder.operation(event)?;
+        self.generator.update(&event);
+        if let Some(failed_reads) = &mut self.failed_reads {
+            failed_reads.note(&event);
+        }
+        if let Some(tap) = &mut self.tap {
+            tap.send(event.index, event);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,137 @@
+//! Everything that is settled before the first node starts: the plan, the programs, the namespaces and the run directory.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::{Context, bail};
+use humantime::format_rfc3339_seconds;
+use partita_nemesis::fault;
+use partita_nemesis::sandbox::{NetworkKind, Sandbox};
+use partita_reports::run::Summary;
+use partita_targets::Target;
+use partita_workloads::Workload;
+use tokio::runtime::Runtime;
+
+use super::deployment::{self, Deployment};
+use super::directory;
+use super::node_programs::Programs;
+use super::phase_timings::Timings;
+use crate::failure::Failure;
+use crate::plan::Plan;
+use crate::progress::{OnInterrupt, Progress};
+
+/// The controller must leave the cores to the nodes.
+const CONTROLLER_THREADS: usize = 2;
+
+/// What all phases of a run share.
+pub(crate) struct RunContext<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) target: &'static dyn Target,
+    pub(crate) workload: &'static dyn Workload,
+    pub(crate) deployment: &'static dyn Deployment,
+    pub(crate) programs: Programs,
+    pub(crate) directory: PathBuf,
+    pub(crate) times: Timings,
+    pub(crate) progress: Progress,
+    pub(crate) runtime: Runtime,
+    /// `plan.toml`, which is locked while the run goes on.
+    _lock: File,
+    pub(crate) sandbox: Sandbox,
+}
+
+impl<'a> RunContext<'a> {
+    /// Creates the run directory in `runs`, and starts the controller's threads. `began` is when the command was given.
+    ///
+    /// # Errors
+    /// When this machine can't carry out the plan, or the directory can't be created.
+    pub(crate) fn new(
+        plan: &'a Plan,
+        programs: Programs,
+        sandbox: Sandbox,
+        runs: &Path,
+        began: Instant,
+        quiet: bool,
+        on_interrupt: impl FnOnce(&Path) -> OnInterrupt,
+    ) -> Result<Self, Failure> {
+        check_possible(plan, &sandbox).map_err(Failure::Usage)?;
+        let times = Timings::new(began);
+        let (directory, lock) = directory::create(runs, plan, times.started()).map_err(Failure::Usage)?;
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(CONTROLLER_THREADS)
+            .enable_all()
+            .build()
+            .context("can't start the controller's threads")?;
+        let progress = runtime.block_on(async { Progress::new(quiet, on_interrupt(&directory)) });
+        Ok(RunContext {
+            plan,
+            target: plan.target,
+            workload: plan.workload,
+            deployment: deployment::of(plan),
+            programs,
+            directory,
+            times,
+            progress: progress.context("can't handle signals")?,
+            runtime,
+            _lock: lock,
+            sandbox,
+        })
+    }
+
+    /// The part of the summary that identifies the run.
+    pub(crate) fn summary(&self) -> Summary {
+        let (plan, sandbox) = (self.plan, &self.sandbox);
+        let name = self.directory.file_name().unwrap_or_default();
+        Summary {
+            format: partita_reports::run::FORMAT,
+            run: name.to_string_lossy().into_owned(),
+            command: plan.command(&self.directory.join("plan.toml")),
+            seed: plan.seed,
+            target: plan.target.name().to_owned(),
+            workload: plan.workload.name().to_owned(),
+            defect: plan.defect.map(|defect| defect.name.to_owned()),
+            nodes: plan.nodes.clone(),
+            network: format!("{}: {}", sandbox.kind(), sandbox.why()),
+            started: format_rfc3339_seconds(self.times.started()).to_string(),
+            facts: sandbox.facts(),
+            ..Summary::default()
+        }
+    }
+}
+
+/// Checks that everything in the plan is possible on this machine.
+fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<()> {
+    for fault in plan.asked_by_name() {
+        if !fault.networks().contains(&sandbox.kind()) {
+            bail!(
+                "fault `{}` is not possible here: {} ({}); or leave it out",
+                fault.name(),
+                fault::why_unsupported_network(fault, sandbox.kind()),
+                sandbox.why()
+            );
+        }
+    }
+    if plan.target.needs_own_addresses() && sandbox.kind() == NetworkKind::Proxy {
+        bail!(
+            "target `{}` needs an address for each node, which requires network namespaces, and here: {}",
+            plan.target.name(),
+            sandbox.why()
+        );
+    }
+    let disk_faults = plan.disk_faults();
+    if !disk_faults.is_empty()
+        && let Some(obstacle) = sandbox.why_no_disk_faults()
+    {
+        let names = disk_faults.into_iter().collect::<Vec<_>>().join(", ");
+        bail!("{names}: not possible here: {obstacle}; or leave them out of --nemesis");
+    }
+    for (fault, planned) in plan.planned() {
+        if let Some(why) = fault.impossible_with(&planned.settings) {
+            bail!(
+                "fault `{}` is not possible here with these settings: {why}",
+                fault.name()
+            );
+        }
+    }
+    Ok(())
+}

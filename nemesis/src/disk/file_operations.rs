@@ -1,0 +1,393 @@
+//! The operations of the file system: each is passed on to the directory beneath, and leaves an undo record.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Instant;
+
+use nix::errno::Errno;
+use nix::fcntl::{AtFlags, FallocateFlags, OFlag, fallocate, openat};
+use nix::sys::stat::{Mode, SFlag, mkdirat, mknodat};
+use nix::unistd::{linkat, symlinkat};
+use parking_lot::Mutex;
+use rustix::fs::RenameFlags;
+
+use super::Options;
+use super::inode::Inode;
+use super::io_faults::{Call, IoFaults, Path as PathOf};
+use super::power_state::{Power, PowerSwitch};
+use super::undo_log::{Change, Moment, UndoLog};
+use super::undo_record::{DirEntry, OldData, OldName, read_up_to};
+use super::unlinked_files::{Unlinked, UnlinkedFiles};
+
+type Log = UndoLog<OldData, OldName>;
+
+/// A directory, and all that is needed to take back what was done in it.
+#[derive(Debug)]
+pub(super) struct Volume {
+    pub(super) root: Arc<Inode>,
+    pub(super) unlinked: UnlinkedFiles,
+    log: Mutex<Log>,
+    pub(super) gate: PowerSwitch,
+    pub(super) io_faults: IoFaults,
+    refused: Mutex<BTreeSet<&'static str>>,
+    begun: Instant,
+    /// Whether the next write that can be torn cuts the power.
+    pub(super) is_armed: AtomicBool,
+}
+
+impl Volume {
+    /// Over this directory. What has lost its name is kept in the directory of unlinked files, a directory on the same file system.
+    pub(super) fn new(root: &Path, unlinked: &Path, options: Options) -> io::Result<Volume> {
+        let [root, unlinked] = Inode::roots(root, unlinked)?;
+        Ok(Volume {
+            root,
+            unlinked: UnlinkedFiles::new(unlinked),
+            refused: Mutex::default(),
+            log: Mutex::new(UndoLog::new(options)),
+            gate: PowerSwitch::new(),
+            io_faults: IoFaults::default(),
+            begun: Instant::now(),
+            is_armed: AtomicBool::new(false),
+        })
+    }
+
+    fn now_ms(&self) -> u64 {
+        u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX / 2)
+    }
+
+    /// Waits for power.
+    pub(super) fn admit(&self) -> io::Result<()> {
+        if self.gate.pass() {
+            Ok(())
+        } else {
+            Err(Errno::EIO.into())
+        }
+    }
+
+    /// Waits for power, and refuses what is to be refused of this file.
+    fn admit_call(&self, call: Call, path: PathOf<'_>) -> io::Result<()> {
+        self.admit()?;
+        match self.io_faults.refusal(call, path) {
+            Some(refusal) => Err(refusal.into()),
+            None => Ok(()),
+        }
+    }
+
+    /// What is about to need room for this name.
+    fn admit_name(&self, directory: &Inode, name: &OsStr) -> io::Result<()> {
+        self.admit_call(Call::Allocate, &|| Some(directory.path()?.join(name)))
+    }
+
+    /// Records a call that this file system does not support.
+    pub(super) fn refuse(&self, call: &'static str) {
+        let mut refused = self.refused.lock();
+        refused.insert(call);
+    }
+
+    /// What was asked for in vain.
+    pub(super) fn refused(&self) -> BTreeSet<&'static str> {
+        let refused = self.refused.lock();
+        refused.clone()
+    }
+
+    fn note(&self, bytes: usize, change: Change<OldData, OldName>) {
+        let settled = self.log.lock().push(self.now_ms(), bytes, change);
+        forget(settled);
+    }
+
+    /// Has all that the file holds by now go with the names.
+    fn commit_with_names(&self, inode: &Inode) {
+        let now = self.now_ms();
+        self.log.lock().commit_with_names(now, inode.key);
+    }
+
+    fn note_name(&self, old: OldName) {
+        /// About what an entry of a name takes.
+        const NAME_BYTES: usize = 256;
+        self.note(NAME_BYTES, Change::Name(old));
+    }
+
+    pub(super) fn read(&self, inode: &Inode, offset: u64, size: u32) -> io::Result<Vec<u8>> {
+        self.admit_call(Call::Read, &|| inode.path())?;
+        let mut bytes = vec![0; size as usize];
+        let length = read_up_to(&*inode.data()?, &mut bytes, offset)?;
+        bytes.truncate(length);
+        Ok(bytes)
+    }
+
+    /// `durable` for descriptors that sync each write (`O_DSYNC`).
+    pub(super) fn write(
+        &self,
+        inode: &Arc<Inode>,
+        offset: u64,
+        bytes: &[u8],
+        durable: bool,
+    ) -> io::Result<()> {
+        self.admit_call(Call::Write, &|| inode.path())?;
+        let is_torn = {
+            let _change = inode.begin_change();
+            let old = OldData::read(inode, offset, offset + bytes.len() as u64, true)?;
+            let can_tear = self.is_armed.load(Relaxed) && is_worth_tearing(&old, bytes);
+            self.note(old.bytes(), Change::Data(inode.key, old));
+            inode.data()?.write_all_at(bytes, offset)?;
+            can_tear && self.is_armed.swap(false, Relaxed)
+        };
+        if is_torn {
+            self.cut();
+            self.admit()?;
+        }
+        if durable {
+            self.sync_file(inode, true)
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(super) fn set_size(&self, inode: &Arc<Inode>, size: u64) -> io::Result<()> {
+        self.admit()?;
+        let _change = inode.begin_change();
+        let old = OldData::read(inode, size, u64::MAX, false)?;
+        self.note(old.bytes(), Change::Data(inode.key, old));
+        self.commit_with_names(inode);
+        if size == 0 {
+            inode.is_emptied.store(true, Relaxed);
+        }
+        inode.data()?.set_len(size)
+    }
+
+    /// A descriptor of the file was closed.
+    pub(super) fn closed(&self, inode: &Inode) {
+        if inode.is_emptied.swap(false, Relaxed) {
+            self.commit_with_names(inode);
+        }
+    }
+
+    pub(super) fn allocate(&self, inode: &Arc<Inode>, offset: u64, length: u64, mode: i32) -> io::Result<()> {
+        self.admit_call(Call::Allocate, &|| inode.path())?;
+        let mode = FallocateFlags::from_bits(mode).ok_or(Errno::EOPNOTSUPP)?;
+        let moves = FallocateFlags::FALLOC_FL_COLLAPSE_RANGE | FallocateFlags::FALLOC_FL_INSERT_RANGE;
+        if mode.intersects(moves) {
+            return Err(Errno::EOPNOTSUPP.into());
+        }
+        let clears = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_ZERO_RANGE;
+        let _change = inode.begin_change();
+        // Blocks that are only reserved change nothing that could be lost, but for the size.
+        let end = if mode.intersects(clears) {
+            offset + length
+        } else {
+            offset
+        };
+        let old = OldData::read(inode, offset, end, false)?;
+        self.note(old.bytes(), Change::Data(inode.key, old));
+        self.commit_with_names(inode);
+        Ok(fallocate(
+            inode.data()?,
+            mode,
+            offset.cast_signed(),
+            length.cast_signed(),
+        )?)
+    }
+
+    /// Whether an fsync would be held up: then it must not be asked for on a thread that others wait for.
+    pub(super) fn is_slow(&self) -> bool {
+        self.io_faults.is_slow()
+    }
+
+    pub(super) fn sync_file(&self, inode: &Inode, data_only: bool) -> io::Result<()> {
+        self.sync(
+            inode,
+            || {
+                let data = inode.data()?;
+                if data_only {
+                    data.sync_data()
+                } else {
+                    data.sync_all()
+                }
+            },
+            |log, begun| log.synced_file(inode.key, begun),
+        )
+    }
+
+    pub(super) fn sync_directory(&self, inode: &Inode) -> io::Result<()> {
+        self.sync(inode, || inode.directory()?.sync_all(), Log::synced_names)
+    }
+
+    fn sync(
+        &self,
+        inode: &Inode,
+        sync: impl FnOnce() -> io::Result<()>,
+        settle: impl FnOnce(&mut Log, Moment) -> Vec<Change<OldData, OldName>>,
+    ) -> io::Result<()> {
+        self.admit_call(Call::Sync, &|| inode.path())?;
+        let begun = self.log.lock().now();
+        if self.io_faults.delay_sync(&self.gate, &|| inode.path()) {
+            self.admit()?;
+        }
+        sync()?;
+        let settled = {
+            let mut log = self.log.lock();
+            // A disk that lost its power before it said so has not synced.
+            (self.gate.power() == Power::On).then(|| settle(&mut log, begun))
+        };
+        match settled {
+            Some(settled) => {
+                forget(settled);
+                Ok(())
+            }
+            None => self.admit(),
+        }
+    }
+
+    /// Makes and opens a file; an error if there is one.
+    pub(super) fn create(&self, directory: &Arc<Inode>, name: &OsStr, mode: u32) -> io::Result<File> {
+        self.admit_name(directory, name)?;
+        let flags = OFlag::O_CREAT | OFlag::O_EXCL | OFlag::O_RDWR | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+        let made = openat(directory.handle()?, name, flags, Mode::from_bits_truncate(mode))?;
+        self.note_name(OldName::Free(DirEntry::new(directory, name)));
+        Ok(made.into())
+    }
+
+    pub(super) fn make_node(&self, directory: &Arc<Inode>, name: &OsStr, mode: u32) -> io::Result<()> {
+        self.admit_name(directory, name)?;
+        let kind = SFlag::from_bits_truncate(mode & SFlag::S_IFMT.bits());
+        if !matches!(kind, SFlag::S_IFREG | SFlag::S_IFIFO | SFlag::S_IFSOCK) {
+            return Err(Errno::EPERM.into());
+        }
+        mknodat(directory.handle()?, name, kind, Mode::from_bits_truncate(mode), 0)?;
+        self.note_name(OldName::Free(DirEntry::new(directory, name)));
+        Ok(())
+    }
+
+    pub(super) fn make_directory(&self, directory: &Arc<Inode>, name: &OsStr, mode: u32) -> io::Result<()> {
+        self.admit_name(directory, name)?;
+        mkdirat(directory.handle()?, name, Mode::from_bits_truncate(mode))?;
+        self.note_name(OldName::FreeOfDirectory(DirEntry::new(directory, name)));
+        Ok(())
+    }
+
+    pub(super) fn make_symlink(&self, directory: &Arc<Inode>, name: &OsStr, target: &Path) -> io::Result<()> {
+        self.admit_name(directory, name)?;
+        symlinkat(target, directory.handle()?, name)?;
+        self.note_name(OldName::Free(DirEntry::new(directory, name)));
+        Ok(())
+    }
+
+    pub(super) fn make_link(&self, inode: &Inode, directory: &Arc<Inode>, name: &OsStr) -> io::Result<()> {
+        self.admit_name(directory, name)?;
+        let (cwd, within) = (nix::fcntl::AT_FDCWD, directory.handle()?);
+        inode.by_path(|path| Ok(linkat(cwd, path, &within, name, AtFlags::AT_SYMLINK_FOLLOW)?))?;
+        self.note_name(OldName::Free(DirEntry::new(directory, name)));
+        Ok(())
+    }
+
+    pub(super) fn remove(&self, directory: &Arc<Inode>, name: &OsStr, is_directory: bool) -> io::Result<()> {
+        self.admit()?;
+        let place = DirEntry::new(directory, name);
+        let inode = Inode::at(directory, name)?;
+        if is_directory && inode.entries()?.next().is_some() {
+            return Err(Errno::ENOTEMPTY.into());
+        }
+        let kept = self.unlinked.take(&place, &inode, is_directory)?;
+        self.note_name(OldName::Removed(place, kept));
+        Ok(())
+    }
+
+    pub(super) fn rename(&self, from: &DirEntry, to: &DirEntry, flags: RenameFlags) -> io::Result<()> {
+        self.admit_name(&to.directory, &to.name)?;
+        if flags == RenameFlags::EXCHANGE {
+            from.rename_with(to, flags, None)?;
+            self.note_name(OldName::Exchanged(from.clone(), to.clone()));
+            return Ok(());
+        }
+        let target = match Inode::at(&to.directory, &to.name) {
+            Ok(target) => Some(target),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            Err(error) => return Err(error),
+        };
+        let kept = match target {
+            Some(target) => {
+                let renamed = Inode::at(&from.directory, &from.name)?;
+                if renamed.key == target.key {
+                    // Two names of one file: rename(2) does nothing.
+                    return Ok(());
+                }
+                if flags.contains(RenameFlags::NOREPLACE) {
+                    return Err(Errno::EEXIST.into());
+                }
+                self.commit_with_names(&renamed);
+                Some(self.keep_overwritten(to, &target)?)
+            }
+            None => None,
+        };
+        let renamed = from.rename_with(to, flags, kept.as_ref().map(|kept| &kept.place));
+        let old = OldName::Renamed(from.clone(), to.clone(), kept);
+        match renamed {
+            Ok(()) => self.note_name(old),
+            Err(error) => {
+                if let OldName::Renamed(_, _, Some(kept)) = old {
+                    kept.restore(to);
+                }
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    /// A file gets a second name, so that its first is never free in between; a directory, which can't have two, goes.
+    fn keep_overwritten(&self, place: &DirEntry, inode: &Inode) -> io::Result<Unlinked> {
+        if inode.metadata()?.is_dir() {
+            if inode.entries()?.next().is_some() {
+                return Err(Errno::ENOTEMPTY.into());
+            }
+            return self.unlinked.take(place, inode, true);
+        }
+        self.unlinked.link(place, inode)
+    }
+
+    /// The power goes: nothing is answered, and nothing becomes durable.
+    pub(super) fn cut(&self) {
+        let _log = self.log.lock();
+        self.gate.cut();
+    }
+
+    /// Takes all that is not durable, in the order in which it happened.
+    pub(super) fn take_unsynced(&self) -> Vec<Change<OldData, OldName>> {
+        let (settled, lost) = {
+            let mut log = self.log.lock();
+            (log.write_back(self.now_ms()), log.take())
+        };
+        forget(settled);
+        lost
+    }
+
+    /// All that was done until now is durable.
+    pub(super) fn settle(&self) {
+        let settled = self.log.lock().take();
+        forget(settled);
+    }
+
+    /// How many changes became durable only for lack of memory.
+    pub(super) fn spilled(&self) -> u64 {
+        self.log.lock().spilled
+    }
+}
+
+/// Whether it shows when the write is torn. Zeros are mostly written over zeros.
+fn is_worth_tearing(old: &OldData, bytes: &[u8]) -> bool {
+    !old.tears().is_empty() && bytes.iter().any(|&byte| byte != 0)
+}
+
+/// What is durable needs no undo record.
+pub(super) fn forget(settled: Vec<Change<OldData, OldName>>) {
+    for change in settled {
+        if let Change::Name(old) = change {
+            old.forget();
+        }
+    }
+}

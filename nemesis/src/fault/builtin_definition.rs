@@ -1,0 +1,201 @@
+//! A built-in fault as a constant: its facts, and the function that injects it.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use partita_generator::faults::PlannedFault;
+use partita_generator::settings::Settings;
+
+use super::chosen_victims::{ByHand, Hit, Injection};
+use super::{
+    BoxFuture, Capability, Category, Context, Fault, Injected, LENGTHS_MS, Setting, Shape, ShapeFacts,
+};
+use crate::disk::{self, DiskSupport};
+use crate::sandbox::NetworkKind;
+use crate::shape::{ShapeDef, Shapes, nodes, shapes};
+
+/// Fields without a comment are documented at the method of [`Fault`] with the same name.
+pub(super) struct Builtin {
+    pub(super) name: &'static str,
+    pub(super) summary: &'static str,
+    pub(super) category: Category,
+    /// What happened to the nodes that it hit, completing "n1 was". Empty if its effect says more.
+    pub(super) nodes_were: &'static str,
+    pub(super) shapes: Shapes,
+    pub(super) shapes_on_request: Shapes,
+    /// What a plan may name in place of a shape.
+    pub(super) by_hand: ByHand,
+    pub(super) least_nodes: usize,
+    pub(super) lengths_ms: &'static [RangeInclusive<u64>],
+    pub(super) networks: &'static [NetworkKind],
+    /// Which faults the victims' disks must support.
+    pub(super) needs_disk: Option<DiskSupport>,
+    pub(super) needs: Option<Capability>,
+    pub(super) needs_other_program: bool,
+    pub(super) lasts: bool,
+    pub(super) is_harsh: bool,
+    pub(super) is_standard: bool,
+    pub(super) is_outage: bool,
+    pub(super) crash_rank: u8,
+    pub(super) slows: bool,
+    pub(super) isolates: bool,
+    pub(super) settings: &'static [Setting],
+    /// [`Fault::go_together`]
+    pub(super) validate: fn(&Settings) -> Result<(), String>,
+    pub(super) impossible: fn() -> Option<String>,
+    pub(super) impossible_with: fn(&Settings) -> Option<String>,
+    /// [`Fault::means`]
+    pub(super) mechanism: fn() -> Option<String>,
+    /// How long to wait before the victims are chosen.
+    pub(super) wait: fn(&Context, &ShapeDef) -> Option<Duration>,
+    pub(super) inject: for<'a> fn(Hit<'a>) -> BoxFuture<'a, Injection>,
+}
+
+impl Builtin {
+    /// The defaults, which suit a fault of processes.
+    pub(super) const PLAIN: Builtin = Builtin {
+        name: "",
+        summary: "",
+        category: Category::Other,
+        nodes_were: "",
+        shapes: nodes::PROCESS,
+        shapes_on_request: shapes![],
+        by_hand: ByHand::Node,
+        least_nodes: 1,
+        lengths_ms: LENGTHS_MS,
+        networks: NetworkKind::ALL,
+        needs_disk: None,
+        needs: None,
+        needs_other_program: false,
+        lasts: true,
+        is_harsh: false,
+        is_standard: false,
+        is_outage: false,
+        crash_rank: 0,
+        slows: false,
+        isolates: false,
+        settings: &[],
+        validate: |_| Ok(()),
+        impossible: || None,
+        impossible_with: |_| None,
+        mechanism: || None,
+        wait: |_, _| None,
+        inject: |_| Box::pin(async { Err("it does nothing".into()) }),
+    };
+
+    fn find(&self, shape: &str) -> Option<&'static ShapeDef> {
+        self.shapes.find(shape).or(self.shapes_on_request.find(shape))
+    }
+
+    async fn try_inject(&self, context: &Context, planned: &PlannedFault) -> Injection {
+        let (cluster, def) = (&context.cluster, self.find(&planned.shape));
+        if !self.networks.contains(&cluster.kind()) {
+            return Err(super::why_unsupported_network(self, cluster.kind()));
+        }
+        if let Some(time) = def.and_then(|def| (self.wait)(context, def)) {
+            tokio::time::sleep(time).await;
+        }
+        let hit = Hit::aim(self, def, self.by_hand, context, planned).await?;
+        for &node in hit.victims.iter().filter(|_| self.needs_disks()) {
+            let name = cluster.name(node);
+            match cluster.node(node).disk_support() {
+                None => return Err(format!("the disk of {name} can't be made to fail")),
+                support if support < self.needs_disk => {
+                    return Err(format!("only syncs can be made to fail on the disk of {name}"));
+                }
+                Some(_) => {}
+            }
+        }
+        let mut injected = (self.inject)(hit).await?;
+        injected.effect.nodes_were = self.nodes_were.to_owned();
+        Ok(injected)
+    }
+}
+
+/// Implements methods that return the field of the same name.
+macro_rules! from_fields {
+    ($($name:ident: $type:ty,)*) => {
+        $(fn $name(&self) -> $type { self.$name })*
+    };
+}
+
+impl Fault for Builtin {
+    from_fields! {
+        name: &'static str,
+        summary: &'static str,
+        category: Category,
+        lengths_ms: &'static [RangeInclusive<u64>],
+        networks: &'static [NetworkKind],
+        needs: Option<Capability>,
+        needs_other_program: bool,
+        lasts: bool,
+        is_harsh: bool,
+        is_standard: bool,
+        is_outage: bool,
+        slows: bool,
+        isolates: bool,
+        crash_rank: u8,
+        settings: &'static [Setting],
+    }
+
+    fn shapes(&self) -> &'static [Shape] {
+        self.shapes.listed
+    }
+
+    fn shapes_on_request(&self) -> &'static [Shape] {
+        self.shapes_on_request.listed
+    }
+
+    fn shape_facts(&self, shape: &str) -> ShapeFacts {
+        self.find(shape)
+            .map_or_else(|| ShapeFacts::by_name(shape), |def| def.facts)
+    }
+
+    fn least_nodes(&self, shape: &str) -> usize {
+        // A user who names a node, or a shape that is never drawn, is responsible for it.
+        let drawn = self.shapes.find(shape);
+        drawn.map_or(1, |def| def.facts.min_nodes.max(self.least_nodes))
+    }
+
+    fn takes_grudges(&self) -> bool {
+        self.by_hand == ByHand::Links
+    }
+
+    fn overlaps_itself(&self) -> bool {
+        // The network keeps the changes of each fault apart.
+        self.takes_grudges()
+    }
+
+    fn needs_disks(&self) -> bool {
+        self.needs_disk.is_some()
+    }
+
+    fn bends_clocks(&self) -> bool {
+        self.category == Category::Clock
+    }
+
+    fn go_together(&self, settings: &Settings) -> Result<(), String> {
+        (self.validate)(settings)
+    }
+
+    fn impossible(&self) -> Option<String> {
+        self.needs_disk
+            .and_then(disk::impossible)
+            .or_else(self.impossible)
+    }
+
+    fn impossible_with(&self, settings: &Settings) -> Option<String> {
+        (self.impossible_with)(settings)
+    }
+
+    fn means(&self) -> Option<String> {
+        (self.mechanism)()
+    }
+
+    fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected> {
+        Box::pin(async move {
+            let injection = self.try_inject(context, planned).await;
+            injection.unwrap_or_else(|why| Injected::skipped(&planned.shape, why))
+        })
+    }
+}

@@ -1,0 +1,225 @@
+//! A fault that is about to be injected: its victims are chosen, and its result is put together.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use partita_generator::faults::PlannedFault;
+use partita_generator::settings::Settings;
+use tokio::time::Instant;
+
+use super::{Administrator, BoxFuture, Capability, Context, Fault, Healed, Injected, LEADER};
+use crate::cluster::Cluster;
+use crate::fault_evidence::Evidence;
+use crate::network::Link;
+use crate::shape::{Course, Draw, ShapeDef, is_grudge, nodes, parse_grudge};
+
+/// How long to wait for a leader if a shape needs one.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A fault that was injected, or the reason why it was skipped.
+pub(super) type Injection = Result<Injected, String>;
+
+/// What a plan may name in place of one of a fault's shapes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ByHand {
+    Nothing,
+    /// A node, or any shape of processes.
+    Node,
+    /// A grudge.
+    Links,
+}
+
+pub(super) struct Hit<'a> {
+    pub(super) context: &'a Context,
+    pub(super) cluster: &'a Cluster,
+    pub(super) name: &'static str,
+    /// Identifies the fault within the run.
+    pub(super) id: u64,
+    /// Decides everything that the settings leave open.
+    pub(super) seed: u64,
+    pub(super) settings: &'a Settings,
+    /// The shape as the plan has it, and its definition; `None` if the victims were named by hand.
+    shape: &'a str,
+    pub(super) def: Option<&'static ShapeDef>,
+    pub(super) victims: Vec<usize>,
+    pub(super) links: BTreeSet<Link>,
+    pub(super) leaders: Vec<usize>,
+    /// The last known role of each node before the fault.
+    roles: BTreeMap<String, String>,
+}
+
+impl<'a> Hit<'a> {
+    /// Chooses the victims. `def` is the fault's own shape of the planned name, if it has one. The error says why there are none.
+    pub(super) async fn aim(
+        fault: &dyn Fault,
+        def: Option<&'static ShapeDef>,
+        by_hand: ByHand,
+        context: &'a Context,
+        planned: &'a PlannedFault,
+    ) -> Result<Hit<'a>, String> {
+        let (cluster, shape) = (&*context.cluster, planned.shape.as_str());
+        if let Some(why) = super::why_unsupported_shape(fault, shape, cluster.len(), true) {
+            return Err(why);
+        }
+        let named = cluster.find(shape).filter(|_| by_hand == ByHand::Node);
+        let def = def.or(nodes::PROCESS.find(shape).filter(|_| by_hand == ByHand::Node));
+        let needs_leader =
+            fault.shape_facts(shape).needs_leader || fault.needs() == Some(Capability::Leadership);
+        let (roles, leaders) = roles_and_leaders(context, needs_leader).await;
+        let victims = match (def, named) {
+            (Some(def), _) => def.pick(Draw::new(
+                cluster.len(),
+                &leaders,
+                cluster.last_hit(),
+                planned.seed,
+            ))?,
+            (None, Some(node)) => vec![node].into(),
+            _ if by_hand == ByHand::Links && is_grudge(shape) => parse_grudge(shape, cluster.names())?,
+            _ => return Err(format!("there is no shape {shape}")),
+        };
+        Ok(Hit {
+            context,
+            cluster,
+            name: fault.name(),
+            id: planned.id,
+            seed: planned.seed,
+            settings: &planned.settings,
+            shape,
+            def,
+            victims: victims.nodes,
+            links: victims.links,
+            leaders,
+            roles,
+        })
+    }
+
+    pub(super) fn course(&self) -> Course {
+        self.def.map_or(Course::Steady, |def| def.course)
+    }
+
+    pub(super) fn administrator(&self) -> Result<&'a dyn Administrator, String> {
+        let administrator = self.context.administrator.as_deref();
+        administrator.ok_or_else(|| "the target has no call for it".into())
+    }
+
+    /// The names of these nodes, as a list for people.
+    pub(super) fn names(&self, nodes: &[usize]) -> String {
+        let names: Vec<&str> = nodes.iter().map(|&node| self.cluster.name(node)).collect();
+        names.join(", ")
+    }
+
+    /// Describes the links that are hit.
+    pub(super) fn links_text(&self) -> String {
+        let others = (0..self.cluster.len()).filter(|node| !self.victims.contains(node));
+        let template = self.def.map_or(self.shape, |def| def.links_text);
+        let text = template.replace("HIT", &self.names(&self.victims));
+        let text = text.replace("OTHERS", &self.names(&others.collect::<Vec<_>>()));
+        text.replace("COUNT", &self.links.len().to_string())
+    }
+
+    /// The victims that run. The error says that none does.
+    pub(super) fn running(&self) -> Result<Vec<usize>, String> {
+        let runs = |&node: &usize| self.cluster.status(node).pid().is_some();
+        self.or_none_ran(self.victims.iter().copied().filter(runs).collect())
+    }
+
+    /// These victims, unless there are none because none ran.
+    pub(super) fn or_none_ran(&self, nodes: Vec<usize>) -> Result<Vec<usize>, String> {
+        match nodes.is_empty() {
+            true => Err(format!("{} did not run", self.names(&self.victims))),
+            false => Ok(nodes),
+        }
+    }
+
+    /// Makes sure that the victims release this fault, even if it is dropped instead of healed.
+    pub(super) fn release_on_drop(&self) -> ReleaseOnDrop {
+        ReleaseOnDrop(
+            Arc::downgrade(&self.context.cluster),
+            self.id,
+            self.victims.clone(),
+        )
+    }
+
+    /// The fault was injected into these nodes, which the shape `again` will hit next. `heal` gets them back.
+    pub(super) fn injected<F: Future<Output = Evidence> + Send + 'static>(
+        &self,
+        nodes: Vec<usize>,
+        evidence: Evidence,
+        heal: impl FnOnce(Context, Vec<usize>) -> F + Send + 'static,
+    ) -> Injected {
+        self.cluster.remember_hit(&nodes);
+        self.result(nodes, evidence, heal)
+    }
+
+    /// The same, with no effect on `again`.
+    pub(super) fn result<F: Future<Output = Evidence> + Send + 'static>(
+        &self,
+        nodes: Vec<usize>,
+        evidence: Evidence,
+        heal: impl FnOnce(Context, Vec<usize>) -> F + Send + 'static,
+    ) -> Injected {
+        let names: Vec<String> = nodes.iter().map(|&node| self.cluster.name(node).into()).collect();
+        let mut roles = self.roles.clone();
+        roles.retain(|node, _| names.contains(node));
+        let undo =
+            |context| Box::pin(async { heal(context, nodes).await.into() }) as BoxFuture<'static, Healed>;
+        Injected {
+            roles,
+            links: self
+                .links
+                .iter()
+                .map(|&link| self.cluster.link_name(link))
+                .collect(),
+            ..Injected::new(
+                names.join(", "),
+                names,
+                evidence.outcome(),
+                evidence.to_string(),
+                undo,
+            )
+        }
+    }
+}
+
+impl Injected {
+    /// Adds what was done to the names of the nodes.
+    pub(super) fn detailed(mut self, detail: &str) -> Injected {
+        self.what = format!("{}: {detail}", self.what);
+        self
+    }
+}
+
+/// The healing of a fault that does not last.
+pub(super) async fn nothing_to_heal(_: Context, _: Vec<usize>) -> Evidence {
+    Evidence::new(true, "there was nothing to undo")
+}
+
+/// A cluster, a fault's number, and its victims.
+pub(super) struct ReleaseOnDrop(Weak<Cluster>, u64, Vec<usize>);
+
+impl Drop for ReleaseOnDrop {
+    fn drop(&mut self) {
+        if let Some(cluster) = self.0.upgrade() {
+            self.2.iter().for_each(|&node| cluster.node(node).release(self.1));
+        }
+    }
+}
+
+/// The roles, and the indexes of the leaders, after waiting for one if it is `wanted`.
+async fn roles_and_leaders(context: &Context, wanted: bool) -> (BTreeMap<String, String>, Vec<usize>) {
+    let deadline = Instant::now() + LEADER_TIMEOUT;
+    loop {
+        let roles = context.observer.roles().await;
+        let leaders: Vec<usize> = roles
+            .iter()
+            .filter(|(_, role)| *role == LEADER)
+            .filter_map(|(node, _)| context.cluster.find(node))
+            .filter(|node| !context.cluster.status(*node).has_ended())
+            .collect();
+        if !wanted || !leaders.is_empty() || Instant::now() >= deadline {
+            return (roles, leaders);
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}

@@ -1,0 +1,61 @@
+//! Processes end because they are asked to, as at every deployment, and later start again.
+
+use std::time::Duration;
+
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{Hit, Injection};
+use super::kill;
+use crate::cluster::Cluster;
+use crate::fault_evidence::Evidence;
+use crate::node::ProcessState;
+
+pub(super) const STOP: Builtin = Builtin {
+    name: "stop",
+    summary: "Stops node processes gracefully (SIGTERM), as a deployment does. Healing starts them again.",
+    nodes_were: "stopped",
+    isolates: true,
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
+};
+
+/// How long a node may take to end by itself. Then it is killed, as service managers do it.
+const GRACE: Duration = Duration::from_secs(5);
+
+async fn inject(hit: Hit<'_>) -> Injection {
+    let nodes = hit.running()?;
+    let evidence = stop(hit.cluster, &nodes).await;
+    Ok(hit.injected(nodes, evidence, kill::restart))
+}
+
+/// Asks nodes to exit, all at once, and waits until they are gone.
+pub(super) async fn stop(cluster: &Cluster, nodes: &[usize]) -> Evidence {
+    let ask = |&node: &usize| Some((node, cluster.terminate(node)?));
+    let asked: Vec<(usize, i32)> = nodes.iter().filter_map(ask).collect();
+    let began = tokio::time::Instant::now();
+    let mut evidence = Evidence::default();
+    for (node, pid) in asked {
+        let who = format!("{} (pid {pid})", cluster.name(node));
+        match cluster.wait_for_exit(node, pid, GRACE).await {
+            Some(ProcessState::Killed(exit)) if exit.signal() != Some(9) => {
+                let ms = began.elapsed().as_millis();
+                evidence.note(format!("{who} ended within {ms} ms ({exit})"));
+            }
+            Some(state) => {
+                let signal = cluster.command(node).unwrap_or_default().signal_to_end() as i32;
+                evidence.doubt(format!(
+                    "{who} did not end by signal {signal}: its process is {state}"
+                ));
+            }
+            None => {
+                cluster.kill(node);
+                let state = cluster.wait_for_exit(node, pid, GRACE).await;
+                let state = state.map_or("still there".to_owned(), |state| state.to_string());
+                let grace = GRACE.as_secs();
+                evidence.doubt(format!(
+                    "{who} did not end within {grace} s and was killed: its process is {state}"
+                ));
+            }
+        }
+    }
+    evidence
+}

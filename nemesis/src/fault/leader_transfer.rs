@@ -1,0 +1,67 @@
+//! The leader hands over to another node, as before maintenance. No request to the old leader may be lost by that.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::admin_interface::acknowledged_leader;
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{ByHand, Hit, Injection, nothing_to_heal};
+use super::{Capability, Changed};
+use crate::fault_evidence::Evidence;
+use crate::shape::nodes;
+
+pub(super) const TRANSFER: Builtin = Builtin {
+    name: "transfer",
+    summary: "Tells the leader to hand leadership over to another node. Nothing to heal.",
+    nodes_were: "asked to hand over its leadership",
+    shapes: nodes::TRANSFER,
+    by_hand: ByHand::Nothing,
+    least_nodes: 2,
+    needs: Some(Capability::Leadership),
+    lasts: false,
+    inject: |hit| Box::pin(inject(hit)),
+    ..Builtin::PLAIN
+};
+
+/// How long the nodes may take to know the new leader.
+const TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+async fn inject(hit: Hit<'_>) -> Injection {
+    let (observer, administrator) = (&hit.context.observer, hit.administrator()?);
+    let (from, to) = (hit.cluster.name(hit.victims[0]), hit.victims.get(1).copied());
+    let before = acknowledged_leader(&observer.look().await);
+    let before = before.map_or("nobody".into(), |(leader, term)| format!("{leader}, term {term}"));
+    let began = Instant::now();
+    let answer = match administrator.transfer(to).await {
+        Changed::Done => "done".to_owned(),
+        Changed::Rejected(why) => return Err(why),
+        Changed::Unknown(why) => format!("unknown ({why})"),
+    };
+    let wanted = to.map(|to| hit.cluster.name(to));
+    let (is_certain, seen) = loop {
+        match acknowledged_leader(&observer.look().await) {
+            Some((leader, term)) if leader != from => {
+                let ms = began.elapsed().as_millis();
+                let seen = format!("after {ms} ms a majority named {leader}, term {term}");
+                break (wanted.is_none_or(|wanted| wanted == leader), seen);
+            }
+            _ if began.elapsed() >= TIMEOUT => {
+                break (
+                    false,
+                    format!("no majority named another leader within {} s", TIMEOUT.as_secs()),
+                );
+            }
+            _ => tokio::time::sleep(POLL_INTERVAL).await,
+        }
+    };
+    let note = format!("before, a majority named {before}; the answer was: {answer}; {seen}");
+    let mut injected = hit.result(
+        vec![hit.victims[0]],
+        Evidence::new(is_certain, note),
+        nothing_to_heal,
+    );
+    injected.what = format!("{from} to {}", wanted.unwrap_or("whichever it chose"));
+    Ok(injected)
+}

@@ -1,0 +1,87 @@
+//! Shared by the faults that cut links: how a cut is made, probed and healed.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use partita_history::counted;
+
+use super::builtin_definition::Builtin;
+use super::chosen_victims::{ByHand, Hit, Injection};
+use super::flapping_partition::Flapping;
+use super::{Category, wait_for_lag};
+use crate::cluster::Cluster;
+use crate::fault_evidence::Evidence;
+use crate::network::{Interference, Link};
+use crate::shape::{Course, Draw, links};
+
+/// The defaults of a fault that cuts links.
+pub(super) const CUT: Builtin = Builtin {
+    category: Category::Partition,
+    shapes: links::CUT,
+    by_hand: ByHand::Links,
+    isolates: true,
+    ..Builtin::PLAIN
+};
+
+/// How long nodes are cut off to make them lag.
+const LAG: Duration = Duration::from_secs(1);
+
+/// Marks the first of a fault's two cuts. No schedule has numbers this high.
+const FIRST_CUT: u64 = 1 << 63;
+
+pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injection {
+    let (cluster, id, course) = (hit.cluster, hit.id, hit.course());
+    let mut first = None;
+    if course == Course::LagFirst {
+        let (lagging, _) = links::handover(&Draw::new(cluster.len(), &hit.leaders, None, hit.seed))?;
+        first = Some(cut_until_lagging(cluster, id | FIRST_CUT, lagging.links).await);
+    }
+    let mut imposed = cluster.impose(id, interference, hit.links.clone()).await;
+    // Only now, so that there is no moment between the two cuts.
+    if first.is_some() {
+        imposed = imposed.and(cluster.lift(id | FIRST_CUT).await.map(drop));
+    }
+    cluster.remember_hit(&hit.victims);
+    let (mut evidence, period) = cluster.network().probe_cut(&hit.links).await;
+    if interference == Interference::Reset {
+        evidence.add(
+            cluster
+                .network()
+                .probe_refusal(&hit.links)
+                .await
+                .unwrap_or_default(),
+        );
+    }
+    if let Some(first) = first {
+        let is_certain = first.is_certain() && evidence.is_certain();
+        evidence = Evidence::new(is_certain, format!("first {first}; then {evidence}"));
+    }
+    let flapping = (course == Course::Flapping).then(|| Flapping::begin(&hit, interference));
+    let heal = move |context: super::Context, nodes: Vec<usize>| async move {
+        let mut evidence = Evidence::default();
+        if let Some(flapping) = flapping {
+            evidence.note(format!("cut {}", counted(flapping.end().await.into(), "time")));
+        }
+        if course == Course::UntilSnapshot {
+            evidence.note(wait_for_lag::until_snapshot(&context, &nodes).await);
+        }
+        let lifted = context.cluster.lift(id).await.map(drop);
+        evidence
+            .and(context.cluster.network().probe_healed(&period).await)
+            .unless(lifted)
+    };
+    let mut injected = hit.result(hit.victims.clone(), evidence.unless(imposed), heal);
+    injected.what = hit.links_text();
+    injected.effect.cut = hit.links.iter().map(|&link| cluster.named(link)).collect();
+    injected.effect.intermittent = course == Course::Flapping;
+    Ok(injected)
+}
+
+/// Cuts links, and returns when the nodes behind them lag. The links stay cut.
+async fn cut_until_lagging(cluster: &Cluster, id: u64, links: BTreeSet<Link>) -> Evidence {
+    let began = tokio::time::Instant::now();
+    let imposed = cluster.impose(id, Interference::Stall, links.clone()).await;
+    let (evidence, _) = cluster.network().probe_cut(&links).await;
+    tokio::time::sleep_until(began + LAG).await;
+    evidence.unless(imposed)
+}

@@ -1,0 +1,63 @@
+//! Converts runs of older builds to the current form on loading, so that no other module has to know the old forms.
+
+use partita_history::{ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultPhase};
+
+use crate::history_queries::{injected, phase_of};
+use crate::log_timestamps;
+use crate::run::Summary;
+
+/// The name of the fact that holds the wall-clock time at the start of the run. [`Summary::time_zero_us`] has the same
+/// as a number.
+pub const TIME_ZERO: &str = "time zero";
+
+/// Older runs have the start time only among their facts.
+pub(crate) fn fill_in(summary: &mut Summary) {
+    if summary.time_zero_us.is_none() {
+        let fact = summary.facts.get(TIME_ZERO);
+        summary.time_zero_us = fact
+            .and_then(|fact| log_timestamps::stamp(fact))
+            .map(|stamp| stamp.at_us);
+    }
+}
+
+/// Older fault events have no effect. It follows from their name, their links and the text of their plan.
+pub(crate) fn fill_in_effects(faults: &mut [FaultEvent]) {
+    for at in 0..faults.len() {
+        if injected(&faults[at]) && faults[at].value.effect.is_none() {
+            faults[at].value.effect = effect(faults, &faults[at]);
+        }
+    }
+}
+
+fn effect(faults: &[FaultEvent], fault: &FaultEvent) -> Option<FaultEffect> {
+    let value = &fault.value;
+    match fault.f.as_str() {
+        "partition" | "reject" => {
+            let planned = phase_of(faults, fault, FaultPhase::Planned);
+            let links = value.links.iter().filter_map(|link| link.split_once('>'));
+            Some(FaultEffect {
+                cut: links
+                    .map(|(from, to)| DirectedLink {
+                        from: from.to_owned(),
+                        to: to.to_owned(),
+                    })
+                    .collect(),
+                intermittent: planned.is_some_and(|planned| planned.value.what.starts_with("flapping:")),
+                ..FaultEffect::default()
+            })
+        }
+        name if name.starts_with("clock-") => {
+            // It is unknown which clock was changed, so assume the one that stamps its log.
+            let change = |node: &String| ClockChange {
+                node: node.clone(),
+                clock: "wall".to_owned(),
+                ..ClockChange::default()
+            };
+            Some(FaultEffect {
+                clocks: value.nodes.iter().map(change).collect(),
+                ..FaultEffect::default()
+            })
+        }
+        _ => None,
+    }
+}

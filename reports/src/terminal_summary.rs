@@ -1,0 +1,296 @@
+//! The summary of a run for a terminal.
+
+use std::fmt::Write as _;
+
+use partita_checker::{Severity, Verdict};
+
+use crate::display;
+use crate::evidence;
+use crate::headline::{self, Headline};
+use crate::load_run::Run;
+use crate::lost_items;
+use crate::missing_failover::no_failover;
+use crate::run::times;
+
+/// The narrowest text that is still laid out, in columns.
+const WIDTH_MIN: usize = 40;
+/// How many items of a set or queue are listed.
+const ITEMS_MAX: usize = 5;
+/// The width of a line's label with its margin, in columns.
+const LABEL: usize = 16;
+
+/// The summary of a run for a terminal of `width` columns: verdict and reason, the anomaly's story, operations,
+/// faults, what was never exercised, and how to see more and to see it again.
+///
+/// Control characters from the run are made visible, so that they can't move the terminal's cursor.
+pub fn text(run: &Run, width: usize, color: bool) -> String {
+    let parts = [Part::Verdict, Part::Story, Part::Files];
+    parts.map(|part| text_part(run, part, width, color)).concat()
+}
+
+/// A part of the summary, so that each can be printed as soon as it is known.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// The verdict and the reason for it.
+    Verdict,
+    /// A note on a leader that never changed, the anomaly's story, operations, faults and checks.
+    Story,
+    /// How long each phase took. It is not part of [`text`], because the report is written before the run is over.
+    Time,
+    /// The path of the report, and the command that repeats the run.
+    Files,
+    /// The verdict and the headline again, because the beginning has often scrolled away by then.
+    End,
+}
+
+/// One part of [`text`].
+pub fn text_part(run: &Run, part: Part, width: usize, color: bool) -> String {
+    let mut page = Sheet {
+        out: String::new(),
+        width: width.max(WIDTH_MIN),
+        color,
+    };
+    match part {
+        Part::Verdict => head(&mut page, run),
+        Part::Story => {
+            // Not with the verdict, which is printed before the nodes' logs are read.
+            if let Some(note) = no_failover(run) {
+                page.paragraph(&note, 2);
+                page.gap();
+            }
+            story(&mut page, run);
+            operations(&mut page, run);
+            faults(&mut page, run);
+            checks(&mut page, run);
+        }
+        Part::Time => page.fact("time", &times(&run.summary.phases)),
+        Part::Files => foot(&mut page, run),
+        Part::End => end(&mut page, run),
+    }
+    page.out
+}
+
+/// Text under construction.
+struct Sheet {
+    out: String,
+    width: usize,
+    color: bool,
+}
+
+impl Sheet {
+    /// Wraps a reason, whose lines begin new lines.
+    fn reason(&mut self, text: &str, margin: usize) {
+        for line in display::lines(text) {
+            self.paragraph(&line, margin);
+        }
+    }
+
+    /// Wraps words, each line behind `margin` columns.
+    fn paragraph(&mut self, text: &str, margin: usize) {
+        let room = self.width.saturating_sub(margin).max(20);
+        for line in display::wrap(&display::printable(text), room) {
+            let _ = writeln!(self.out, "{:margin$}{line}", "");
+        }
+    }
+
+    /// A label and its text, wrapped if necessary.
+    fn fact(&mut self, name: &str, text: &str) {
+        self.fact_in_lines(name, [text.to_owned()]);
+    }
+
+    fn fact_in_lines(&mut self, name: &str, text: impl IntoIterator<Item = String>) {
+        let mut inner = Sheet {
+            out: String::new(),
+            width: self.width,
+            color: false,
+        };
+        for line in text {
+            inner.paragraph(&line, LABEL);
+        }
+        let label = format!("  {name:<14}");
+        // The label replaces the margin of the first line.
+        self.out.push_str(&label);
+        self.out.push_str(inner.out.get(LABEL..).unwrap_or("\n"));
+    }
+
+    /// A line that must stay whole, to be copied.
+    fn whole(&mut self, name: &str, text: &str) {
+        let _ = writeln!(self.out, "  {name:<14}{}", display::printable(text));
+    }
+
+    fn painted(&self, text: &str, code: &str) -> String {
+        if self.color {
+            format!("\u{1b}[{code}m{text}\u{1b}[0m")
+        } else {
+            text.to_owned()
+        }
+    }
+
+    fn gap(&mut self) {
+        self.out.push('\n');
+    }
+}
+
+fn head(page: &mut Sheet, run: &Run) {
+    let summary = &run.summary;
+    let (sign, code) = match run.verdict() {
+        Verdict::Valid if summary.weakness().is_some() => ("✓", "1;33"),
+        Verdict::Valid => ("✓", "1;32"),
+        Verdict::Invalid => ("✗", "1;31"),
+        Verdict::Unknown => ("?", "1;33"),
+        Verdict::NotExercised => ("○", "1;33"),
+        Verdict::HarnessFailure => ("!", "1;35"),
+    };
+    let word = run.verdict().to_string();
+    // A qualifier of the verdict follows in lower case.
+    let more = summary.headline().split_off(word.len());
+    let verdict = page.painted(&format!("{sign} {}{more}", word.to_uppercase()), code);
+    let _ = writeln!(page.out, "{verdict}  {}", display::printable(&summary.run));
+    if let Some(why) = summary.weakness() {
+        page.paragraph(&run.sentence(&why), 2);
+    }
+    page.reason(&Headline::of(run).whole(), 2);
+    for note in &run.notes {
+        page.paragraph(note, 2);
+    }
+    page.gap();
+}
+
+fn story(page: &mut Sheet, run: &Run) {
+    let anomalies: Vec<_> = run.anomalies().collect();
+    if let Some((check, anomaly)) = anomalies.first() {
+        let title = headline::title(anomaly);
+        let title = page.painted(&title, "1");
+        let _ = writeln!(page.out, "  {title}");
+        page.paragraph(anomaly.unsaid().unwrap_or_default(), 2);
+        page.paragraph(&display::story(&anomaly.story), 2);
+        page.paragraph(&evidence::evidence(run, anomaly).sentences.join(" "), 2);
+        for line in anomaly.severity.iter().flat_map(Severity::lines) {
+            page.paragraph(&line, 4);
+        }
+        if let Some(ledger) = lost_items::item_table(run, check, anomaly, ITEMS_MAX) {
+            for line in &ledger.rows {
+                page.paragraph(&line.sentence(), 4);
+            }
+            if !ledger.more.is_empty() {
+                page.paragraph(&format!("Also {}.", ledger.more), 4);
+            }
+        }
+        if anomalies.len() > 1 {
+            let more = anomalies.len() as u64 - 1;
+            page.paragraph(
+                &format!("{} in the report.", display::counted(more, "more violation")),
+                2,
+            );
+        }
+        page.gap();
+    }
+}
+
+fn operations(page: &mut Sheet, run: &Run) {
+    let summary = &run.summary;
+    if summary.operations.is_empty() {
+        page.fact("operations", "none");
+        page.gap();
+        return;
+    }
+    let _ = writeln!(
+        page.out,
+        "  {:<14}{:>10}{:>10}{:>10}",
+        "operations", "ok", "failed", "unknown"
+    );
+    for (f, count) in &summary.operations {
+        let f = display::clip(&display::printable(f), 13);
+        let [ok, fail, info] = [count.ok, count.fail, count.info].map(display::thousands);
+        let _ = writeln!(page.out, "  {f:<14}{ok:>10}{fail:>10}{info:>10}");
+    }
+    page.fact("rate", &display::rates(&summary.rate));
+    page.gap();
+}
+
+fn faults(page: &mut Sheet, run: &Run) {
+    let summary = &run.summary;
+    if summary.faults.is_empty() {
+        page.fact("faults", "none");
+    } else {
+        let _ = writeln!(
+            page.out,
+            "  {:<14}{:>9}{:>10}{:>9}{:>11}{:>8}  hit",
+            "faults", "planned", "injected", "skipped", "uncertain", "healed"
+        );
+    }
+    for (name, count) in &summary.faults {
+        let counts = format!(
+            "  {:<14}{:>9}{:>10}{:>9}{:>11}{:>8}",
+            display::clip(&display::printable(name), 13),
+            count.planned,
+            count.took,
+            count.skipped,
+            count.uncertain,
+            count.healed,
+        );
+        let hit = display::printable(&display::roles(count)).into_owned();
+        page.out.push_str(&counts);
+        if hit.is_empty() {
+            page.gap();
+        } else if counts.chars().count() + 2 + hit.chars().count() <= page.width {
+            let _ = writeln!(page.out, "  {hit}");
+        } else {
+            page.gap();
+            page.paragraph(&format!("nodes hit: {hit}"), LABEL);
+        }
+    }
+    page.gap();
+    if let Some(installed) = summary.snapshots_installed {
+        page.fact("snapshots", &display::installed(installed));
+        page.gap();
+    }
+    if !summary.not_exercised.is_empty() {
+        page.fact("not tested", &summary.not_exercised.join("; "));
+        page.gap();
+    }
+}
+
+fn checks(page: &mut Sheet, run: &Run) {
+    for check in &run.summary.checks {
+        let keys = match check.keys.len() {
+            // Transactions are judged together.
+            _ if check.isolation.is_some() => String::new(),
+            0 => String::new(),
+            keys => format!(", {}", display::counted(keys as u64, "key")),
+        };
+        let name = format!("{}: {}{keys}", display::check(check), check.verdict);
+        let reason = if check.reason == run.summary.reason {
+            String::new()
+        } else {
+            format!(". {}", run.sentence(&check.reason))
+        };
+        page.fact_in_lines(
+            "check",
+            display::lines(&format!("{}{reason}", display::printable(&name))),
+        );
+    }
+}
+
+fn foot(page: &mut Sheet, run: &Run) {
+    if !run.directory.as_os_str().is_empty() {
+        let report = run.directory.join("report.html");
+        page.whole("report", &report.display().to_string());
+    }
+    if !run.summary.command.is_empty() {
+        page.whole("reproduce", &run.summary.command);
+    }
+}
+
+fn end(page: &mut Sheet, run: &Run) {
+    let mut again = Sheet {
+        out: String::new(),
+        ..*page
+    };
+    head(&mut again, run);
+    page.out.push_str(again.out.lines().next().unwrap_or_default());
+    page.gap();
+    if run.verdict() == Verdict::Invalid {
+        page.reason(&Headline::of(run).text, 2);
+    }
+}
