@@ -33,4 +33,4 @@ jobs:
           persist-credentials: false
       - run: rustup update stable --no-self-update
       - run: cargo +stable run --locked -- simulate raft --seeds 3
-      - run: cargo +stable run --locked -- check checker/testdata/register/valid --model register
+      - run: cargo +stable run --locked -- check checker/testdata/register/valid/*.jsonl --model register

@@ -76,8 +76,11 @@ pub(crate) fn check<'a>(
     let mut other_checks = Vec::new();
     let check = |&model| partita_checker::check(history, model, options, &stop);
     let others: Vec<_> = input.extra_checks.iter().map(check).collect();
-    let mut judged = others.iter().flatten().chain([&analysis]);
-    let is_violated = judged.any(|it| it.verdict == Verdict::Invalid);
+    let is_violated = others
+        .iter()
+        .flatten()
+        .chain([&analysis])
+        .any(|it| it.verdict == Verdict::Invalid);
     for (other, model) in others.into_iter().zip(&input.extra_checks) {
         let mut other = match other {
             // One check's refusal must not hide the violation that another found.
