@@ -27,8 +27,12 @@ pub(crate) fn partita(arguments: &[&str]) -> Command {
 /// Clusters that run.
 static RUNNING: Mutex<usize> = Mutex::new(0);
 static OVER: Condvar = Condvar::new();
-/// A cluster mostly waits: five keep two cores busy.
-const AT_A_TIME: usize = 5;
+
+/// How many clusters two cores bear. Ours mostly wait. The JVMs and databases of the second tier need more to start in time.
+fn at_a_time() -> usize {
+    let is_second_tier = std::env::args().any(|word| word.ends_with("-ignored"));
+    if is_second_tier { 3 } else { 5 }
+}
 
 /// Held by every test that runs a cluster.
 pub(crate) struct Turn(());
@@ -36,7 +40,9 @@ pub(crate) struct Turn(());
 /// Waits until another cluster may run.
 pub(crate) fn turn() -> Turn {
     let running = RUNNING.lock().unwrap();
-    let mut running = OVER.wait_while(running, |running| *running == AT_A_TIME).unwrap();
+    let mut running = OVER
+        .wait_while(running, |running| *running == at_a_time())
+        .unwrap();
     *running += 1;
     Turn(())
 }
