@@ -187,8 +187,9 @@ fn text_of_history(
         true => format!(" --consistency {level}"),
         false => String::new(),
     };
+    let program = quoted(crate::program::name());
     format!(
-        "smaller: {left} of {before} operations: {}: {}\n  reproduce: partita check {} --model {}{asked}\n",
+        "smaller: {left} of {before} operations: {}: {}\n  reproduce: {program} check {} --model {}{asked}\n",
         anomaly.name,
         partita_history::printable(&anomaly.story),
         quoted(&file.display().to_string()),
@@ -250,9 +251,10 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
     } else {
         faults.join(", ")
     };
+    let program = quoted(crate::program::name());
     format!(
         "smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {} of {} operations per second, {} of {} s\n  \
-         reproduce: partita run --plan {}\n  it fails the same way in {} of {} runs {}\n",
+         reproduce: {program} run --plan {}\n  it fails the same way in {} of {} runs {}\n",
         shrunk.plan.faults.len(),
         before.faults.len(),
         shrunk.plan.nodes.len(),
