@@ -1,11 +1,11 @@
 //! Events paired into operations.
 
 mod call_and_return;
+pub(crate) mod edit_operations;
 mod independent_keys;
 mod interner;
 mod operation;
 mod pairing_error;
-pub(crate) mod rewrite;
 
 use std::collections::BTreeMap;
 use std::fmt;

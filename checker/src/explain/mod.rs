@@ -11,7 +11,7 @@ pub(crate) mod counter;
 pub(crate) mod kv;
 pub(crate) mod list;
 pub(crate) mod lock;
-mod lost_write;
+mod lost_or_stale;
 mod missed_write;
 pub(crate) mod multi_register;
 pub(crate) mod register;

@@ -2,7 +2,7 @@
 
 use partita_history::{Operation, Outcome, Value};
 
-use super::lost_write::Loss;
+use super::lost_or_stale::Loss;
 use super::{Explainer, Explanation, precedes};
 use crate::contradiction::orphan_read::{self, Orphan};
 use crate::prose::{client_via, sentence};

@@ -5,14 +5,14 @@
 //! | before anything starts | [`setup`], [`node_programs`], [`directory`] |
 //! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
-//! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`observations`] |
+//! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`run_facts`] |
 //! | the cluster recovers | [`recovery`], [`failed_final_reads`], [`teardown`] |
 //! | the verdict | [`offline_checker`] and [`checks`], joined by [`crate::verdict`] |
-//! | after the verdict | [`explanation`], [`broken_clients`], [`node_remarks`]; [`artifacts`], [`message_diagram`], [`sparse_files`] |
+//! | after the verdict | [`explanation`], [`broken_clients`], [`node_remarks`]; [`after_verdict`], [`message_diagram`], [`sparse_files`] |
 //!
 //! Beside runs: [`smoke_test`] tries each function once without faults, and [`retention`] removes old runs.
 
-pub(crate) mod artifacts;
+pub(crate) mod after_verdict;
 pub(crate) mod broken_clients;
 mod checks;
 mod clients;
@@ -26,7 +26,6 @@ pub(crate) mod message_diagram;
 pub(crate) mod node_programs;
 pub(crate) mod node_remarks;
 mod node_status;
-mod observations;
 mod offline_checker;
 mod online_checker;
 mod operation_dispatch;
@@ -36,6 +35,7 @@ pub(crate) mod phases;
 mod recorder;
 mod recovery;
 pub(crate) mod retention;
+mod run_facts;
 pub(crate) mod setup;
 pub(crate) mod smoke_test;
 mod sparse_files;

@@ -10,8 +10,8 @@ use partita_nemesis::schedule;
 use tokio::sync::watch;
 
 use super::failed_final_reads::FailedReads;
-use super::observations::Observations;
 use super::online_checker::OnlineChecker;
+use super::run_facts::Observations;
 use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::plan::OnViolation;

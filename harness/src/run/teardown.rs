@@ -7,7 +7,7 @@ use anyhow::bail;
 use partita_nemesis::{Cluster, UnexpectedExit};
 
 use super::checks::unexpected_exits;
-use super::observations::Observations;
+use super::run_facts::Observations;
 use super::setup::RunContext;
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use super::missing_key_errors::is_no_such_key;
-use super::records::function_names::canonical;
+use super::records::canonical_functions::canonical;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Columns, Functions, Options, ReadError};
 use crate::history::Record;

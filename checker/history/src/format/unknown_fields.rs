@@ -2,7 +2,7 @@
 //! ignoring it would check a different history.
 
 use super::missing_key_errors::{is_no_such_key, words};
-use super::records::{function_names, outcome_words};
+use super::records::{canonical_functions, outcome_words};
 use super::{Columns, ReadError};
 use crate::{History, Outcome};
 
@@ -395,7 +395,7 @@ fn lacking(history: &History) -> Option<&'static str> {
     let called = |wanted: &[&str]| -> Vec<&str> {
         let names = names.iter().copied();
         names
-            .filter(|f| wanted.contains(&function_names::canonical(f)))
+            .filter(|f| wanted.contains(&canonical_functions::canonical(f)))
             .collect()
     };
     let (writes, reads) = (

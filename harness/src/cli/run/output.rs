@@ -13,7 +13,7 @@ use crate::program::quoted;
 use crate::progress::OnInterrupt;
 use crate::run::explanation::PendingExplanation;
 use crate::run::setup::RunContext;
-use crate::run::{artifacts, broken_clients, directory, node_remarks};
+use crate::run::{after_verdict, broken_clients, directory, node_remarks};
 use crate::{files, verdict};
 
 /// The progress message while only the report is missing.
@@ -79,7 +79,7 @@ impl Output<'_> {
     /// Prints the verdict, before anything else.
     fn print_verdict(&self, summary: &Summary) -> anyhow::Result<()> {
         self.print_part(
-            &artifacts::verdict_only(&self.run.directory, summary),
+            &after_verdict::verdict_only(&self.run.directory, summary),
             Part::Verdict,
         );
         verdict::write(&self.run.directory, summary)?;
@@ -96,7 +96,7 @@ impl Output<'_> {
         let (directory, quiet) = (self.run.directory.clone(), self.json || self.quiet);
         let at_once = move || {
             // Files that can't be removed stay, as at the end of any run.
-            let _ = artifacts::tidy_up(&directory, verdict, false);
+            let _ = after_verdict::tidy_up(&directory, verdict, false);
             directory::remove_unfinished(&directory);
             if !quiet {
                 let run = quoted(&directory.display().to_string());
@@ -126,7 +126,7 @@ impl Output<'_> {
             }
         };
         let mut run = match history {
-            Some(history) => artifacts::load(&self.run.directory, summary, history, &warn),
+            Some(history) => after_verdict::load(&self.run.directory, summary, history, &warn),
             None => {
                 verdict::write(&self.run.directory, &summary)?;
                 let run = partita_reports::load(&self.run.directory)?;
@@ -150,7 +150,7 @@ impl Output<'_> {
         }
         self.print_part(&run, Part::Story);
         self.run.progress.on_terminal(STILL_TO_COME);
-        artifacts::write(self.run, &run, lap, self.keep_data, &warn);
+        after_verdict::write(self.run, &run, lap, self.keep_data, &warn);
         run.summary.phases = self.run.times.phases();
         warn(verdict::write(&self.run.directory, &run.summary));
         if self.json {

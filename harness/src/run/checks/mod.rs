@@ -16,7 +16,7 @@ use partita_history::History;
 use partita_reports::run::Summary;
 
 use super::node_remarks;
-use super::observations::Observations;
+use super::run_facts::Observations;
 use crate::plan::Plan;
 use crate::verdict::{self, CheckKind, CheckOutcome, Findings};
 

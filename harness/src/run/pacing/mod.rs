@@ -17,8 +17,8 @@ use tokio::task::JoinSet;
 
 use self::pacer::{Action, Impact, Limits, Measured, Pacer, RunState, median};
 use super::directory;
-use super::observations::Observations;
 use super::online_checker::OnlineChecker;
+use super::run_facts::Observations;
 use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::plan::{Options, Plan};

@@ -8,8 +8,8 @@ mod disk_requests;
 mod expected_exit;
 mod final_heal;
 mod log_tail;
+mod pause_throttle_freeze;
 mod rlimit;
-mod stop_and_freeze;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

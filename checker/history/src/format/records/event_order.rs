@@ -13,7 +13,7 @@ use std::collections::BinaryHeap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::function_names::{self, Evidence};
+use super::canonical_functions::{self, Evidence};
 use super::outcome_words::is_mismatch;
 use super::time::{Unit, is_fraction, nanoseconds};
 use crate::format::history_builder::Builder;
@@ -304,7 +304,7 @@ impl Rows {
             known.is_text &= matches!(row.input, Value::Str(_) | Value::Null);
         }
         let line = self.rows.first().map_or(1, |row| row.line);
-        let (names, note) = function_names::names(&evidence, &options.functions)
+        let (names, note) = canonical_functions::names(&evidence, &options.functions)
             .map_err(|message| ReadError::at(line, message))?;
         self.notes.extend(note);
         Ok(names)

@@ -12,12 +12,12 @@
 //! [`json`] parse files, [`etcd_robustness`] reads the reports of etcd's own tests, and [`event_order`] sorts the operations into
 //! events.
 
+pub(super) mod canonical_functions;
 mod cell;
 pub(super) mod columns;
 pub(super) mod csv;
 mod etcd_robustness;
 mod event_order;
-pub(super) mod function_names;
 pub(super) mod json;
 mod ok_flag;
 mod operation_fields;
@@ -159,7 +159,7 @@ impl<'o> Records<'o> {
         self.options
             .functions
             .get(f)
-            .unwrap_or_else(|| function_names::canonical(f))
+            .unwrap_or_else(|| canonical_functions::canonical(f))
     }
 
     /// Records the fields of this record that were not used.
