@@ -32,8 +32,13 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let times = arguments.times;
     let finished = |number, run: &Outcome| {
         if !arguments.json {
-            let findings = run.findings();
-            let (why, directory) = (findings.first().unwrap_or(&run.reason), run.run_dir.display());
+            let findings = run.findings().join(", ");
+            let why = if findings.is_empty() {
+                &run.reason
+            } else {
+                &findings
+            };
+            let directory = run.run_dir.display();
             say(&format!(
                 "{number} of {times}: {} ({why}), in {directory}",
                 run.verdict

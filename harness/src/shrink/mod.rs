@@ -227,14 +227,15 @@ impl Search<'_> {
             }
         }
         while self.best.concurrency > 1
-            && self.change("half the clients", |plan| {
+            && self.change(&format!("half of {} clients", self.best.concurrency), |plan| {
                 plan.concurrency = plan.concurrency.div_ceil(2)
             })?
         {}
         while self.best.rate > plan_reductions::RATE_MIN
-            && self.change("half the operations", |plan| {
-                plan.rate = (plan.rate / 2.0).max(plan_reductions::RATE_MIN)
-            })?
+            && self.change(
+                &format!("half of {:.0} operations per second", self.best.rate),
+                |plan| plan.rate = (plan.rate / 2.0).max(plan_reductions::RATE_MIN),
+            )?
         {}
         // The violation may now come earlier.
         let violated_ms = self.violated_ms;
