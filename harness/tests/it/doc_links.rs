@@ -11,7 +11,10 @@ fn files(folder: &Path, extensions: &[&str]) -> Vec<PathBuf> {
     for entry in fs::read_dir(folder).unwrap().flatten() {
         let (path, kind) = (entry.path(), entry.file_type().unwrap());
         let name = entry.file_name().to_string_lossy().into_owned();
-        if kind.is_dir() && !name.starts_with('.') && !["target", "runs", "dist"].contains(&name.as_str()) {
+        if kind.is_dir()
+            && !name.starts_with('.')
+            && !["target", "runs", "dist", "node_modules"].contains(&name.as_str())
+        {
             found.extend(files(&path, extensions));
         } else if kind.is_file()
             && name
