@@ -74,7 +74,7 @@ const READERS_OWN: &[(&str, &str)] = &[
         concat!(
             "cp ",
             env!("CARGO_MANIFEST_DIR"),
-            "/tests/nodes/raft.py my_raft.py"
+            "/examples/maelstrom/raft.py my_raft.py"
         ),
     ),
     ("./mykv.toml", "partita new mykv && cp mykv/* ."),

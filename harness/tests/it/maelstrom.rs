@@ -8,7 +8,7 @@ use crate::support::{
 };
 
 fn test(runs: &Path, node: &str, more: &[&str]) -> (Option<i32>, serde_json::Value) {
-    let node = root().join("harness/tests/nodes").join(node);
+    let node = root().join("harness").join(node);
     let arguments = ["maelstrom", "--binary", node.to_str().unwrap(), "--nodes", "3"];
     let output = run(runs, &[&arguments, more].concat());
     assert!(
@@ -39,7 +39,7 @@ fn a_raft_without_networking_code_survives_cuts_and_kills() {
         "--seed",
         "3",
     ];
-    let (code, told) = test(home.path(), "raft.py", &faults);
+    let (code, told) = test(home.path(), "examples/maelstrom/raft.py", &faults);
     assert_eq!(code, Some(0), "{told}");
     assert_run_documented(&told);
 }
@@ -62,7 +62,7 @@ fn a_leader_that_answers_reads_alone_is_found_out() {
         "--seed",
         "1",
     ];
-    let (code, told) = test(home.path(), "stale_raft.py", &faults);
+    let (code, told) = test(home.path(), "tests/nodes/stale_raft.py", &faults);
     assert_eq!(code, Some(1), "{told}");
     let run = Path::new(told["run_dir"].as_str().unwrap());
     let messages = std::fs::read_to_string(run.join("messages.json")).unwrap();

@@ -1,7 +1,21 @@
 #!/usr/bin/env python3
-"""The same Raft with a bug: a leader answers reads alone, also when others have long elected another."""
+"""The example's Raft with a bug: a leader answers reads alone, also when others have long elected another."""
 
-from raft import Raft
+import sys
+from pathlib import Path
 
-Raft.reads_alone = True
-Raft().run()
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[2] / "examples/maelstrom"))
+
+from raft import Body, Raft
+
+
+class StaleRaft(Raft):
+    def on_request(self, client: str, request: Body) -> None:
+        if self.role == "leader" and request["type"] == "read":
+            self.send(client, in_reply_to=request["msg_id"], **self.apply(request))
+        else:
+            super().on_request(client, request)
+
+
+StaleRaft().run()
