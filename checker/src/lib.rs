@@ -62,6 +62,7 @@
 //! | get a verdict with explanations | [`check`]; [`judge`] returns the verdict first. The results are in [`verdict`] |
 //! | check a history while it is recorded | [`online`] |
 //! | check a history that another tool wrote | [`interpret`](mod@interpret) |
+//! | check a weaker level than linearizability | [`Model::at`] |
 //! | check transactions | the models `list-append` and `rw-register`; [`Options::consistency`], [`Isolation`] |
 //! | re-check the proof of a pass | [`verify`], which shares no code with the search |
 //! | find mistakes in the test itself | [`lint()`] |
@@ -136,6 +137,7 @@ pub use deprecated::{Before, Rung, Told};
 pub use history_checker::{CheckContext, CheckResult, HistoryChecker};
 pub use input_error::InputError;
 pub use lints::{Finding, FindingKind};
+pub use registry::levels::ObjectLevel;
 pub use severity::{Consistency, Extent, Holds, Level, Severity, StaleReads};
 pub use specification::{Engine, FailMeaning, InitialState, Model, NilReads, Options};
 pub use verdict::anomaly_operations::Involved;

@@ -3,6 +3,8 @@
 //! This is the only place that knows both sides. To add a model, write its file in `models/` and add `plain(its::MODEL)`
 //! to [`BUILT_IN`].
 
+pub(crate) mod levels;
+
 use std::sync::OnceLock;
 
 use partita_transactions::Objects;

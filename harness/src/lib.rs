@@ -59,6 +59,7 @@ mod child;
 mod cli;
 #[cfg(target_os = "linux")]
 mod compare;
+mod consistency;
 mod console;
 mod failure;
 mod files;

@@ -1,11 +1,10 @@
-//! Looks up the names that need no cluster: workloads, models, defects, protocols and isolation levels. Suggests the right name
+//! Looks up the names that need no cluster: workloads, models, defects and protocols. Suggests the right name
 //! for a misspelt one. Targets and faults are in [`registry`](crate::registry).
 
 use std::sync::OnceLock;
 
 use anyhow::{Context, anyhow};
 use partita_checker::Model;
-use partita_checker::transactions::Level;
 use partita_protocols::{Defect, ProtocolKind};
 use partita_workloads::Workload;
 
@@ -65,12 +64,6 @@ pub(crate) fn workloads() -> impl Iterator<Item = &'static dyn Workload> {
 pub(crate) fn defect(name: &str) -> anyhow::Result<&'static Defect> {
     let names = || Defect::all().map(|defect| defect.name);
     Defect::by_name(name).map_err(|_| anyhow!(unknown("defect", name, names())))
-}
-
-/// The isolation level of this name.
-pub(crate) fn level(name: &str) -> Result<Level, String> {
-    let names = Level::ALL.iter().map(|level| level.name());
-    Level::by_name(name).ok_or_else(|| unknown("level", name, names))
 }
 
 /// Our own protocol of this name.

@@ -2,6 +2,7 @@
 //!
 //! - [`options`]: what `partita run` was asked for, which is also what `plan.toml` holds.
 //! - [`target_defaults`]: the options whose defaults depend on the target.
+//! - [`checks`]: what judges the history.
 //! - [`attach`]: a cluster that already runs.
 //! - [`command_line`]: from options back to a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, whose
@@ -9,6 +10,7 @@
 //! - [`file`]: plans that are read from files.
 
 mod attach;
+mod checks;
 mod command_line;
 mod file;
 mod nemesis;
@@ -66,6 +68,9 @@ pub(crate) struct Plan {
     pub(crate) target: &'static dyn Target,
     #[serde(skip)]
     pub(crate) workload: &'static dyn Workload,
+    /// The checks of the history at the level asked for: the workload's model, and then its extra checks.
+    #[serde(skip)]
+    pub(crate) models: Vec<&'static Model>,
     /// The isolation level that clients ask for, if the target has any.
     #[serde(skip)]
     pub(crate) isolation: Option<&'static str>,
@@ -190,12 +195,7 @@ impl Plan {
                 target.name()
             );
         }
-        if options.consistency.is_some() && !has_levels(workload) {
-            bail!(
-                "workload `{}` has no transactions that an isolation level is about: leave out --consistency",
-                workload.name()
-            );
-        }
+        let (workload, models) = checks::at_level(&mut options, workload, target)?;
         let own_options = [
             ("--snapshot-entries", options.snapshot_entries.is_some()),
             ("--lease-reads", options.lease_reads),
@@ -227,6 +227,7 @@ impl Plan {
         Ok(Plan {
             target,
             workload,
+            models,
             isolation,
             defect,
             network: match options.attach.is_empty() {
@@ -370,13 +371,6 @@ fn check_own_faults(target: &dyn Target) -> anyhow::Result<()> {
             target.name()
         ),
     }
-}
-
-/// Whether the verdict on a workload depends on an isolation level.
-fn has_levels(workload: &dyn Workload) -> bool {
-    names::checks(workload)
-        .filter_map(Model::by_name)
-        .any(Model::has_levels)
 }
 
 /// A function that the workload needs and the target does not have. Without one, they fit together.

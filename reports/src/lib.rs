@@ -57,7 +57,7 @@ pub use log_timestamps::logged_us;
 pub use markdown::markdown;
 pub use markup::escape as escaped;
 pub use missing_failover::no_failover;
-pub use old_run_formats::TIME_ZERO;
+pub use old_run_formats::{FINAL_READS_BEGAN, TIME_ZERO};
 pub use save_reports::{write, write_loaded};
 pub use svg::{order, svg};
 pub use terminal_summary::{Part, text, text_part};

@@ -10,6 +10,9 @@ use crate::run::Summary;
 /// as a number.
 pub const TIME_ZERO: &str = "time zero";
 
+/// The name of the fact that holds the time on the run's clock at which the final reads began, as `12345 ms`.
+pub const FINAL_READS_BEGAN: &str = "final reads began";
+
 /// Older runs have the start time only among their facts.
 pub(crate) fn fill_in(summary: &mut Summary) {
     if summary.time_zero_us.is_none() {

@@ -53,6 +53,11 @@ impl Target for Maelstrom {
         has_leader: false,
     }
 
+    /// As long as Maelstrom waits before its final reads.
+    fn convergence_limit(&self) -> Duration {
+        Duration::from_secs(10)
+    }
+
     fn for_cluster(&self) -> Option<Arc<dyn Target>> {
         let remarks = Some(Arc::default());
         Some(Arc::new(Maelstrom { remarks }))

@@ -58,6 +58,11 @@ pub trait Workload: Sync {
         false
     }
 
+    /// The workload that runs in its place if eventual consistency is checked, because its own operations would prove too little.
+    fn eventual(&self) -> Option<&'static dyn Workload> {
+        None
+    }
+
     /// The names of the [`Settings`] that [`Workload::generator_with`] supports: `txn-length`, `read-percent`, `key-skew`.
     fn settings(&self) -> &'static [&'static str] {
         &[]

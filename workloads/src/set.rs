@@ -19,6 +19,18 @@ pub(crate) const SET: Builtin = Builtin {
     generator: |_| Box::new(Operations(Keys::new('s', KEYS, OPS_PER_KEY))),
 };
 
+/// What runs under eventual consistency. With removals, no final read could tell a lost addition from a late removal.
+pub(crate) const GROWING: Builtin = Builtin {
+    functions: Some(&["add", "read"]),
+    generator: |_| {
+        Box::new(Additions {
+            keys: Keys::new('s', KEYS, OPS_PER_KEY),
+            last_element: 0,
+        })
+    },
+    ..SET
+};
+
 const KEYS: usize = 5;
 const OPS_PER_KEY: u32 = 150;
 /// Few elements, so that operations conflict.
@@ -53,5 +65,31 @@ impl Generator for Operations {
 
     fn finally(self: Box<Self>) -> Box<dyn Generator> {
         self.0.final_reads()
+    }
+}
+
+/// Adds each element once, and reads whole sets.
+struct Additions {
+    keys: Keys,
+    last_element: i64,
+}
+
+impl Generator for Additions {
+    fn next(&mut self, client: Client, rng: &mut Random) -> Option<Op> {
+        if let Some(read) = self.keys.read_old_key(rng) {
+            return Some(read);
+        }
+        let key = self.keys.pick(rng).name;
+        if client.only_reads() || rng.random_range(0..100) < WHOLE_READS {
+            return Some(Op::new("read", key, Value::Null));
+        }
+        self.last_element += 1;
+        Some(Op::new("add", key, Value::Int(self.last_element)))
+    }
+
+    fn update(&mut self, _event: &OpEvent) {}
+
+    fn finally(self: Box<Self>) -> Box<dyn Generator> {
+        self.keys.final_reads()
     }
 }

@@ -4,8 +4,7 @@ use std::fs::File;
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow, bail};
-use partita_checker::transactions::Level;
+use anyhow::{Context, anyhow};
 use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
@@ -13,6 +12,7 @@ use partita_history::format::{self, Columns, Format, Functions, Together};
 use super::find_history::{self, Location};
 use super::interpret::{self, Interpretation};
 use super::run_settings::RunSettings;
+use crate::consistency::Consistency;
 use crate::failure::Failure;
 use crate::names::{self, unknown};
 
@@ -48,10 +48,10 @@ pub(crate) struct InputOptions {
     /// The model to check against (see `partita list models`) [default: `cas-register`, or the one that fits]
     #[arg(long)]
     model: Option<String>,
-    /// For transactions: the isolation level that decides the verdict (see `partita list levels`) [default:
-    /// strict-serializable]
-    #[arg(long, value_name = "LEVEL", value_parser = names::level)]
-    consistency: Option<Level>,
+    /// The level that decides the verdict: linearizable, sequential, eventual, or an isolation level for transactions (see
+    /// `partita list levels`) [default: the model's, mostly linearizable or strict-serializable]
+    #[arg(long, value_name = "LEVEL")]
+    consistency: Option<Consistency>,
     /// The initial value as JSON; `any`: unknown, but the same for all reads; `@FILE`: a value for each key, as JSON:
     /// `{"key": value, ...}` or `[[key, value], ...]` [default: null; for transactions, what was read and never written]
     #[arg(long)]
@@ -99,7 +99,8 @@ impl InputOptions {
         mut options: Options,
     ) -> anyhow::Result<Interpretation> {
         let (history, settings, is_of_run) = (recorded.history, recorded.settings, recorded.is_of_run);
-        options.consistency = self.consistency.or(settings.consistency).unwrap_or_default();
+        let isolation = self.consistency.and_then(Consistency::isolation);
+        options.consistency = isolation.or(settings.consistency).unwrap_or_default();
         if is_of_run && self.initial.is_none() {
             options.before = InitialState::nothing();
         }
@@ -119,20 +120,13 @@ impl InputOptions {
                 }
             }
         }
+        if let Some(level) = self.consistency {
+            let models = [&[input.model], &input.extra_checks[..]].concat();
+            let models = level.apply(&models, &format!("the model `{}`", input.model.name))?;
+            (input.model, input.extra_checks) = (models[0], models[1..].to_vec());
+        }
         let note = settings.note(input.model, input.options.consistency);
         input.notes.extend(note);
-        if self.consistency.is_some()
-            && !input
-                .extra_checks
-                .iter()
-                .chain([&input.model])
-                .any(|model| model.has_levels())
-        {
-            bail!(
-                "--consistency is for transactions, and the model `{}` has none; leave it out, or name another --model",
-                input.model.name
-            );
-        }
         Ok(input)
     }
 

@@ -8,6 +8,7 @@ use partita_checker::transactions::Level;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use crate::consistency::Consistency;
 use crate::names;
 
 /// The settings in a run directory. All are none for a history from elsewhere.
@@ -27,7 +28,7 @@ pub(crate) struct RunSettings {
 #[serde(default)]
 struct PlanFile {
     workload: Option<String>,
-    consistency: Option<Level>,
+    consistency: Option<Consistency>,
     isolation: Option<String>,
 }
 
@@ -63,13 +64,25 @@ impl RunSettings {
         let mut checks: Vec<String> = stored.map(|check| check.model.clone()).collect();
         if checks.is_empty() {
             let workload = names::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
-            checks.extend(workload.into_iter().flat_map(names::checks).map(str::to_owned));
+            let at_level = |name| match (Model::by_name(name), planned.consistency) {
+                (Some(model), Some(Consistency::Object(level))) => model.at(level).unwrap_or(model).name,
+                _ => name,
+            };
+            checks.extend(
+                workload
+                    .into_iter()
+                    .flat_map(names::checks)
+                    .map(at_level)
+                    .map(str::to_owned),
+            );
         }
         let isolation = summary.checks.iter().find_map(|check| check.isolation.as_ref());
         RunSettings {
             model: checks.iter().find_map(|name| Model::by_name(name)),
             checks,
-            consistency: isolation.map(|it| it.consistency).or(planned.consistency),
+            consistency: isolation
+                .map(|it| it.consistency)
+                .or(planned.consistency.and_then(Consistency::isolation)),
             isolation: planned.isolation,
         }
     }

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use partita_checker::Verdict;
-use partita_checker::transactions::Level;
 use partita_nemesis::fault::{self, Allowed, Fault, SETS, Setting};
 use partita_nemesis::sandbox::NetworkKind;
 
 use super::terminal::{BOLD, hanging, table_width};
 use super::{Failure, check_target, print, print_json};
+use crate::consistency::Consistency;
 use crate::failure::usage;
 use crate::names::{self, LISTS};
 use crate::plan::{self, Plan};
@@ -267,7 +267,7 @@ pub(crate) fn registered(only: Option<&str>) -> Vec<(&'static str, Vec<(String, 
     let shapes = common.iter().map(|it| row(it.name, it.summary));
     let sets = SETS.iter().map(|it| row(it.name, it.summary));
     let models = partita_checker::model::all().map(|it| row(it.name, it.summary));
-    let levels = Level::ALL.iter().map(|it| row(it.name(), it.gloss()));
+    let levels = Consistency::all().map(|it| row(it.name(), it.gloss()));
     let formats = partita_history::format::ALL
         .iter()
         .map(|it| row(it.name, it.summary));

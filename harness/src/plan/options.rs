@@ -12,7 +12,6 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::Parser;
 use clap::builder::{PathBufValueParser, TypedValueParser};
-use partita_checker::transactions::Level;
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::sandbox::TcpChoice;
 use partita_targets::Reads;
@@ -21,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use super::target_defaults::{USUAL, concurrency, rate, time};
 use super::{AttachedNode, NODES_MAX, ScheduleTable, nemesis};
-use crate::names;
+use crate::consistency::Consistency;
 use crate::program::first_line;
 use crate::units;
 
@@ -80,11 +79,11 @@ pub(crate) struct Options {
     /// How many times as often each key is used as the next one; 1 is equally often [default: 2]
     #[arg(long, value_name = "FACTOR")]
     pub(crate) key_skew: Option<f64>,
-    /// For transactions: the isolation level that decides the verdict (see `partita list levels`) [default:
-    /// strict-serializable]
-    #[arg(long, value_name = "LEVEL", value_parser = names::level)]
+    /// The level that decides the verdict: linearizable, sequential, eventual, or an isolation level for transactions (see
+    /// `partita list levels`) [default: the workload's, mostly linearizable or strict-serializable]
+    #[arg(long, value_name = "LEVEL")]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) consistency: Option<Level>,
+    pub(crate) consistency: Option<Consistency>,
     /// Read consistency: linearizable, or local to the node asked
     #[arg(long, value_enum, default_value_t)]
     pub(crate) reads: Reads,

@@ -3,10 +3,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
 use partita_checker::run::is_answer;
+use partita_generator::{Poll, Turn};
 use partita_history::{Outcome, Value};
 use partita_targets::{Client, ClientOptions, ClusterTarget, Node, Request};
 use tokio::sync::watch;
@@ -67,8 +69,12 @@ impl Clients {
         first: u64,
         stop: &watch::Receiver<bool>,
     ) -> anyhow::Result<u64> {
-        let work = |number| worker(Arc::clone(self), number, first, stop.clone());
-        let mut workers: JoinSet<anyhow::Result<u64>> = (0..self.concurrency).map(work).collect();
+        let count = match self.operations.polls() {
+            true => self.concurrency.max(u32::try_from(self.factory.nodes.len())?),
+            false => self.concurrency,
+        };
+        let work = |number| worker(Arc::clone(self), number, count, first, stop.clone());
+        let mut workers: JoinSet<anyhow::Result<u64>> = (0..count).map(work).collect();
         let mut next = first;
         // The first that fails ends all: dropping the set aborts the others.
         while let Some(worker) = workers.join_next().await {
@@ -78,17 +84,20 @@ impl Clients {
     }
 }
 
-/// Plays process `first + number`, and after each unknown outcome the process `concurrency` higher. In the final reads it also
-/// plays one process for each further node that it tries.
+/// Plays process `first + number`, and after each unknown outcome the process `count` higher. In final reads that don't
+/// poll, it also plays one process for each further node that it tries.
 async fn worker(
     clients: Arc<Clients>,
     number: u32,
+    count: u32,
     first: u64,
     mut stop: watch::Receiver<bool>,
 ) -> anyhow::Result<u64> {
     let (factory, operations) = (&clients.factory, &clients.operations);
     let cluster = &factory.nodes;
-    let concurrency = u64::from(clients.concurrency);
+    let stays = operations.polls();
+    // Set while the generator has nothing for this worker, which then must not use up the pace of the others.
+    let mut pause = None;
     let mut home = number as usize % cluster.len();
     let seat = number / u32::try_from(cluster.len())?;
     let mut next = first + u64::from(number);
@@ -102,14 +111,17 @@ async fn worker(
             Some(idle) => idle,
             None => {
                 let process = next;
-                next += concurrency;
+                next += u64::from(count);
                 let ready = lock(&clients.ready).remove(&process);
                 (process, ready.map_or_else(|| factory.create(home, process), Ok)?)
             }
         };
         let turn = async {
             client.ready().await;
-            tokio::time::sleep_until(operations.next_begin().into()).await;
+            match pause.take() {
+                Some(pause) => tokio::time::sleep(pause).await,
+                None => tokio::time::sleep_until(operations.next_begin().into()).await,
+            }
         };
         tokio::select! {
             biased;
@@ -117,9 +129,16 @@ async fn worker(
             () = turn => {}
         }
         let node = client.asks_its_own_node().then_some(cluster[home].name.as_str());
-        let invoked = operations.invoke(partita_generator::Client { process, seat }, node);
-        let Some(op) = invoked.context(CANNOT_RECORD)? else {
-            return Ok(next);
+        let turn = Turn::new(number, home, cluster.len(), Duration::ZERO);
+        let invoked = operations.invoke(partita_generator::Client { process, seat }, turn, node);
+        let op = match invoked.context(CANNOT_RECORD)? {
+            Poll::Op(op) => op,
+            Poll::Done => return Ok(next),
+            Poll::Wait(time) => {
+                pause = Some(time);
+                idle.insert(home, (process, client));
+                continue;
+            }
         };
         let group = Value::Str(factory.prefix.clone());
         let key = match &op.key {
@@ -141,7 +160,7 @@ async fn worker(
             completion.error.is_some(),
         );
         // In the final reads, the last client with something to read must not keep asking a node that serves nobody.
-        let moves_on = !answered && operations.are_final();
+        let moves_on = !answered && !stays && operations.are_final();
         let recorded = operations.complete(process, op, node, completion);
         recorded.context(CANNOT_RECORD)?;
         // After an unknown outcome the operation may still take effect, so its process must not perform another.

@@ -6,7 +6,7 @@
 //! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
 //! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`run_facts`] |
-//! | the cluster recovers | [`recovery`], [`failed_final_reads`], [`teardown`] |
+//! | the cluster recovers | [`recovery`], [`convergence`], [`failed_final_reads`], [`teardown`] |
 //! | the verdict | [`offline_checker`] and [`checks`], joined by [`crate::verdict`] |
 //! | after the verdict | [`explanation`], [`broken_clients`], [`node_remarks`]; [`after_verdict`], [`message_diagram`], [`sparse_files`] |
 //!
@@ -17,6 +17,7 @@ pub(crate) mod broken_clients;
 mod checks;
 mod clients;
 mod cluster_operator;
+mod convergence;
 pub(crate) mod deployment;
 pub(crate) mod directory;
 pub(crate) mod explanation;

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 
 use super::phase_timings::PhaseTimer;
 use super::setup::RunContext;
-use crate::names;
+use crate::consistency::Consistency;
 use crate::plan::Plan;
 
 /// How long to spend on explaining a violation: about what a person who already has the verdict will wait. After that the
@@ -52,7 +52,7 @@ impl OfflineChecker {
         let waiting = run.times.lap("verdict");
         let (send_judged, judged) = oneshot::channel();
         let (send_explained, explained) = oneshot::channel();
-        let models = models(run)?;
+        let models = run.plan.models.clone();
         let options = checker_options(run.plan);
         let limit = Duration::from_millis(run.plan.checker_time_ms);
         let path = run.directory.join("history.jsonl");
@@ -125,24 +125,18 @@ impl OfflineChecker {
 }
 
 /// Whether there is still time.
-fn until(limit: Duration) -> impl Fn() -> bool + Sync {
+pub(super) fn until(limit: Duration) -> impl Fn() -> bool + Sync {
     // A deadline that overflows is no limit.
     let deadline = Instant::now().checked_add(limit);
     move || deadline.is_none_or(|deadline| Instant::now() < deadline)
 }
 
-fn read_history(path: &Path) -> anyhow::Result<History> {
+pub(super) fn read_history(path: &Path) -> anyhow::Result<History> {
     let read = || -> anyhow::Result<History> {
         let file = BufReader::with_capacity(1 << 20, File::open(path)?);
         Ok(jsonl::read(file, false)?)
     };
     read().with_context(|| format!("`{}` can't be read back", path.display()))
-}
-
-/// The model of the workload, and then its extra checks.
-pub(super) fn models(run: &RunContext<'_>) -> anyhow::Result<Vec<&'static Model>> {
-    let models: anyhow::Result<_> = names::checks(run.workload).map(names::model).collect();
-    models.with_context(|| format!("the workload `{}`", run.workload.name()))
 }
 
 /// One analysis for each model. Results that a model never understood make a run not exercised. Any other bad input is a
@@ -168,7 +162,10 @@ pub(super) fn checker_options(plan: &Plan) -> partita_checker::Options {
         // A run begins with empty nodes, or with keys of its own.
         before: InitialState::nothing(),
         memory_bytes_max: plan.checker_memory_bytes,
-        consistency: plan.consistency.unwrap_or_default(),
+        consistency: plan
+            .consistency
+            .and_then(Consistency::isolation)
+            .unwrap_or_default(),
         ..partita_checker::Options::default()
     }
 }

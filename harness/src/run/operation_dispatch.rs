@@ -2,10 +2,10 @@
 
 use std::io;
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use partita_generator::pace::Pace;
-use partita_generator::{Client, Generator, Op, Random, UntilOk, random};
+use partita_generator::{Client, Generator, Op, Poll, Random, Turn, UntilOk, random};
 use partita_history::{EventType, OpEvent, Outcome};
 use partita_targets::Completion;
 
@@ -30,6 +30,8 @@ struct Inner {
     tap: Option<Tap>,
     /// None before the final reads.
     failed_reads: Option<FailedReads>,
+    /// When the generator took over, on the run's clock.
+    began: u64,
 }
 
 impl Operations {
@@ -41,6 +43,7 @@ impl Operations {
             rng: random(plan.seed, "operations"),
             tap: Some(tap),
             failed_reads: None,
+            began: 0,
         };
         Operations {
             recorder,
@@ -55,20 +58,27 @@ impl Operations {
         self.recorder.moment(begin)
     }
 
-    /// Draws an operation for `client` and records that it begins now; `None` when there are no more.
-    pub(super) fn invoke(&self, client: Client, node: Option<&str>) -> io::Result<Option<Op>> {
+    /// Asks the generator what `client` is to do. If that is an operation, records that it begins now.
+    pub(super) fn invoke(&self, client: Client, mut turn: Turn, node: Option<&str>) -> io::Result<Poll> {
         let mut inner = lock(&self.inner);
         let inner = &mut *inner;
-        let Some(op) = inner.generator.next(client, &mut inner.rng) else {
-            return Ok(None);
+        let next = if inner.generator.polls() {
+            turn.elapsed = Duration::from_nanos(self.recorder.now() - inner.began);
+            inner.generator.poll(client, turn, &mut inner.rng)
+        } else {
+            inner
+                .generator
+                .next(client, &mut inner.rng)
+                .map_or(Poll::Done, Poll::Op)
         };
+        let Poll::Op(op) = &next else { return Ok(next) };
         let invocation = OpEvent {
             key: op.key.clone(),
             node: node.map(str::to_owned),
             ..OpEvent::new(client.process, EventType::Invoke, op.f, op.value.clone())
         };
         inner.record(&self.recorder, invocation)?;
-        Ok(Some(op))
+        Ok(next)
     }
 
     /// Records that the operation of `process` ended now.
@@ -94,13 +104,22 @@ impl Operations {
         lock(&self.inner).record(&self.recorder, completion)
     }
 
-    /// From now on, gives out the workload's final operations, at the pace given.
-    pub(super) fn finally(&self, pace: Pace) {
+    /// Ends the load, and returns the generator of the workload's final operations.
+    pub(super) fn take_final(&self) -> Box<dyn Generator> {
+        let nothing = Box::new(UntilOk::new([], 0));
+        std::mem::replace(&mut lock(&self.inner).generator, nothing).finally()
+    }
+
+    /// From now on, gives out these final operations, at the pace given.
+    pub(super) fn finally(&self, generator: Box<dyn Generator>, pace: Pace) {
         let mut inner = lock(&self.inner);
-        let generator = std::mem::replace(&mut inner.generator, Box::new(UntilOk::new([], 0)));
-        inner.generator = generator.finally();
-        inner.pace = pace;
+        (inner.generator, inner.pace, inner.began) = (generator, pace, self.recorder.now());
         inner.failed_reads = Some(FailedReads::default());
+    }
+
+    /// Whether the generator [polls](Generator::polls).
+    pub(super) fn polls(&self) -> bool {
+        lock(&self.inner).generator.polls()
     }
 
     /// From now on, operations begin at this pace.

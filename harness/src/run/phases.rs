@@ -12,7 +12,7 @@ use partita_reports::run::Summary;
 use super::checks::protocol_invariants::InvariantChecker;
 use super::checks::{self, replica_agreement};
 use super::explanation::PendingExplanation;
-use super::offline_checker::{CHECK, OfflineChecker, checker_options, models};
+use super::offline_checker::{CHECK, OfflineChecker, checker_options};
 use super::online_checker::{self, OnlineChecker, Tap};
 use super::run_facts::Observations;
 use super::setup::RunContext;
@@ -36,7 +36,7 @@ pub(crate) async fn execute(
     // 2. Hosts and network come up.
     let preparing = run.times.first("preparation");
     let cluster = startup::prepare_hosts(run, &mut observed).await?;
-    let (tap, online) = online_checker::start(models(run)?[0], &checker_options(run.plan))
+    let (tap, online) = online_checker::start(run.plan.models[0], &checker_options(run.plan))
         .context("can't start the online checker's thread")?;
     let invariants = InvariantChecker::start(run.plan, &run.directory)?;
     drop(preparing);

@@ -4,11 +4,13 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
+use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_nemesis::fault::{self, Capability};
 use partita_nemesis::schedule;
 use tokio::sync::watch;
 
+use super::convergence::{self, Rounds};
 use super::failed_final_reads::FailedReads;
 use super::online_checker::OnlineChecker;
 use super::run_facts::Observations;
@@ -24,6 +26,8 @@ const FINAL_RATE: f64 = 200.0;
 /// How long to wait for the cluster once the run is certainly invalid. A broken cluster would use up every time limit; a
 /// working one is done by then, and its reads may explain the violation.
 const GRACE: Duration = Duration::from_secs(3);
+/// Final reads that are still being answered may take this many times the recovery limit.
+const SLOW_FACTOR: u32 = 10;
 
 /// Lets the cluster recover, and reads everything. `next` is the number of the next process.
 pub(super) async fn heal_and_read(
@@ -110,8 +114,10 @@ fn changes_members(fault: &str) -> bool {
 
 /// Why final reads end before all are answered.
 enum Unfinished {
-    /// The recovery limit has passed.
+    /// Their time is up.
     Late,
+    /// They poll, and have waited long enough. Whether the nodes caught up is for the check of the history to say.
+    Polled,
     /// The verdict is certain, and no read succeeds.
     Stalled,
     /// The run stops at its first violation.
@@ -130,7 +136,22 @@ async fn final_reads(
     run.progress.phase("final reads");
     let _lap = run.times.lap("final reads");
     let operations = &live.clients.operations;
-    operations.finally(Pace::new(run.plan.seed, FINAL_RATE));
+    let (began, mut generator) = (Instant::now(), operations.take_final());
+    let began_ms = live.recorder.now() / 1_000_000;
+    observed.fact(partita_reports::FINAL_READS_BEGAN, format!("{began_ms} ms"));
+    let is_eventual = run.plan.models[0].level() == Some(ObjectLevel::Eventual);
+    let rounds = (is_eventual && !generator.polls())
+        .then(|| Rounds::new(&mut *generator, run.plan, live.recorder.counts().invoked));
+    if let Some(rounds) = &rounds {
+        generator = Box::new(rounds.clone());
+    }
+    let polls = generator.polls();
+    let rate = if polls {
+        FINAL_RATE.max(run.plan.rate)
+    } else {
+        FINAL_RATE
+    };
+    operations.finally(generator, Pace::new(run.plan.seed, rate));
     let (stop, stopped) = watch::channel(false);
     let limit = run.target.recovery_limit();
     let is_certain = || {
@@ -138,14 +159,32 @@ async fn final_reads(
             || online.is_alarmed()
             || !live.faults.cluster.unexpected_exits().is_empty()
     };
-    let stalled = async {
-        let period = GRACE.max(live.clients.factory.options.timeout);
-        loop {
-            let before = operations.failed_reads(|unread| unread.succeeded);
-            tokio::time::sleep(period).await;
-            if is_certain() && before == operations.failed_reads(|unread| unread.succeeded) {
-                return;
-            }
+    let succeeded = || operations.failed_reads(|unread| unread.succeeded);
+    let period = GRACE.max(live.clients.factory.options.timeout);
+    let is_stalled = async || {
+        let before = succeeded();
+        tokio::time::sleep(period).await;
+        before == succeeded()
+    };
+    let stalled = async { while !(is_stalled().await && is_certain()) {} };
+    let mut converged = None;
+    let time_is_up = async {
+        if let Some(rounds) = &rounds {
+            let outcome = converged.insert(convergence::wait(run, rounds).await);
+            return if outcome.is_unread {
+                Unfinished::Late
+            } else {
+                Unfinished::Polled
+            };
+        }
+        // A system that is slow, or has very many keys, has recovered all the same.
+        tokio::time::sleep(limit.saturating_sub(period)).await;
+        let has_polled = || polls && succeeded() != Some(0);
+        while (!is_stalled().await || has_polled()) && began.elapsed() < limit.saturating_mul(SLOW_FACTOR) {}
+        if has_polled() {
+            Unfinished::Polled
+        } else {
+            Unfinished::Late
         }
     };
     let mut work = pin!(live.clients.work(next, &stopped));
@@ -153,15 +192,21 @@ async fn final_reads(
         biased;
         done = &mut work => return done.map(drop),
         () = violated => Unfinished::Violated,
-        () = tokio::time::sleep(limit) => Unfinished::Late,
+        unfinished = time_is_up => unfinished,
         () = stalled => Unfinished::Stalled,
     };
     stop.send_replace(true);
     work.await?;
     let unread = operations.failed_reads(FailedReads::clone).unwrap_or_default();
+    if let Some(outcome) = converged {
+        observed.fact("convergence", outcome.description);
+        observed.silent_nodes = outcome.silent_nodes;
+    }
     match unfinished {
+        Unfinished::Polled => {}
         Unfinished::Late if observed.not_recovered.is_none() => {
-            observed.not_recovered = Some(format!("after {} s {}", limit.as_secs(), unread.describe()));
+            let seconds = began.elapsed().as_secs();
+            observed.not_recovered = Some(format!("after {seconds} s {}", unread.describe()));
             observed.failed_reads = Some(unread);
         }
         Unfinished::Late | Unfinished::Stalled => observed.given_up = Some(unread.describe()),

@@ -9,8 +9,8 @@ use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use partita_checker::Verdict;
 use partita_checker::run::count_faults;
+use partita_checker::{Model, ObjectLevel, Verdict};
 use partita_history::{History, Outcome, counted};
 use partita_reports::Run;
 use partita_reports::run::{Outcomes, Rate, Summary, Tested};
@@ -140,6 +140,13 @@ fn reason_for_pass(summary: &Summary) -> String {
         return format!("{}: {ok}, {faults}{beside}", isolation.consistency);
     }
     let ok = counted(ok, "successful operation");
+    let level = summary
+        .checks
+        .first()
+        .and_then(|check| Model::by_name(&check.model)?.level());
+    if let Some(level) = level.filter(|&level| level != ObjectLevel::Linearizable) {
+        return format!("{}: {ok}, {faults}", level.adjective());
+    }
     let mut checks = summary.checks.iter();
     match checks.find(|check| CheckKind::of(check) == CheckKind::Linearizability) {
         Some(check) => {

@@ -71,7 +71,7 @@ fn what_is_wrong_is_reported_with_what_to_do() {
         (
             "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :value 1}\n".to_owned(),
             &["--consistency", "serializable"],
-            "--consistency is for transactions",
+            "--consistency serializable is for transactions",
         ),
     ];
     for (history, options, expected) in cases {

@@ -114,6 +114,11 @@ pub trait Target: Send + Sync {
         DEFAULT_LIMIT
     }
 
+    /// How long final reads wait for a change on nodes that have not converged, if eventual consistency is checked.
+    fn convergence_limit(&self) -> Duration {
+        self.recovery_limit()
+    }
+
     /// Writes the files that `node` needs, such as its configuration, into its directory before its first start.
     ///
     /// # Errors
@@ -325,6 +330,8 @@ pub struct RunDefaults {
     pub time_limit: Option<Duration>,
     /// `--nemesis-interval`.
     pub nemesis_interval: Option<Duration>,
+    /// `--consistency`, for the workloads that have this kind of level.
+    pub consistency: Option<&'static str>,
 }
 
 /// How a process is run: its directory, environment and stop signal.

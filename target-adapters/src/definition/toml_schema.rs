@@ -140,6 +140,7 @@ pub(super) struct Run {
     pub(super) time_limit: Option<Text>,
     #[serde(alias = "nemesis-interval")]
     pub(super) nemesis_interval: Option<Text>,
+    pub(super) consistency: Option<String>,
 }
 
 /// What all clients have in common, and their program, if they are one.

@@ -17,7 +17,7 @@ use rand::SeedableRng;
 /// The one source of randomness. Named, because its stream must not change between versions.
 pub use rand_chacha::ChaCha12Rng as Random;
 
-pub use operations::{Client, Generator, Op, UntilOk};
+pub use operations::{Client, Generator, Op, Poll, Turn, UntilOk};
 
 /// A random stream for one purpose, derived from the run's seed. Drawing more for one purpose does not change another.
 pub fn random(seed: u64, purpose: &str) -> Random {

@@ -1,6 +1,7 @@
 //! Generators of client operations.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use partita_history::{EventType, OpEvent, Value};
 
@@ -58,6 +59,56 @@ pub trait Generator: Send {
 
     /// The generator of the final reads, which run after all faults are healed.
     fn finally(self: Box<Self>) -> Box<dyn Generator>;
+
+    /// Whether these are final operations that wait for the nodes to catch up. If so, every node gets a worker, each worker
+    /// stays with its node, and [`poll`](Generator::poll) is called instead of [`next`](Generator::next). A generator that is
+    /// never gives up is stopped long after the recovery limit. Either way the check of the history decides what is missing.
+    fn polls(&self) -> bool {
+        false
+    }
+
+    /// What the worker that plays `client` does next.
+    fn poll(&mut self, client: Client, turn: Turn, rng: &mut Random) -> Poll {
+        let _ = turn;
+        self.next(client, rng).map_or(Poll::Done, Poll::Op)
+    }
+}
+
+/// Where and when a worker asks a generator that [polls](Generator::polls).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Turn {
+    /// The worker, from 0. It plays a new process after each unknown outcome.
+    pub worker: u32,
+    /// The index of its node.
+    pub node: usize,
+    /// The number of nodes.
+    pub nodes: usize,
+    /// The time since the final operations began.
+    pub elapsed: Duration,
+}
+
+impl Turn {
+    /// A turn with these fields.
+    pub fn new(worker: u32, node: usize, nodes: usize, elapsed: Duration) -> Turn {
+        Turn {
+            worker,
+            node,
+            nodes,
+            elapsed,
+        }
+    }
+}
+
+/// What a generator that [polls](Generator::polls) tells a worker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Poll {
+    /// Perform this.
+    Op(Op),
+    /// Ask again after this time.
+    Wait(Duration),
+    /// Nothing is left for this worker.
+    Done,
 }
 
 /// Repeats each operation until it has ended `ok` a given number of times.

@@ -38,6 +38,9 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
             "not waited for, because a violation was certain: {unread}"
         )),
         (None, None) => {
+            if let Some(silent) = &observed.silent_nodes {
+                return Some(Undecided(silent.clone()));
+            }
             let agreed = if run.plan.target.has_leader() {
                 "all agreed on one leader, "
             } else {

@@ -24,6 +24,7 @@ impl Source<'_> {
         defaults.operation_timeout = time(&table.operation_timeout)?;
         defaults.time_limit = time(&table.time_limit)?;
         defaults.nemesis_interval = time(&table.nemesis_interval)?;
+        defaults.consistency = table.consistency.clone().map(|level| &*level.leak());
         Ok(defaults)
     }
 

@@ -1,0 +1,33 @@
+//! Chooses the checks of a run's history, from its workload and `--consistency`.
+
+use anyhow::Context;
+use partita_checker::{Model, ObjectLevel};
+use partita_targets::Target;
+use partita_workloads::Workload;
+
+use super::Options;
+use crate::consistency::Consistency;
+use crate::names;
+
+/// The workload and its checks at the level asked for. Without one, the target's default is filled in if it concerns the workload.
+pub(super) fn at_level(
+    options: &mut Options,
+    workload: &'static dyn Workload,
+    target: &dyn Target,
+) -> anyhow::Result<(&'static dyn Workload, Vec<&'static Model>)> {
+    let what = format!("workload `{}`", workload.name());
+    let models: anyhow::Result<Vec<_>> = names::checks(workload).map(names::model).collect();
+    let models = models.with_context(|| format!("the {what}"))?;
+    if let (None, Some(name)) = (options.consistency, target.run_defaults().consistency) {
+        let level: Result<Consistency, _> = name.parse().map_err(anyhow::Error::msg);
+        let level = level.with_context(|| format!("`consistency` in [run] of `{}`", target.name()))?;
+        options.consistency = models.iter().any(|model| level.concerns(model)).then_some(level);
+    }
+    let Some(level) = options.consistency else {
+        return Ok((workload, models));
+    };
+    let eventual = workload
+        .eventual()
+        .filter(|_| level == Consistency::Object(ObjectLevel::Eventual));
+    Ok((eventual.unwrap_or(workload), level.apply(&models, &what)?))
+}

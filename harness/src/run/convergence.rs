@@ -1,0 +1,273 @@
+//! The final reads of a run that is checked for eventual consistency: every node is read in rounds, until all have converged.
+//!
+//! Nodes have converged when they agree and the run's own check finds nothing missing. Counters can agree by accident, and a
+//! write of unknown outcome can still be on its way, so one more round must show the same a little later.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use partita_checker::Verdict;
+use partita_generator::{Client, Generator, Op, Poll, Random, Turn, random};
+use partita_history::{EventType, OpEvent, Value};
+use tokio::time::{Instant, sleep};
+
+use super::lock;
+use super::offline_checker::{checker_options, read_history, until};
+use super::setup::RunContext;
+use crate::plan::Plan;
+
+/// The least patience with nodes that have not converged: what Maelstrom waits before its final reads.
+const PATIENCE_MIN: Duration = Duration::from_secs(10);
+/// Nodes whose answers keep changing get this many times the patience.
+const CHANGING_FACTOR: u32 = 3;
+/// The pause before the first round, and after a failed read. Pauses between rounds double, up to [`PAUSE_MAX`].
+const PAUSE_MIN: Duration = Duration::from_millis(250);
+/// Also the pause before the round that confirms convergence.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// How often idle workers look for work, and the end of a round is looked for.
+const TICK: Duration = Duration::from_millis(20);
+/// More final reads than these are not taken from a workload, whose generator may never end.
+const READS_MAX: usize = 100_000;
+
+/// The generator of the rounds. Its clones share their state.
+#[derive(Clone)]
+pub(super) struct Rounds(Arc<Mutex<State>>);
+
+struct State {
+    /// What each node is asked in each round.
+    reads: Vec<Op>,
+    nodes: Vec<NodeState>,
+    /// The node and the read that each process is busy with.
+    begun: BTreeMap<u64, (usize, usize)>,
+    /// How many items were taken out of queues.
+    dequeued: u64,
+    /// More than these can't have been put in, even if each node has a copy.
+    enqueued_max: u64,
+}
+
+struct NodeState {
+    /// The reads that nobody has begun in this round, and the number of those that are not answered yet.
+    left: VecDeque<usize>,
+    unanswered: usize,
+    /// The hash of the last answer to each read.
+    answers: Vec<Option<u64>>,
+    /// When it last answered, or the round began.
+    heard: Instant,
+    /// It is not asked before this time, because a read failed.
+    rests_until: Instant,
+    /// It is no longer asked, because it answered nothing for too long.
+    is_silent: bool,
+}
+
+/// All that a round saw: the answers of each node that still answers, and the number of items dequeued so far.
+type Seen = (Vec<Vec<Option<u64>>>, u64);
+
+impl Rounds {
+    /// Rounds of the operations that a workload's final generator begins with, after a load of so many operations.
+    pub(super) fn new(finally: &mut dyn Generator, plan: &Plan, operations: u64) -> Rounds {
+        let mut rng = random(plan.seed, "final reads");
+        let next = |process| finally.next(Client { process, seat: 0 }, &mut rng);
+        Rounds::of(
+            (0..).map_while(next).take(READS_MAX).collect(),
+            plan.nodes.len(),
+            operations,
+        )
+    }
+
+    fn of(reads: Vec<Op>, nodes: usize, operations: u64) -> Rounds {
+        let node = |_| NodeState {
+            left: VecDeque::new(),
+            unanswered: 0,
+            answers: vec![None; reads.len()],
+            heard: Instant::now(),
+            rests_until: Instant::now(),
+            is_silent: false,
+        };
+        Rounds(Arc::new(Mutex::new(State {
+            nodes: (0..nodes).map(node).collect(),
+            reads,
+            begun: BTreeMap::new(),
+            dequeued: 0,
+            enqueued_max: operations.saturating_mul(nodes as u64),
+        })))
+    }
+
+    /// Has every node answer every read once. Gives up a node that answers nothing for as long as `patience`.
+    async fn round(&self, patience: Duration) -> Seen {
+        for node in lock(&self.0).nodes.iter_mut().filter(|node| !node.is_silent) {
+            node.unanswered = node.answers.len();
+            (node.left, node.heard) = ((0..node.unanswered).collect(), Instant::now());
+        }
+        loop {
+            sleep(TICK).await;
+            let mut state = lock(&self.0);
+            for node in &mut state.nodes {
+                node.is_silent |= node.unanswered > 0 && node.heard.elapsed() > patience;
+            }
+            let answering = state.nodes.iter().filter(|node| !node.is_silent);
+            if answering.clone().all(|node| node.unanswered == 0) {
+                return (
+                    answering.map(|node| node.answers.clone()).collect(),
+                    state.dequeued,
+                );
+            }
+        }
+    }
+
+    /// Repeats rounds until the nodes have converged, or have not changed for as long as `patience`. `is_complete` tells
+    /// whether the history so far lacks nothing. Returns the number of rounds, and when the nodes were first seen to have
+    /// converged.
+    async fn repeat(
+        &self,
+        patience: Duration,
+        mut is_complete: impl AsyncFnMut() -> bool,
+    ) -> (u32, Option<Duration>) {
+        let start = Instant::now();
+        let (mut before, mut changed, mut looks_converged) = (None, start, false);
+        let (mut rounds, mut pause) = (0, PAUSE_MIN);
+        loop {
+            sleep(if looks_converged { PAUSE_MAX } else { pause }).await;
+            (rounds, pause) = (rounds + 1, PAUSE_MAX.min(pause * 2));
+            let began = Instant::now();
+            let seen = self.round(patience).await;
+            if before.as_ref() != Some(&seen) {
+                changed = Instant::now();
+                looks_converged = seen.0.windows(2).all(|pair| pair[0] == pair[1]) && is_complete().await;
+            } else if looks_converged {
+                return (rounds, Some(changed - start));
+            }
+            // The round that decides must have begun after the time was up, or a node would get less than it is owed.
+            let is_late =
+                began - changed >= patience || began - start >= patience.saturating_mul(CHANGING_FACTOR);
+            if is_late || seen.0.is_empty() {
+                return (
+                    rounds,
+                    looks_converged.then(|| changed - start).filter(|_| is_late),
+                );
+            }
+            before = Some(seen);
+        }
+    }
+}
+
+impl Generator for Rounds {
+    fn next(&mut self, _: Client, _: &mut Random) -> Option<Op> {
+        None
+    }
+
+    fn polls(&self) -> bool {
+        true
+    }
+
+    fn poll(&mut self, client: Client, turn: Turn, _: &mut Random) -> Poll {
+        let state = &mut *lock(&self.0);
+        let node = &mut state.nodes[turn.node];
+        let may_ask = !node.is_silent && node.rests_until <= Instant::now();
+        let Some(read) = may_ask.then(|| node.left.pop_front()).flatten() else {
+            return Poll::Wait(TICK);
+        };
+        state.begun.insert(client.process, (turn.node, read));
+        Poll::Op(state.reads[read].clone())
+    }
+
+    fn update(&mut self, event: &OpEvent) {
+        let state = &mut *lock(&self.0);
+        if event.kind == EventType::Invoke {
+            return;
+        }
+        let Some((node, read)) = state.begun.remove(&event.process) else {
+            return;
+        };
+        let node = &mut state.nodes[node];
+        if event.kind != EventType::Ok {
+            node.rests_until = Instant::now() + PAUSE_MIN;
+            return node.left.push_back(read);
+        }
+        if event.f == "dequeue" && !event.value.is_null() {
+            // A queue has answered once it is empty. One that never runs empty is given up like a silent node.
+            state.dequeued += 1;
+            if state.dequeued < state.enqueued_max {
+                node.heard = Instant::now();
+            }
+            return node.left.push_front(read);
+        }
+        node.answers[read] = Some(hash(&event.value));
+        (node.unanswered, node.heard) = (node.unanswered - 1, Instant::now());
+    }
+
+    fn finally(self: Box<Self>) -> Box<dyn Generator> {
+        self
+    }
+}
+
+/// The same for lists that differ only in their order, because that is how sets are read.
+fn hash(value: &Value) -> u64 {
+    if let Value::List(items) = value {
+        return items.iter().map(hash).fold(0, u64::wrapping_add);
+    }
+    if value.is_null() {
+        return 0;
+    }
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// How the rounds ended.
+pub(super) struct Convergence {
+    /// For the facts of the run.
+    pub(super) description: String,
+    /// Why convergence can't be judged, if some nodes stopped answering.
+    pub(super) silent_nodes: Option<String>,
+    /// Whether all did.
+    pub(super) is_unread: bool,
+}
+
+/// Runs the rounds, which the clients must be working on.
+pub(super) async fn wait(run: &RunContext<'_>, rounds: &Rounds) -> Convergence {
+    let patience = run.target.convergence_limit().max(PATIENCE_MIN);
+    let patience = patience.max(Duration::from_millis(run.plan.operation_timeout_ms).saturating_mul(2));
+    let start = Instant::now();
+    let (count, converged) = rounds.repeat(patience, || is_complete(run)).await;
+    let state = lock(&rounds.0);
+    let silent = run
+        .plan
+        .nodes
+        .iter()
+        .zip(&state.nodes)
+        .filter(|(_, node)| node.is_silent);
+    let silent: Vec<&str> = silent.map(|(name, _)| name.as_str()).collect();
+    let asked = partita_history::counted(count.into(), "round");
+    Convergence {
+        description: match converged {
+            Some(time) => format!(
+                "seen {} ms after the final reads began; {asked}",
+                time.as_millis()
+            ),
+            None => format!("not seen in {} s; {asked}", start.elapsed().as_secs()),
+        },
+        silent_nodes: (!silent.is_empty()).then(|| {
+            format!(
+                "convergence could not be judged, because {} did not complete the final reads within {} s",
+                silent.join(", "),
+                patience.as_secs()
+            )
+        }),
+        is_unread: silent.len() == state.nodes.len(),
+    }
+}
+
+/// Whether the run's check has no objection to the history so far. If it can't tell, waiting would not help.
+async fn is_complete(run: &RunContext<'_>) -> bool {
+    let (model, options) = (run.plan.models[0], checker_options(run.plan));
+    let path = run.directory.join("history.jsonl");
+    let in_time = until(Duration::from_millis(run.plan.checker_time_ms));
+    let verdict = tokio::task::spawn_blocking(move || {
+        let history = read_history(&path).ok()?;
+        let judged = partita_checker::judge(&history, model, &options, &|| !in_time()).ok()?;
+        Some(judged.analysis().verdict)
+    });
+    verdict.await.ok().flatten() != Some(Verdict::Invalid)
+}
