@@ -93,7 +93,7 @@ enum Verb {
     Run(run::Arguments),
     /// Check recorded histories
     Check(check::Arguments),
-    /// Create a sample system of your own to start from
+    /// Create a sample system of your own, or a node for Maelstrom, to start from
     New(new::Arguments),
     /// Try a system of your own: start it, call each function once, and show what can be tested
     CheckTarget(check_target::Arguments),

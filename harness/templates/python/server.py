@@ -17,24 +17,24 @@ copies = cluster.split(",")[1:]
 answers_reads = True  # The cure: answers_reads = is_primary
 
 lock = Lock()
-values = {}  # key: (version, value)
-writes = open(f"{data}/writes", "a+")
+values: dict[str, tuple[int, str]] = {}  # key: (version, value)
+writes = open(f"{data}/writes", "a+")  # noqa: SIM115
 
 
-def remember(write):
+def remember(write: str) -> None:
     """A write is a line: version, key, value. One that is older than the stored version is ignored."""
     version, key, value = write.split(" ", 2)
     if int(version) > values.get(key, (0, ""))[0]:
         values[key] = (int(version), value)
 
 
-def store(write):
+def store(write: str) -> None:
     writes.write(write + "\n")
     writes.flush()
     remember(write)
 
 
-def send(copy, write):
+def send(copy: str, write: str) -> None:
     connection = HTTPConnection(copy, timeout=0.2)
     try:
         connection.request("PUT", "/copy", write)
@@ -49,14 +49,14 @@ class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 
-    def do_GET(self):
+    def do_GET(self) -> None:
         if not answers_reads:
             return self.answer(421, "only the primary answers reads")
         with lock:
             _, value = values.get(self.path.removeprefix("/kv/"), (0, None))
         self.answer(404, "") if value is None else self.answer(200, value)
 
-    def do_PUT(self):
+    def do_PUT(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"])).decode()
         if self.path == "/copy":
             with lock:
@@ -73,14 +73,14 @@ class Handler(BaseHTTPRequestHandler):
                 send(copy, write)
         self.answer(200, body)
 
-    def answer(self, status, text):
+    def answer(self, status: int, text: str) -> None:
         body = text.encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
 
-    def log_message(self, *arguments):
+    def log_message(self, format: str, *arguments: object) -> None:
         pass
 
 
