@@ -68,7 +68,7 @@ fn the_sample_in_python_has_the_bug_that_it_tells_of() {
 
 #[test]
 fn the_sample_in_go_has_the_bug_that_it_tells_of() {
-    if !skip_optional("go", has("go", "version")) {
+    if !skip_without("go", has("go", "version")) {
         check("go", "150");
     }
 }

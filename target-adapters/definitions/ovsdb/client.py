@@ -1,25 +1,29 @@
 """A client of OVSDB (RFC 7047): JSON-RPC over TCP."""
 
+from __future__ import annotations
+
 import json
 import os
 import socket
 import sys
+from typing import Any
 
 host, port = os.environ["PARTITA_ADDRESS"].split(":")
 local = os.environ["PARTITA_READS"] == "local"
-connection = None
+connection: socket.socket | None = None
 decoder = json.JSONDecoder()
 
 
-def connect():
+def connect() -> None:
     global connection
     if connection is None:
         connection = socket.create_connection((host, int(port)), timeout=0.4)
         connection.settimeout(0.9)
 
 
-def transact(number, operations):
+def transact(number: int, operations: list[dict[str, Any]]) -> Any:
     """Sends a transaction, and gives the results of its operations."""
+    assert connection
     request = {"id": number, "method": "transact", "params": ["KV", *operations]}
     connection.sendall(json.dumps(request).encode())
     text = ""
@@ -43,10 +47,11 @@ def transact(number, operations):
                 return message["result"]
 
 
-def perform(operation):
+def perform(operation: dict[str, Any]) -> dict[str, Any]:
     """Gives what the operation came to."""
     number, f, value = operation["id"], operation["f"], operation["value"]
     where = [["key", "==", operation["key"]]]
+    operations: list[dict[str, Any]]
     row = {"key": operation["key"], "value": value}
     if f == "read":
         operations = [{"op": "select", "table": "Pair", "where": where, "columns": ["value"]}]
@@ -83,6 +88,6 @@ for line in sys.stdin:
     else:
         try:
             answer = perform(operation)
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001
             answer = {"type": "info", "error": repr(error)}
     print(json.dumps({"id": operation["id"], "node": os.environ["PARTITA_NODE"], **answer}), flush=True)

@@ -1,5 +1,8 @@
 """A client of RabbitMQ: AMQP 0-9-1 over TCP, with publisher confirms."""
 
+from __future__ import annotations
+
+import io
 import json
 import os
 import socket
@@ -12,30 +15,33 @@ METHOD, HEADER, BODY = 1, 2, 3
 START, TUNE, OPEN_OK = (10, 10), (10, 30), (10, 41)
 CHANNEL_OPEN_OK, CONFIRM_OK, DECLARED = (20, 11), (85, 11), (50, 11)
 ACK, NACK, RETURNED, GOT, EMPTY = (60, 80), (60, 120), (60, 50), (60, 71), (60, 72)
-declared = set()
+declared: set[str] = set()
+stream: io.BufferedRWPair | None = None
 
 
-def short(text):
+def short(text: str) -> bytes:
     return bytes([len(text)]) + text.encode()
 
 
-def long(data):
+def long(data: bytes) -> bytes:
     return struct.pack(">I", len(data)) + data
 
 
-def send(*frames):
+def send(*frames: tuple[int, int, bytes]) -> None:
     """Sends frames: their type, channel and content."""
+    assert stream
     parts = [struct.pack(">BH", kind, channel) + long(content) + b"\xce" for kind, channel, content in frames]
     stream.write(b"".join(parts))
     stream.flush()
 
 
-def call(method, arguments, channel=1):
+def call(method: tuple[int, int], arguments: bytes, channel: int = 1) -> tuple[int, int, bytes]:
     return METHOD, channel, struct.pack(">HH", *method) + arguments
 
 
-def receive():
+def receive() -> tuple[int, bytes]:
     """Gives the type of the next frame, and its content."""
+    assert stream
     head = stream.read(7)
     if len(head) < 7:
         raise ConnectionError("the server closed the connection")
@@ -46,7 +52,7 @@ def receive():
     return kind, content[:-1]
 
 
-def expect(*methods):
+def expect(*methods: tuple[int, int]) -> tuple[int, ...]:
     """Waits for one of these methods."""
     while True:
         kind, content = receive()
@@ -57,7 +63,8 @@ def expect(*methods):
             raise RuntimeError(f"method {method}: {content[4:]!r}")
 
 
-def log_in():
+def log_in() -> None:
+    assert stream
     stream.write(b"AMQP\x00\x00\x09\x01")
     stream.flush()
     expect(START)
@@ -71,7 +78,7 @@ def log_in():
     expect(CONFIRM_OK)
 
 
-def declare(queue):
+def declare(queue: str) -> None:
     if queue not in declared:
         durable = b"\x02"
         arguments = short("x-queue-type") + b"S" + long(queue_type.encode())
@@ -80,7 +87,7 @@ def declare(queue):
         declared.add(queue)
 
 
-def enqueue(queue, item):
+def enqueue(queue: str, item: object) -> dict[str, object]:
     body = json.dumps(item).encode()
     persistent = struct.pack(">HHQHB", 60, 0, len(body), 0x1000, 2)
     mandatory = b"\x01"
@@ -91,7 +98,7 @@ def enqueue(queue, item):
     return {"type": "ok"} if method == ACK else {"type": "info", "error": f"method {method}"}
 
 
-def dequeue(queue):
+def dequeue(queue: str) -> dict[str, object]:
     # An item that is not to be acknowledged is removed before it is sent.
     no_ack = b"\x01"
     send(call((60, 70), b"\0\0" + short(queue) + no_ack))
@@ -102,11 +109,10 @@ def dequeue(queue):
     return {"type": "ok", "value": receive()[1].decode(errors="backslashreplace")}
 
 
-stream = None
 for line in sys.stdin:
     operation = json.loads(line)
     f, queue = operation["f"], operation["key"]
-    answer = {"type": "fail", "error": "the queue was not reached"}  # so the operation was not sent
+    answer: dict[str, object] = {"type": "fail", "error": "the queue was not reached"}  # so the operation was not sent
     try:
         if stream is None:
             connection = socket.create_connection((host, int(port)), timeout=0.9)
@@ -115,7 +121,7 @@ for line in sys.stdin:
         declare(queue)
         answer = {"type": "info"}
         answer = enqueue(queue, operation["value"]) if f == "enqueue" else dequeue(queue)
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001
         answer.setdefault("error", repr(error))
         stream = None
         declared.clear()
