@@ -3,6 +3,7 @@
 //! - [`options`]: what `partita run` was asked for, which is also what `plan.toml` holds.
 //! - [`target_defaults`]: the options whose defaults depend on the target.
 //! - [`checks`]: what judges the history.
+//! - [`nodes`]: their number, names, arguments and latency.
 //! - [`attach`]: a cluster that already runs.
 //! - [`command_line`]: from options back to a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, whose
@@ -14,6 +15,7 @@ mod checks;
 mod command_line;
 mod file;
 mod nemesis;
+mod nodes;
 mod options;
 mod schedule_tables;
 mod schedule_values;
@@ -44,8 +46,6 @@ use crate::registry;
 
 /// Few enough that a node that was away for some seconds needs a snapshot, at the default rate.
 const SNAPSHOT_ENTRIES: u64 = 500;
-/// A larger cluster is surely a mistake.
-const NODES_MAX: usize = 9;
 /// More clients are surely a mistake.
 const CONCURRENCY_MAX: u32 = 1_000;
 /// More operations per second are surely a mistake.
@@ -181,9 +181,7 @@ impl Plan {
         let target = registry::target(&options.target)?;
         check_own_faults(target)?;
         attach::settle(&mut options, target)?;
-        if options.nodes.is_empty() {
-            options.nodes = node_names(target.usual_nodes());
-        }
+        nodes::settle(&mut options, target)?;
         let unset = target_defaults::settle(&mut options, target);
         let isolation = isolation(options.isolation.as_deref(), target)?;
         options.isolation = isolation.map(str::to_owned);
@@ -452,11 +450,6 @@ fn defect(name: &str, target: &dyn Target) -> anyhow::Result<&'static Defect> {
 }
 
 fn check_ranges(options: &Options) -> anyhow::Result<()> {
-    let nodes = options.nodes.len();
-    if !(1..=NODES_MAX).contains(&nodes) {
-        bail!("--nodes {nodes} is out of range: 1 to {NODES_MAX}");
-    }
-    attach::check_nodes(options)?;
     let concurrency = options.concurrency;
     if !(1..=CONCURRENCY_MAX).contains(&concurrency) {
         bail!("--concurrency {concurrency} is out of range: 1 to {CONCURRENCY_MAX}");

@@ -33,13 +33,15 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use partita_target::{
     Administrator, BoxFuture, Capability, Change, Changed, Checksum, Client, ClientError, ClientOptions,
-    ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES, Downgrade,
-    FaultCommands, MESSAGES, Node, Observer, Options, ProcessEnv, Program, Reads, RecordedMessage, Remark,
-    Request, RunDefaults, Start, Status, Target,
+    ClusterOptions, ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES,
+    Downgrade, FaultCommands, LatencyDistribution, MESSAGES, MessageCounts, MessageStats, Node, Observer,
+    Options, ProcessEnv, Program, Reads, RecordedMessage, Remark, Request, RunDefaults, Start, Status,
+    Target,
 };
 
 pub use deprecated::*;
 pub use etcd::join_cluster::Joining as EtcdJoining;
+pub use maelstrom::is_reserved_name;
 
 use partita_protocols::ProtocolKind;
 

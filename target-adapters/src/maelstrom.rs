@@ -29,19 +29,29 @@ use self::observer::MaelstromObserver;
 use crate::client_skeleton::Driver;
 use crate::target_facts::facts;
 use crate::{
-    BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Remark, Start, Target,
-    executable,
+    BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, Node, Observer, Options, Program, Remark,
+    Start, Target, executable,
 };
 
 /// A node of the user's own.
 pub(crate) struct Maelstrom {
     /// None in the instance that all clusters share.
     remarks: Option<Arc<Diagnostics>>,
+    /// Likewise.
+    options: Option<ClusterOptions>,
 }
 
-pub(crate) static TARGET: Maelstrom = Maelstrom { remarks: None };
+pub(crate) static TARGET: Maelstrom = Maelstrom {
+    remarks: None,
+    options: None,
+};
 
 const NAME: &str = "maelstrom";
+
+/// Whether Maelstrom's protocol gives this name to a client or a service, so that no node can have it.
+pub fn is_reserved_name(name: &str) -> bool {
+    message::is_client(name) || services::NAMES.contains(&name)
+}
 
 impl Target for Maelstrom {
     facts! { self;
@@ -59,8 +69,16 @@ impl Target for Maelstrom {
     }
 
     fn for_cluster(&self) -> Option<Arc<dyn Target>> {
-        let remarks = Some(Arc::default());
-        Some(Arc::new(Maelstrom { remarks }))
+        self.for_cluster_with(&ClusterOptions::default())
+    }
+
+    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+        let (remarks, options) = (Some(Arc::default()), Some(options.clone()));
+        Some(Arc::new(Maelstrom { remarks, options }))
+    }
+
+    fn relays_messages(&self) -> bool {
+        true
     }
 
     fn remarks(&self) -> Vec<Remark> {
@@ -107,6 +125,11 @@ impl Target for Maelstrom {
             command.push(format!("--node={}={}", node.name, node.peer));
         }
         command.extend(["--".into(), program.path.display().to_string()]);
+        command.extend(
+            self.options
+                .iter()
+                .flat_map(|options| options.node_arguments.clone()),
+        );
         command
     }
 

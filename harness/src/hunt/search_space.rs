@@ -47,7 +47,8 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     let usual = plan.nodes.len();
     let mut sizes = BTreeSet::from([usual]);
     // One or two nodes are another kind of system.
-    if is_varied("nodes") && !deployment::of(plan).is_shared() && usual >= NODES[0] {
+    let are_named = plan.nodes != node_names(usual);
+    if is_varied("nodes") && !are_named && !deployment::of(plan).is_shared() && usual >= NODES[0] {
         sizes.extend(NODES);
     }
     let clusters = sizes.into_iter().map(|nodes| {

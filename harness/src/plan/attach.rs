@@ -9,7 +9,7 @@ use partita_nemesis::check_names;
 use partita_targets::Target;
 use serde::{Deserialize, Serialize};
 
-use super::{Options, nemesis, node_names};
+use super::{Options, nemesis};
 
 /// A node that already runs, as in `n1=127.0.0.1:2379`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,18 +94,6 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     options.nodes = nodes;
     // It is the default, and none of its faults is possible.
     options.nemesis.retain(|asked| asked != nemesis::DEFAULT);
-    Ok(())
-}
-
-/// Whether the names of the nodes are those that Partita gives, or the user has given.
-///
-/// # Errors
-/// When not.
-pub(super) fn check_nodes(options: &Options) -> anyhow::Result<()> {
-    let names = node_names(options.nodes.len());
-    if options.attach.is_empty() && options.nodes != names {
-        bail!("the nodes must be {}", names.join(", "));
-    }
     Ok(())
 }
 

@@ -7,7 +7,7 @@ use clap::CommandFactory;
 use toml::{Table, Value};
 
 use super::options::RunCommand;
-use super::{Options, Plan};
+use super::{Options, Plan, node_names};
 use crate::program::command;
 
 impl Plan {
@@ -44,8 +44,14 @@ pub(crate) fn words(options: &Options, file: &Path) -> anyhow::Result<Vec<String
     };
     let wanted = table(options.clone())?;
     let mut words = vec!["run".to_owned(), options.target.clone()];
+    let are_named = !options.nodes.is_empty() && options.nodes != node_names(options.nodes.len());
     for argument in RunCommand::command().get_arguments() {
-        let key = argument.get_id().as_str();
+        // Two options give the nodes.
+        let key = match argument.get_id().as_str() {
+            "nodes" if are_named => continue,
+            "node_names" => "nodes",
+            key => key,
+        };
         let implied = |words: &[String]| {
             let given = Options::parse(words).and_then(table);
             given.is_ok_and(|given| given.get(key) == wanted.get(key))
@@ -54,6 +60,14 @@ pub(crate) fn words(options: &Options, file: &Path) -> anyhow::Result<Vec<String
             continue;
         }
         let name = argument.get_long().map(|name| format!("--{name}"));
+        if key == "node_args" {
+            let repeated = options
+                .node_args
+                .iter()
+                .map(|word| [name.clone(), Some(word.clone())]);
+            words.extend(repeated.flatten().flatten());
+            continue;
+        }
         let longer = spellings(wanted.get(key), file).into_iter().find_map(|value| {
             let longer: Vec<_> = words.iter().cloned().chain(name.clone()).chain(value).collect();
             implied(&longer).then_some(longer)

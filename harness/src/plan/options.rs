@@ -14,12 +14,12 @@ use clap::Parser;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::sandbox::TcpChoice;
-use partita_targets::Reads;
+use partita_targets::{LatencyDistribution, Reads};
 use partita_workloads::Settings;
 use serde::{Deserialize, Serialize};
 
 use super::target_defaults::{USUAL, concurrency, rate, time};
-use super::{AttachedNode, NODES_MAX, ScheduleTable, nemesis};
+use super::{AttachedNode, ScheduleTable, nemesis};
 use crate::consistency::Consistency;
 use crate::program::first_line;
 use crate::units;
@@ -67,6 +67,22 @@ pub(crate) struct Options {
     /// Number of nodes [default: depends on the target, mostly 5]
     #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = nodes)]
     pub(crate) nodes: Nodes,
+    /// For Maelstrom's nodes: their names, separated by commas [default: n1, n2, ...]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', conflicts_with_all = ["nodes", "attach"])]
+    #[serde(skip)]
+    pub(crate) node_names: Vec<String>,
+    /// For Maelstrom's nodes: an argument for their program. May be repeated
+    #[arg(long = "node-arg", value_name = "ARGUMENT", allow_hyphen_values = true)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) node_args: Vec<String>,
+    /// For Maelstrom's nodes: the mean delay of their messages, except those from and to clients
+    #[arg(long = "latency", value_name = "TIME", default_value = "0s", value_parser = units::milliseconds)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) latency_ms: u64,
+    /// How that delay varies from message to message
+    #[arg(long, value_name = "DISTRIBUTION", value_enum, default_value_t)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) latency_dist: LatencyDistribution,
     /// What clients do (see `partita list workloads`) [default: the first that fits the target]
     #[arg(long)]
     pub(crate) workload: Option<String>,
@@ -242,10 +258,10 @@ pub(crate) fn node_names(count: usize) -> Nodes {
 
 /// A number of nodes, or `usual`, which leaves it to the target.
 fn nodes(text: &str) -> Result<Nodes, String> {
-    match text.parse::<u8>() {
+    match text.parse::<u16>() {
         Err(_) if text == USUAL => Ok(Nodes::new()),
         // No names stand for the usual number.
-        Ok(0) => Err(format!("0 is out of range: 1 to {NODES_MAX}")),
+        Ok(0) => Err("0 is out of range: at least 1".into()),
         Ok(count) => Ok(node_names(count.into())),
         Err(error) => Err(error.to_string()),
     }

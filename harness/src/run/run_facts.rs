@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use partita_targets::Remark;
+use partita_targets::{MessageStats, Remark};
 
 use super::failed_final_reads::FailedReads;
 use crate::progress::Counts;
@@ -24,6 +24,8 @@ pub(super) struct Observations {
     pub(super) snapshots_installed: Option<u64>,
     /// What the target noticed about its nodes, and what their disks refused.
     pub(super) remarks: Vec<Remark>,
+    /// What became of the nodes' messages, if Partita carried them.
+    pub(super) messages: Option<MessageStats>,
     /// The exits that no fault caused; `None` if the nodes' processes can't be seen.
     pub(super) unexpected_exits: Option<Vec<String>>,
     /// Why the cluster did not recover after all faults were healed.

@@ -88,7 +88,7 @@ pub(super) async fn start_nodes(
         control: cluster.control_address(node),
     };
     let mut launcher = Launcher {
-        target: ClusterTarget::new(run.target),
+        target: ClusterTarget::with(run.target, &run.plan.cluster_options(&run.directory)),
         programs: run.programs.clone(),
         nodes: Arc::new(run.plan.nodes.iter().enumerate().map(node).collect()),
         directory: run.directory.clone(),

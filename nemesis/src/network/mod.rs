@@ -16,7 +16,7 @@ use std::net::{IpAddr, SocketAddr};
 pub(crate) use iptables::Iptables;
 pub(crate) use link::LinkFault;
 pub use link::{Endpoint, Interference, Jitter, Link, Share};
-pub(crate) use netns::{NODES_MAX, Netns, NetnsBackend, NetnsSetup};
+pub(crate) use netns::{Netns, NetnsBackend, NetnsSetup};
 pub(crate) use proxy::Proxy;
 
 /// Which of a node's two ports.

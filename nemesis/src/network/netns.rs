@@ -30,7 +30,7 @@ use crate::netlink;
 
 /// More nodes than anyone wants. All namespaces share the kernel's table of neighbours, which by default has room for
 /// 1024: with more nodes, each of which knows all others, the host's own would be lost from it.
-pub(crate) const NODES_MAX: usize = 30;
+const NODES_MAX: usize = 30;
 
 pub(super) const CLIENTS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 254);
 pub(super) const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 253);
@@ -115,6 +115,9 @@ impl Netns {
         setup: &NetnsSetup,
         netns_threads: Vec<Arc<NetnsThread>>,
     ) -> Result<Netns, String> {
+        if netns_threads.len() > NODES_MAX {
+            return Err(format!("it has room for {NODES_MAX} nodes"));
+        }
         let open = |name, own_network| {
             NetnsThread::open(name, own_network).map_err(|error| format!("make the {name}: {error}"))
         };

@@ -112,10 +112,12 @@
 
 mod administrator;
 mod client;
+mod cluster_options;
 mod command_fault;
 mod deprecated;
 mod diagnostics;
 mod recorded_message;
+mod relay;
 mod status_observer;
 mod target;
 mod upgrade_support;
@@ -126,11 +128,13 @@ use std::pin::Pin;
 
 pub use administrator::{Administrator, Capability, Change, Changed};
 pub use client::{Client, ClientOptions, Completion, Reads, Request};
+pub use cluster_options::{ClusterOptions, LatencyDistribution};
 pub use command_fault::{CommandFault, FaultCommands};
 pub use deprecated::*;
 pub use diagnostics::Remark;
 pub use partita_history::{Outcome, Value};
 pub use recorded_message::{MESSAGES, RecordedMessage};
+pub use relay::{MessageCounts, MessageStats};
 pub use status_observer::{Checksum, Observer, Status};
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,

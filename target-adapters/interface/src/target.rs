@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::{
-    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, CommandFault, Compatibility,
-    FaultCommands, Node, Observer, Remark,
+    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, ClusterOptions, CommandFault,
+    Compatibility, FaultCommands, Node, Observer, Remark,
 };
 
 /// How long a start or a recovery may take if the target does not say.
@@ -41,6 +41,18 @@ pub trait Target: Send + Sync {
     /// a process, so they must keep none.
     fn for_cluster(&self) -> Option<Arc<dyn Target>> {
         None
+    }
+
+    /// Like [`for_cluster`](Target::for_cluster), for a target that needs these options. Runs call this one.
+    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+        let _ = options;
+        self.for_cluster()
+    }
+
+    /// Whether its nodes have no networking code, and exchange messages on standard input and output. Only such a target has
+    /// a latency, and arguments and names for its nodes.
+    fn relays_messages(&self) -> bool {
+        false
     }
 
     /// Whether a healthy cluster has exactly one leader, and all nodes know it.
@@ -274,6 +286,12 @@ impl ClusterTarget {
     /// The target for a new cluster.
     pub fn new(target: &'static dyn Target) -> ClusterTarget {
         let own = target.for_cluster();
+        own.map_or(ClusterTarget::Shared(target), ClusterTarget::Own)
+    }
+
+    /// The target for a new cluster with these options.
+    pub fn with(target: &'static dyn Target, options: &ClusterOptions) -> ClusterTarget {
+        let own = target.for_cluster_with(options);
         own.map_or(ClusterTarget::Shared(target), ClusterTarget::Own)
     }
 }

@@ -33,6 +33,12 @@ impl Message {
     }
 }
 
+/// Whether a name is that of a client, as `c12` is.
+pub(super) fn is_client(name: &str) -> bool {
+    name.strip_prefix('c')
+        .is_some_and(|number| number.parse::<u64>().is_ok())
+}
+
 /// The part that every body has.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct BodyHeader {

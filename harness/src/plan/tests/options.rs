@@ -25,9 +25,8 @@ const SCHEDULE: &str = "[[schedule]]\nfaults = [\"kill:leader\", \"pause\"]\n";
 
 /// An option, as it stands in a `plan.toml`.
 fn stored(plan: &Plan, argument: &Arg) -> Option<toml::Value> {
-    toml::Table::try_from(plan)
-        .unwrap()
-        .remove(argument.get_id().as_str())
+    let key = argument.get_id().as_str().replace("node_names", "nodes");
+    toml::Table::try_from(plan).unwrap().remove(&key)
 }
 
 /// A plan in which this option differs from its default.
@@ -63,10 +62,14 @@ fn changed(argument: &Arg, schedule: &Path) -> Plan {
     let for_databases = lines
         .iter()
         .map(|line| database.iter().chain(line).cloned().collect());
+    let for_maelstrom = lines
+        .iter()
+        .map(|line| [&["maelstrom".to_owned()], &line[..]].concat());
     let mut plans = lines
         .clone()
         .into_iter()
         .chain(for_databases)
+        .chain(for_maelstrom)
         .filter_map(|line: Vec<String>| {
             let words = ["run".to_owned()].into_iter().chain(line);
             Options::parse(words).and_then(Plan::new).ok()

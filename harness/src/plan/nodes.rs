@@ -1,0 +1,135 @@
+//! The number and names of the nodes, and the options for nodes whose messages Partita carries.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::bail;
+use partita_nemesis::check_names;
+use partita_targets::{ClusterOptions, LatencyDistribution, Target};
+
+use super::{Options, Plan, node_names};
+
+/// A larger cluster of servers is surely a mistake.
+const SERVERS_MAX: usize = 9;
+/// The most nodes whose messages Partita carries. A partition names every link that it cuts.
+const RELAYED_MAX: usize = 100;
+/// A longer latency is surely a mistake: an hour.
+const LATENCY_MS_MAX: u64 = 3_600_000;
+
+/// Names the nodes, and checks the options about them.
+///
+/// # Errors
+/// When there are too many, a name can't be used, or an option is not for this target.
+pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Result<()> {
+    let for_relayed = [
+        ("--node-names", !options.node_names.is_empty()),
+        ("--node-arg", !options.node_args.is_empty()),
+        ("--latency", options.latency_ms > 0),
+        (
+            "--latency-dist",
+            options.latency_dist != LatencyDistribution::default(),
+        ),
+    ];
+    let is_relayed = target.relays_messages();
+    if let Some((option, _)) = for_relayed.iter().find(|(_, given)| *given && !is_relayed) {
+        bail!(
+            "`{option}` is for Maelstrom's nodes, not for `{}`: leave it out",
+            target.name()
+        );
+    }
+    if options.latency_ms > LATENCY_MS_MAX {
+        bail!("--latency is out of range: at most 1h");
+    }
+    if !options.node_names.is_empty() {
+        options.nodes = std::mem::take(&mut options.node_names);
+    } else if options.nodes.is_empty() {
+        options.nodes = node_names(target.usual_nodes());
+    }
+    let (count, most) = (
+        options.nodes.len(),
+        if is_relayed { RELAYED_MAX } else { SERVERS_MAX },
+    );
+    if count > most {
+        bail!("--nodes {count} is out of range: 1 to {most}");
+    }
+    if is_relayed {
+        check_names(&options.nodes)?;
+        if let Some(name) = options
+            .nodes
+            .iter()
+            .find(|name| partita_targets::is_reserved_name(name))
+        {
+            bail!("`{name}` is the name of a client or a service: give the node another");
+        }
+    } else if options.attach.is_empty() && options.nodes != node_names(count) {
+        bail!("the nodes must be {}", node_names(count).join(", "));
+    }
+    Ok(())
+}
+
+impl Plan {
+    /// What the target learns about the run in this directory.
+    pub(crate) fn cluster_options(&self, directory: &Path) -> ClusterOptions {
+        let mut options = ClusterOptions::default();
+        options.seed = self.seed;
+        options.workload = self.workload.name();
+        options.object = self.workload.object();
+        directory.clone_into(&mut options.directory);
+        options.node_arguments.clone_from(&self.node_args);
+        options.latency = Duration::from_millis(self.latency_ms);
+        options.latency_distribution = self.latency_dist;
+        options
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{asked, refused};
+    use super::*;
+
+    #[test]
+    fn names_arguments_and_latency_survive_the_file_and_the_command_line() {
+        for given in [
+            "--node-names n0,db-1 --node-arg a,b --node-arg --fast --latency 100ms --latency-dist uniform",
+            "--nodes 100",
+        ] {
+            let plan = asked(&format!("maelstrom {given} --nemesis none")).unwrap();
+            let stored = Options::parse_file(&toml::to_string(&plan).unwrap()).unwrap();
+            assert_eq!(Plan::of(stored).unwrap(), plan);
+            let command = plan.command(Path::new("plan.toml")).replace('\'', "");
+            assert_eq!(
+                command,
+                format!("partita run maelstrom {given} --nemesis none --seed 7")
+            );
+        }
+    }
+
+    #[test]
+    fn what_can_not_be_a_cluster_is_refused() {
+        for (given, why) in [
+            ("maelstrom --nodes 101", "--nodes 101 is out of range: 1 to 100"),
+            (
+                "maelstrom --node-names n0,../n1",
+                "`../n1` is not a valid node name",
+            ),
+            ("maelstrom --node-names a,a", "`a` is there twice"),
+            (
+                "maelstrom --node-names a,c1",
+                "`c1` is the name of a client or a service",
+            ),
+            (
+                "maelstrom --node-names lin-kv",
+                "is the name of a client or a service",
+            ),
+            ("maelstrom --node-names a --nodes 1", "cannot be used with"),
+            ("maelstrom --latency 2h", "--latency is out of range"),
+            (
+                "raft --latency 1s",
+                "`--latency` is for Maelstrom's nodes, not for `raft`",
+            ),
+        ] {
+            let error = refused(given);
+            assert!(error.contains(why), "{given}: {error}");
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The options of a run that only some targets need.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// What a target learns about a run when its cluster is made: see [`Target::for_cluster_with`](crate::Target::for_cluster_with).
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ClusterOptions {
+    /// The seed of everything random.
+    pub seed: u64,
+    /// The name of the workload.
+    pub workload: &'static str,
+    /// The type of object that the workload uses.
+    pub object: &'static str,
+    /// The run directory. A node's own files are in `nodes/NAME`.
+    pub directory: PathBuf,
+    /// More arguments for the program of each node.
+    pub node_arguments: Vec<String>,
+    /// The mean delay of a message that neither comes from a client nor goes to one.
+    pub latency: Duration,
+    /// How delays vary around that.
+    pub latency_distribution: LatencyDistribution,
+}
+
+/// How the delays of messages vary around their mean.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum LatencyDistribution {
+    /// Always the mean
+    #[default]
+    Constant,
+    /// From 0 to twice the mean
+    Uniform,
+    /// Mostly short, and now and then very long
+    Exponential,
+}
+
+impl LatencyDistribution {
+    /// The delay that this share of all delays, at least 0 and less than 1, does not exceed.
+    pub fn quantile(self, mean: Duration, share: f64) -> Duration {
+        match self {
+            LatencyDistribution::Constant => mean,
+            LatencyDistribution::Uniform => mean.mul_f64(2.0 * share),
+            LatencyDistribution::Exponential => mean.mul_f64((1.0 - share).ln().abs()),
+        }
+    }
+}
