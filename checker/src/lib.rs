@@ -64,6 +64,7 @@
 //! | check a history that another tool wrote | [`interpret`](mod@interpret) |
 //! | check a weaker level than linearizability | [`Model::at`] |
 //! | check transactions | the models `list-append` and `rw-register`; [`Options::consistency`], [`Isolation`] |
+//! | tell late from lost | the models `eventual-set`, `eventual-counter`, ...; [`eventual`] has their figures |
 //! | re-check the proof of a pass | [`verify`], which shares no code with the search |
 //! | find mistakes in the test itself | [`lint()`] |
 //! | measure how far a history is from linearizable | [`severity`] |
@@ -82,7 +83,7 @@
 //! |---|---|
 //! | `verdict`, `specification`, `models`, `input_error`, `prose` | results, the trait of a model, and the built-in models; they know no algorithm |
 //! | `subhistory`, `initial_states`, `unreadable`, `brute_force`, `witness`, `history_checker` | the operations of a key, proofs of a pass, and the trait of a whole-history check |
-//! | `search`, `monitor`, `contradiction`, `isolation`, `invariants` | the algorithms |
+//! | `search`, `monitor`, `contradiction`, `isolation`, `invariants`, `eventual` | the algorithms |
 //! | `engine` | runs the cheapest algorithm for each key, in parallel |
 //! | `minimise`, `severity`, `explain`, `lints` | what is said about a violation, and about the test |
 //! | `registry` | pairs each model with its algorithms and explanations |
@@ -99,6 +100,7 @@ mod checking;
 mod contradiction;
 mod deprecated;
 mod engine;
+pub mod eventual;
 mod explain;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;

@@ -11,6 +11,7 @@ use partita_transactions::Objects;
 
 use crate::contradiction::{self, Rules};
 use crate::engine::Algorithms;
+use crate::eventual::models::{self as eventual, Eventual};
 use crate::explain::{self, Template};
 use crate::history_checker::{HistoryChecker, UNSPECIFIED, unspecified};
 use crate::invariants::bank::BankChecker;
@@ -121,6 +122,13 @@ const fn whole_history(model: Model, checker: &'static dyn HistoryChecker) -> Re
     }
 }
 
+const fn converging(it: &'static Eventual) -> Registration {
+    Registration {
+        online: OnlineEngine::Never,
+        ..whole_history(it.model, it)
+    }
+}
+
 const BUILT_IN: &[Registration] = &[
     register(models::register::MODEL),
     register(models::cas_register::MODEL),
@@ -220,6 +228,11 @@ const BUILT_IN: &[Registration] = &[
     ),
     whole_history(models::bank::MODEL, &BankChecker),
     whole_history(models::unique_ids::MODEL, &UniqueIdsChecker),
+    converging(&eventual::SET),
+    converging(&eventual::COUNTER),
+    converging(&eventual::QUEUE),
+    converging(&eventual::REGISTER),
+    converging(&eventual::LIST),
 ];
 
 /// All built-in models.

@@ -2,6 +2,7 @@
 
 mod call_and_return;
 pub(crate) mod edit_operations;
+pub(crate) mod final_marks;
 mod independent_keys;
 mod interner;
 mod operation;
@@ -10,7 +11,7 @@ mod pairing_error;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::{Event, EventType, FaultEvent, OpEvent, Value};
 
@@ -110,6 +111,8 @@ pub struct History {
     node: Vec<u16>,
     /// Only of those that have one.
     error: FxHashMap<u32, u32>,
+    /// The operations that the test marked as final.
+    finals: FxHashSet<u32>,
 }
 
 impl History {
@@ -187,6 +190,9 @@ impl History {
         };
         let open = self.len() as u32;
         self.clients.insert(record.process, Client { process, open });
+        if final_marks::is_final_read(record.f) {
+            self.finals.insert(open);
+        }
         self.process.push(process);
         self.f.push(f);
         self.key.push(key);

@@ -56,7 +56,8 @@ fn knows(functions: &[Function], f: &str) -> bool {
 pub fn fitting(history: &History, options: &Options) -> Vec<&'static Model> {
     let names = history.functions();
     let mut found: Vec<(usize, bool, &Model)> = Vec::new();
-    for model in ALL {
+    // A weaker promise is for the user to choose.
+    for model in ALL.iter().filter(|model| !model.name.starts_with("eventual-")) {
         let functions = (model.specification)(options).functions();
         if names.iter().all(|f| knows(functions, f))
             && let Ok(unreadable) = unreadable(history, model, options)
@@ -138,9 +139,9 @@ pub(super) fn choose(
             fitting: fitting.into_iter().map(|model| model.name).collect(),
         });
     }
-    let mut knowing = ALL
-        .iter()
-        .filter(|model| names.iter().all(|f| knows(functions(model), f)));
+    let mut knowing = ALL.iter().filter(|model| {
+        !model.name.starts_with("eventual-") && names.iter().all(|f| knows(functions(model), f))
+    });
     Err(ModelMismatch::None {
         functions: names.iter().map(|f| (*f).to_owned()).collect(),
         nearest: knowing

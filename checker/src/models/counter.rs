@@ -34,7 +34,7 @@ const DECREMENT: &str = "decrement";
 pub(crate) const ADD: &str = "add";
 pub(crate) const READ: &str = "read";
 
-const FUNCTIONS: &[Function] = &[
+pub(crate) const FUNCTIONS: &[Function] = &[
     Function::new(INCREMENT, &["inc", "incr"]),
     Function::new(DECREMENT, &["dec", "decr"]),
     Function::new(ADD, &["incrby"]),

@@ -16,7 +16,7 @@ impl Writes {
     /// Classifies the functions of a history. Returns `None` if no check names a known model.
     pub fn of(checks: &[Analysis], history: &History) -> Option<Writes> {
         let mut models = checks.iter().filter_map(|check| Model::by_name(&check.model));
-        let model = models.find(|model| model.has_specification())?;
+        let model = models.find(|model| model.has_specification() || model.name.starts_with("eventual-"))?;
         let specification = (model.specification)(&Options::default());
         let mut writes = BTreeSet::new();
         let mut looked: BTreeMap<&str, u32> = BTreeMap::new();

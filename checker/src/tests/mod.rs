@@ -36,7 +36,8 @@ pub(crate) fn histories(normally: u64) -> u64 {
 
 /// The models that a random history of a few values is good enough for. Transactions write no value twice.
 pub(crate) fn without_levels() -> impl Iterator<Item = &'static Model> + Clone {
-    ALL.iter().filter(|model| !model.has_levels())
+    ALL.iter()
+        .filter(|model| model.has_specification() && !model.has_levels())
 }
 
 /// What the registry has for a built-in specification.

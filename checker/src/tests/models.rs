@@ -99,7 +99,7 @@ fn multi_registers_agree_with_the_oracle() {
 /// Random walks through each model, with a look at every class from every state on the way.
 #[test]
 fn steps_are_pure_and_observers_change_nothing() {
-    for model in ALL {
+    for model in ALL.iter().filter(|model| model.has_specification()) {
         let mut observed = 0;
         for seed in 0..300 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -159,7 +159,7 @@ fn any_value(rng: &mut ChaCha8Rng, depth: usize) -> Value {
 /// Whatever values come, and whatever state it starts from: an answer or an error in words, and no panic.
 #[test]
 fn no_value_makes_a_model_panic() {
-    for model in ALL {
+    for model in ALL.iter().filter(|model| model.has_specification()) {
         let (mut understood, mut refused) = (0, 0);
         for seed in 0..3_000 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -211,7 +211,7 @@ fn no_value_makes_a_model_panic() {
 
 #[test]
 fn an_unknown_function_is_an_error_that_names_the_known_ones() {
-    for model in ALL {
+    for model in ALL.iter().filter(|model| model.has_specification()) {
         let specification = (model.specification)(&Options::default());
         let dance = operation(0, "dance", &Value::Null, Outcome::Ok, &Value::Null);
         let message = specification.classify(&dance).unwrap_err();

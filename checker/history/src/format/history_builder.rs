@@ -7,6 +7,7 @@ use super::records::canonical_functions::canonical;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Columns, Functions, Options, ReadError};
 use crate::history::Record;
+use crate::history::final_marks::is_final_read;
 use crate::{Event, EventType, FaultEvent, History, Operation, Value};
 
 /// The function of an operation that names none, if its value can only be a transaction's: as Elle has it.
@@ -68,6 +69,8 @@ pub(super) struct Builder {
     last_index: Option<u64>,
     pub(super) columns: Columns,
     unused: UnknownFields,
+    /// Whether the next event says that its operation is final.
+    is_final: bool,
 }
 
 impl Builder {
@@ -80,6 +83,7 @@ impl Builder {
             last_index: None,
             columns: options.columns.clone(),
             unused: UnknownFields::new(&options.columns),
+            is_final: false,
         }
     }
 
@@ -108,6 +112,9 @@ impl Builder {
         if members.is_empty() {
             return;
         }
+        self.is_final = members
+            .iter()
+            .any(|(name, text)| name.trim_end_matches('?') == "final" && text == "true");
         let f = self
             .functions
             .get(record.f)
@@ -164,6 +171,7 @@ impl Builder {
     /// A description, if the event is invalid at this point.
     pub(super) fn add_op(&mut self, index: Option<u64>, record: Record<'_>) -> Result<(), String> {
         let mut record: Record<'_> = record;
+        let is_final = std::mem::take(&mut self.is_final) || is_final_read(record.f);
         if let Some(f) = self.functions.get(record.f) {
             record.f = f;
         }
@@ -180,6 +188,10 @@ impl Builder {
         {
             same_key(record.f, open.key, key)?;
         }
+        // The mark may be on the invocation or on the completion.
+        if is_final {
+            self.history.mark_final(process);
+        }
         self.history.record(record).map_err(|error| {
             let name = self.named.iter().find(|&(_, &number)| number == process);
             let message = error.to_string();
@@ -188,6 +200,9 @@ impl Builder {
                 None => message,
             }
         })?;
+        if is_final {
+            self.history.mark_final(process);
+        }
         self.last_index = index;
         Ok(())
     }

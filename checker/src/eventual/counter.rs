@@ -1,0 +1,309 @@
+//! Checks counters for eventual consistency (docs/algorithms.md, Eventual consistency).
+
+use partita_history::{History, OpId, Value, counted};
+
+use super::findings::{Findings, Kind, NAMED_MAX, reader};
+use super::models::COUNTER;
+use super::objects::{Object, Op, each_object};
+use crate::history_checker::CheckResult;
+use crate::input_error::InputError;
+use crate::prose::list_first;
+use crate::specification::Options;
+
+/// How many intervals may be handled for each amount, on average, and for one counter in any case. Subset sums are NP-hard.
+const STEPS_AN_AMOUNT: usize = 256;
+const STEPS_MIN: usize = 1 << 20;
+
+const fn kind(name: &'static str, noun: &'static str, said: &'static str, is_loss: bool) -> Kind {
+    Kind {
+        name,
+        noun,
+        said,
+        is_loss,
+    }
+}
+
+const TOO_LOW: Kind = kind("lost increment", "final read", "below the acknowledged sum", true);
+const NO_SUM: Kind = kind(
+    "lost or repeated change",
+    "final read",
+    "that the changes don't add up to",
+    true,
+);
+const TOO_HIGH: Kind = kind(
+    "read more than was added",
+    "read",
+    "of more than was added",
+    false,
+);
+const BELOW: Kind = kind(
+    "read less than was possible",
+    "read",
+    "of less than all subtractions leave",
+    false,
+);
+
+/// The result of [`counter`](fn@counter).
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct CounterResult {
+    /// The verdict, with its reason and violations.
+    pub check: CheckResult,
+    /// One for each key.
+    pub counters: Vec<Counter>,
+}
+
+/// The figures of one counter.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Counter {
+    /// Its key.
+    pub key: Option<Value>,
+    /// What the final reads returned, in the order of their invocations.
+    pub final_reads: Vec<i64>,
+    /// The counts that it may have in the end, as sorted intervals with both ends included.
+    pub acceptable: Vec<(i64, i64)>,
+    /// False if the amounts of unknown outcome have too many sums: `acceptable` then also has what lies between them.
+    pub is_exact: bool,
+    /// The operations that returned an impossible count.
+    pub errors: Vec<OpId>,
+}
+
+/// Checks a history of `add`, `increment`, `decrement` and `read` as the model `eventual-counter` does.
+///
+/// # Errors
+/// When an operation is none of a counter.
+pub fn counter(history: &History, options: &Options) -> Result<CounterResult, InputError> {
+    let (findings, counters) = judge_all(history, options)?;
+    Ok(CounterResult {
+        check: findings.conclude(),
+        counters,
+    })
+}
+
+pub(super) fn find<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
+    judge_all(history, options).map(|(findings, _)| findings)
+}
+
+fn judge_all<'h>(
+    history: &'h History,
+    options: &Options,
+) -> Result<(Findings<'h>, Vec<Counter>), InputError> {
+    let mut findings = Findings::new(history, options);
+    let (mut counters, mut steps) = (Vec::new(), STEPS_MIN);
+    each_object(history, &COUNTER, options, |object| {
+        counters.push(judge(object, &mut findings, &mut steps)?);
+        Ok(())
+    })?;
+    let read = counters.iter().filter(|it| !it.final_reads.is_empty()).count();
+    findings.passed = match &counters[..] {
+        _ if read == 0 => "The last read returns a sum of the changes".to_owned(),
+        [one] => format!(
+            "Nothing was lost: {} returned {}, which the changes add up to",
+            counted(one.final_reads.len() as u64, "final read"),
+            one.final_reads[0]
+        ),
+        all => format!(
+            "Nothing was lost: the final reads of {read} of {} counters agree, and return what the changes add up to",
+            all.len()
+        ),
+    };
+    if counters.iter().any(|it| !it.is_exact) {
+        findings.passed += " (changes of unknown outcome have too many sums, so only the least and the greatest were checked)";
+    }
+    Ok((findings, counters))
+}
+
+/// The sums of all subsets of positive amounts, as sorted intervals, and whether that is exact. Takes from `steps`.
+fn sums(mut amounts: Vec<i128>, steps: &mut usize) -> (Vec<(i128, i128)>, bool) {
+    amounts.sort_unstable();
+    *steps += STEPS_AN_AMOUNT * amounts.len();
+    let mut sums = vec![(0, 0)];
+    for equal in amounts.chunk_by(|a, b| a == b) {
+        // Bundles of 1, 2, 4, ... equal amounts make every number of them.
+        let (mut left, mut bundle) = (equal.len() as i128, 1);
+        while left > 0 {
+            let Some(rest) = steps.checked_sub(sums.len()) else {
+                return (vec![(0, amounts.iter().sum())], false);
+            };
+            *steps = rest;
+            let shift = equal[0] * bundle.min(left);
+            (left, bundle) = (left - bundle, 2 * bundle);
+            let shifted: Vec<_> = sums
+                .iter()
+                .map(|(low, high)| (low + shift, high + shift))
+                .collect();
+            sums.extend(shifted);
+            // Two sorted runs, which this sort merges.
+            sums.sort();
+            sums.dedup_by(|next, kept| {
+                let touches = next.0 <= kept.1 + 1;
+                if touches {
+                    kept.1 = kept.1.max(next.1);
+                }
+                touches
+            });
+        }
+    }
+    (sums, true)
+}
+
+/// A change, with the sums of the negative and of the positive amounts up to it.
+struct Begun {
+    position: u32,
+    down: i128,
+    up: i128,
+}
+
+fn judge<'h>(
+    object: &Object<'h, '_>,
+    findings: &mut Findings<'h>,
+    steps: &mut usize,
+) -> Result<Counter, InputError> {
+    let finals = object.final_reads();
+    findings.note(&finals);
+    let words = findings.words;
+    let (mut begun, mut counts, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut down, mut up, mut sum, mut acknowledged, mut last) = (0, 0, 0, 0, None);
+    for op in object.ops() {
+        let Some(class) = object.classify(&op)? else {
+            continue;
+        };
+        if let Value::Int(amount) = class.argument {
+            let amount = i128::from(amount);
+            (down, up) = (down + amount.min(0), up + amount.max(0));
+            let position = op.invoked.position;
+            begun.push(Begun { position, down, up });
+            match op.is_ok() {
+                true => (sum, acknowledged, last) = (sum + amount, acknowledged + 1, Some(op)),
+                false => unknown.extend((amount != 0).then_some(amount)),
+            }
+        }
+        if let Value::Int(count) = class.result {
+            counts.push((op.id, count));
+        }
+    }
+    let count_of = |read: &Op<'_>| {
+        let at = counts.binary_search_by_key(&read.id, |&(id, _)| id);
+        at.map_or(0, |at| counts[at].1)
+    };
+    let said = |read: &Op<'h>| (*read, format!("that the count was {}", count_of(read)));
+    let mut figures = Counter {
+        key: object.key.cloned(),
+        final_reads: finals.certain.iter().rev().map(count_of).collect(),
+        acceptable: vec![(i64::MIN, i64::MAX)],
+        is_exact: true,
+        errors: Vec::new(),
+    };
+    // A count that may wrap around, or began anywhere, has no bounds.
+    let initial = match object.initial {
+        Some(Value::Int(initial)) => Some(i128::from(initial)),
+        _ => None,
+    };
+    let fits = |initial: &i128| [down, up].iter().all(|sum| i64::try_from(initial + sum).is_ok());
+    if let Some(initial) = initial.filter(fits) {
+        let bounds = |op: &Op<'_>| {
+            let before = begun[..begun.partition_point(|it: &Begun| it.position < op.end())].last();
+            before.map_or((initial, initial), |it| (initial + it.down, initial + it.up))
+        };
+        for (kind, is_high) in [(&TOO_HIGH, true), (&BELOW, false)] {
+            let beyond = counts.iter().filter_map(|&(id, count)| {
+                let (low, high) = bounds(&object.op(id));
+                let count = i128::from(count);
+                (if is_high { count > high } else { count < low })
+                    .then_some((id, if is_high { high } else { low }))
+            });
+            let beyond: Vec<(OpId, i128)> = beyond.collect();
+            figures.errors.extend(beyond.iter().map(|(id, _)| id));
+            if let Some(&(id, bound)) = beyond.first() {
+                let (read, most) = (object.op(id), if is_high { "most" } else { "least" });
+                let story = format!(
+                    "{} {}, but whichever of the changes begun by then had arrived, it was at {most} {bound}.",
+                    words.answer(&read),
+                    said(&read).1
+                );
+                findings.violation(kind, beyond.len(), &[read], story);
+            }
+        }
+        figures.errors.sort_unstable();
+        // To leave out a negative amount is to add its size to the least sum.
+        let least = initial + sum + unknown.iter().map(|amount| *amount.min(&0)).sum::<i128>();
+        let (sums, is_exact) = sums(unknown.iter().map(|amount| amount.abs()).collect(), steps);
+        let shifted = sums
+            .iter()
+            .map(|(low, high)| ((least + low) as i64, (least + high) as i64));
+        (figures.acceptable, figures.is_exact) = (shifted.collect(), is_exact);
+        let is_wrong = |read: &&Op<'h>| {
+            let (count, acceptable) = (count_of(read), &figures.acceptable);
+            let above = acceptable.get(acceptable.partition_point(|&(_, high)| high < count));
+            above.is_none_or(|&(low, _)| count < low) && figures.errors.binary_search(&read.id).is_err()
+        };
+        let wrong: Vec<&Op<'h>> = finals.certain.iter().rev().filter(is_wrong).collect();
+        if let Some(read) = finals.early.iter().find(is_wrong) {
+            findings.doubt(|| format!("{} {}, which is not the sum", words.answer(read), said(read).1));
+        }
+        if let Some(read) = wrong.iter().min_by_key(|read| count_of(read)) {
+            let missing = least - i128::from(count_of(read));
+            let (kind, ending) = match down == 0 && missing > 0 {
+                true => (&TOO_LOW, format!("{missing} of it was lost")),
+                false => (&NO_SUM, "a change was lost, or counted twice".to_owned()),
+            };
+            let story = format!(
+                "{} acknowledged, so the count must end as {}. But the final read of {}{}, returns {}: {ending}.{}",
+                if acknowledged == 1 {
+                    "1 change was".to_owned()
+                } else {
+                    format!("{acknowledged} changes were")
+                },
+                wanted(initial + sum, unknown.len(), &figures.acceptable),
+                words.read(read),
+                last.map_or(String::new(), |last| words.later(&last, read)),
+                count_of(read),
+                others(
+                    finals.certain.iter().rev().filter(|other| other.id != read.id),
+                    count_of
+                ),
+            );
+            let ops: Vec<Op<'h>> = last.into_iter().chain([**read]).collect();
+            findings.violation(kind, wrong.len(), &ops, story);
+        }
+        figures.errors.extend(wrong.iter().map(|read| read.id));
+        findings.is_exercised |= last.is_some() && finals.certain.len() + finals.early.len() > 0;
+    }
+    if let ([first, others @ ..], true) = (&finals.certain[..], figures.errors.is_empty())
+        && let Some(other) = others.iter().find(|other| count_of(other) != count_of(first))
+    {
+        findings.disagreement(&finals, !unknown.is_empty(), [said(other), said(first)]);
+    }
+    Ok(figures)
+}
+
+/// `7`, or `7 or, with 2 changes of unknown outcome, one of 7 to 8 and 10 to 11`
+fn wanted(sum: i128, unknown: usize, acceptable: &[(i64, i64)]) -> String {
+    if unknown == 0 {
+        return sum.to_string();
+    }
+    let intervals = acceptable.iter().map(|(low, high)| match low == high {
+        true => low.to_string(),
+        false => format!("{low} to {high}"),
+    });
+    let unknown = counted(unknown as u64, "change");
+    format!(
+        "{sum} or, with {unknown} of unknown outcome, as one of {}",
+        list_first(intervals, NAMED_MAX)
+    )
+}
+
+/// ` Other final reads: 5 (n1) and 4 (n2).`
+fn others<'a, 'h: 'a>(reads: impl Iterator<Item = &'a Op<'h>>, count_of: impl Fn(&Op<'_>) -> i64) -> String {
+    let reads: Vec<String> = reads
+        .map(|read| format!("{} ({})", count_of(read), reader(read)))
+        .collect();
+    match reads.is_empty() {
+        true => String::new(),
+        false => format!(
+            " Other final reads: {}.",
+            list_first(reads.into_iter(), NAMED_MAX)
+        ),
+    }
+}

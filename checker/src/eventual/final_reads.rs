@@ -1,0 +1,111 @@
+//! Finds the reads that show what a system holds in the end. Only they can tell lost from late.
+
+use partita_history::{FaultPhase, History};
+use rustc_hash::FxHashMap;
+
+use super::objects::Op;
+
+/// A test that does nothing for this long, in nanoseconds, is waiting for the system to settle.
+const PAUSE: u64 = 1_000_000_000;
+
+/// Whether a function, by the model's name for it, adds to an object or overwrites it.
+fn is_write(f: &str) -> bool {
+    !matches!(f, "read" | "contains" | "peek" | "dequeue")
+}
+
+/// Where the final phase of a history begins.
+pub(super) struct Ending {
+    /// The position after all writes, and after the longest pause that follows them.
+    from: u32,
+    has_pause: bool,
+    /// The times of the last write and of the last change of a fault.
+    written: u64,
+    healed: u64,
+}
+
+/// The last reads of one object.
+#[derive(Default)]
+pub(super) struct FinalReads<'h> {
+    /// The last answer of each node, the latest first. What these lack is lost.
+    pub(super) certain: Vec<Op<'h>>,
+    /// Last answers that came after the object's writes, but perhaps too early. What these lack may be late.
+    pub(super) early: Vec<Op<'h>>,
+    /// For each node that gave no answer in the end, its last attempt.
+    pub(super) unanswered: Vec<Op<'h>>,
+    /// The test marked the certain reads as final, or waited for them. Operations of unknown outcome are then taken to be
+    /// over.
+    pub(super) is_settled: bool,
+}
+
+impl Ending {
+    pub(super) fn of<'h>(history: &'h History, meant: impl Fn(&'h str) -> &'h str) -> Ending {
+        let writes = history.operations().filter(|it| is_write(meant(it.f)));
+        let written = writes.map(|it| it.completed.unwrap_or(it.invoked));
+        let written = written.max_by_key(|moment| moment.position);
+        let faults = history.faults.iter();
+        let faults = faults.filter(|fault| fault.value.phase != FaultPhase::Planned);
+        let mut ending = Ending {
+            from: written.map_or(0, |moment| moment.position + 1),
+            has_pause: false,
+            written: written.map_or(0, |moment| moment.time),
+            healed: faults.map(|fault| fault.time).max().unwrap_or(0),
+        };
+        let (mut busy_until, mut longest) = (None, PAUSE);
+        for it in history.operations() {
+            let idle = busy_until.map_or(0, |until| it.invoked.time.saturating_sub(until));
+            if it.invoked.position >= ending.from && idle >= longest {
+                (ending.from, ending.has_pause, longest) = (it.invoked.position, true, idle);
+            }
+            busy_until = busy_until.max(Some(it.completed.unwrap_or(it.invoked).time));
+        }
+        ending
+    }
+
+    /// Whether an operation began after the last fault.
+    pub(super) fn is_healed(&self, op: &Op<'_>) -> bool {
+        op.invoked.time >= self.healed
+    }
+
+    /// The final reads among the operations of one object.
+    pub(super) fn final_reads<'h>(
+        &self,
+        history: &History,
+        ops: impl DoubleEndedIterator<Item = Op<'h>>,
+    ) -> FinalReads<'h> {
+        // The reads that began after the object's last write did, the latest first.
+        let mut ops = ops.rev().peekable();
+        let mut reads: Vec<Op<'h>> = std::iter::from_fn(|| ops.next_if(|op| !is_write(op.f)))
+            .filter(|op| op.f == "read")
+            .collect();
+        let written = ops.filter(|op| is_write(op.f)).map(|op| op.end()).max();
+        reads.retain(|read| Some(read.invoked.position) > written);
+        let is_marked = reads.iter().any(|read| history.is_final(read.id));
+        let is_final = |read: &&Op<'h>| match is_marked {
+            true => history.is_final(read.id),
+            false => read.invoked.position >= self.from && self.is_healed(read),
+        };
+        // Clients stand for nodes only in a phase of their own. Otherwise one that merely stopped early would seem to lag.
+        let by_client = is_marked || self.has_pause;
+        let mut found = FinalReads::default();
+        let mut has_answered = FxHashMap::default();
+        for read in reads.iter().filter(is_final) {
+            let client = (by_client && read.node.is_none()).then_some(read.process);
+            let later = has_answered.get(&(read.node, client)).copied();
+            match (later, read.is_ok()) {
+                (Some(true), _) => continue,
+                (None, true) => found.certain.push(*read),
+                (None, false) => found.unanswered.push(*read),
+                (Some(false), true) => found.early.push(*read),
+                (Some(false), false) => {}
+            }
+            has_answered.insert((read.node, client), read.is_ok());
+        }
+        if found.certain.is_empty() && found.early.is_empty() {
+            found.early.extend(reads.iter().find(|read| read.is_ok()));
+        }
+        let settled = self.written.max(self.healed).saturating_add(PAUSE);
+        let first = found.certain.last();
+        found.is_settled = first.is_some_and(|read| is_marked || read.invoked.time >= settled);
+        found
+    }
+}

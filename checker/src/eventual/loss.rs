@@ -1,0 +1,70 @@
+//! Says of a history that is not linearizable whether anything was lost for good.
+
+use partita_history::History;
+
+use super::models::{REGISTER, weakening};
+use crate::specification::Options;
+use crate::verdict::{Analysis, Anomaly, Verdict};
+
+/// How the sentences begin.
+const LOST: &str = "Something was lost for good";
+const NOT_LOST: &str = "Nothing was lost for good";
+const NO_MORE: &str = "The final reads show no further loss";
+const NOT_KNOWN: &str = "No final read shows whether anything was lost for good";
+
+fn is_loss(anomaly: &Anomaly) -> bool {
+    anomaly.name.starts_with("lost ") || anomaly.name.ends_with(" vanished")
+}
+
+/// Adds a sentence to the reason of an invalid result: whether the final reads show a loss. If they do, a loss becomes the first
+/// anomaly. Does nothing for a model without an [eventual one](super::model_for), or if the sentence is there already.
+pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
+    let model = weakening(&analysis.model);
+    let Some(model) =
+        model.filter(|_| analysis.verdict == Verdict::Invalid && loss_sentence(analysis).is_none())
+    else {
+        return;
+    };
+    let Ok(mut findings) = (model.find)(history, options) else {
+        return;
+    };
+    // Every stale read of a register returns an overwritten value. So it must be clear that the test meant a read as final.
+    let is_final =
+        findings.final_reads > 0 && (findings.is_settled || model.model.name != REGISTER.model.name);
+    let is_told = analysis.anomalies.iter().any(is_loss);
+    let sentence = match (findings.summary(true), findings.summary(false)) {
+        (Some(lost), _) if is_final => {
+            analysis.anomalies.sort_by_key(|anomaly| !is_loss(anomaly));
+            let loss = findings.losses.swap_remove(0);
+            let is_same = |first: &Anomaly| first.name == loss.name && first.culprit == loss.culprit;
+            // For a register, what linearizability calls a lost write is the same story with a smaller proof.
+            if !(is_told && model.model.name == REGISTER.model.name
+                || analysis.anomalies.first().is_some_and(is_same))
+            {
+                analysis.anomalies.insert(0, loss);
+            }
+            format!("{LOST}: {lost}.")
+        }
+        _ if !is_final || findings.unexercised().is_some() => match is_told {
+            true => return,
+            false => format!("{NOT_KNOWN}."),
+        },
+        _ if is_told => format!("{NO_MORE}."),
+        (_, Some(others)) => format!("{NOT_LOST}, but it is not eventually consistent either: {others}."),
+        _ if model.model.name == super::models::QUEUE.model.name => {
+            format!("{NOT_LOST}, as far as the drained queue shows.")
+        }
+        _ => format!("{NOT_LOST}, and the final reads agree."),
+    };
+    analysis.reason = format!("{} {sentence}", analysis.reason);
+}
+
+/// The sentence that [`add_loss`] added.
+pub fn loss_sentence(analysis: &Analysis) -> Option<&str> {
+    let begins = [LOST, NOT_LOST, NO_MORE, NOT_KNOWN].map(|words| analysis.reason.rfind(words));
+    begins
+        .into_iter()
+        .flatten()
+        .max()
+        .map(|at| &analysis.reason[at..])
+}

@@ -1,0 +1,38 @@
+//! Eventual consistency: a read may be late, but nothing is invented, and in the end nothing is missing anywhere.
+//!
+//! The models `eventual-set`, `eventual-counter`, `eventual-queue`, `eventual-register` and `eventual-list` run these checks.
+//! The functions here also give their figures. `docs/eventual-consistency.md` has the rules.
+//!
+//! ```
+//! use partita_checker::eventual::{self, Fate};
+//! use partita_checker::history::{Call, History, Value};
+//! use partita_checker::{Options, Verdict};
+//!
+//! let history = History::from_calls([
+//!     Call::new(1, 0..10, "add", 7),
+//!     Call::new(2, 20..30, "read", ()).returned(Value::List(vec![])),
+//!     Call::new(2, 40..50, "read", ()).returned(Value::List(vec![7.into()])),
+//! ])?;
+//! let set = eventual::set(&history, &Options::default())?;
+//! assert_eq!((set.check.verdict, set.count(Fate::Stable)), (Verdict::Valid, 1));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod arrivals;
+mod counter;
+mod final_reads;
+mod findings;
+mod loss;
+pub(crate) mod models;
+mod objects;
+mod queue;
+mod register;
+mod set;
+mod set_result;
+
+pub use self::counter::{Counter, CounterResult, counter};
+pub use self::loss::{add_loss, loss_sentence};
+pub use self::models::model_for;
+pub use self::queue::{QueueResult, queue};
+pub use self::set::set;
+pub use self::set_result::{Arrival, Element, Fate, SetResult};

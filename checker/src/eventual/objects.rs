@@ -1,0 +1,122 @@
+//! Splits a history into its objects, for the eventual checks.
+
+use std::ops::Deref;
+
+use partita_history::{History, OpId, Operation, Outcome, Value};
+
+use super::final_reads::{Ending, FinalReads};
+use super::models::{Eventual, meant};
+use crate::input_error::InputError;
+use crate::specification::{InitialState, NilReads, OpClass, Options, Specification};
+
+/// An operation with its number, under the model's name for its function.
+#[derive(Clone, Copy)]
+pub(super) struct Op<'h> {
+    pub(super) id: OpId,
+    operation: Operation<'h>,
+}
+
+impl<'h> Deref for Op<'h> {
+    type Target = Operation<'h>;
+
+    fn deref(&self) -> &Operation<'h> {
+        &self.operation
+    }
+}
+
+impl<'h> Op<'h> {
+    pub(super) fn of(history: &'h History, id: OpId) -> Op<'h> {
+        let operation = history.operation(id);
+        Op { id, operation }
+    }
+
+    pub(super) fn is_ok(&self) -> bool {
+        self.outcome == Outcome::Ok
+    }
+
+    /// The position of its last event.
+    pub(super) fn end(&self) -> u32 {
+        self.completed.unwrap_or(self.invoked).position
+    }
+
+    /// Whether it had certainly taken effect, if at all, before the other began.
+    pub(super) fn precedes(&self, other: &Op<'_>) -> bool {
+        self.deadline().is_some_and(|end| end < other.invoked.position)
+    }
+}
+
+/// One key of a history.
+pub(super) struct Object<'h, 's> {
+    history: &'h History,
+    pub(super) key: Option<&'h Value>,
+    /// In the order of their invocations.
+    ids: &'s [OpId],
+    /// The history's functions in alphabetical order, each with the model's name for it.
+    functions: &'s [(&'h str, &'static str)],
+    nil_reads: NilReads,
+    pub(super) specification: &'s dyn Specification,
+    /// None if nobody knows.
+    pub(super) initial: Option<Value>,
+    pub(super) ending: &'s Ending,
+}
+
+impl<'h> Object<'h, '_> {
+    /// Its operations, in the order of their invocations.
+    pub(super) fn ops(&self) -> impl DoubleEndedIterator<Item = Op<'h>> + Clone {
+        self.ids.iter().map(|&id| self.op(id))
+    }
+
+    pub(super) fn op(&self, id: OpId) -> Op<'h> {
+        let mut op = Op::of(self.history, id);
+        op.operation.f = renamed(self.functions, op.f);
+        if op.f == "read" && op.is_ok() && op.output.is_null() && self.nil_reads == NilReads::Any {
+            op.operation.outcome = Outcome::Fail;
+        }
+        op
+    }
+
+    pub(super) fn classify(&self, op: &Op<'_>) -> Result<Option<OpClass>, InputError> {
+        let class = self.specification.classify(op);
+        class.map_err(|message| InputError::new(op.id, op, message))
+    }
+
+    pub(super) fn final_reads(&self) -> FinalReads<'h> {
+        self.ending.final_reads(self.history, self.ops())
+    }
+}
+
+fn renamed<'h>(functions: &[(&'h str, &'static str)], f: &'h str) -> &'h str {
+    let place = functions.binary_search_by_key(&f, |&(given, _)| given);
+    place.map_or(f, |place| functions[place].1)
+}
+
+/// Calls `judge` for each key.
+pub(super) fn each_object<'h>(
+    history: &'h History,
+    model: &Eventual,
+    options: &Options,
+    mut judge: impl FnMut(&Object<'h, '_>) -> Result<(), InputError>,
+) -> Result<(), InputError> {
+    let shared = (model.model.specification)(options);
+    let known = history.functions().into_iter();
+    let functions: Vec<_> = known
+        .filter_map(|f| Some((f, meant(shared.functions(), f)?)))
+        .collect();
+    let ending = Ending::of(history, |f| renamed(&functions, f));
+    for (key, ids) in history.by_key() {
+        let has_own = matches!(&options.before, InitialState::Each(each) if key.is_some_and(|key| each.contains_key(key)));
+        let own = has_own.then(|| (model.model.specification)(&options.of_key(key)));
+        let specification = own.as_deref().unwrap_or(&*shared);
+        judge(&Object {
+            history,
+            key,
+            ids: &ids,
+            functions: &functions,
+            nil_reads: options.nil_reads,
+            specification,
+            initial: (options.before != InitialState::Any).then(|| specification.initial()),
+            ending: &ending,
+        })?;
+    }
+    Ok(())
+}

@@ -1,0 +1,241 @@
+//! Checks that every item of a queue comes out, in any order (docs/algorithms.md, Eventual consistency).
+
+use partita_history::{History, OpId, Outcome, Value, counted};
+use rustc_hash::FxHashMap;
+
+use super::findings::{Findings, Kind, NAMED_MAX, shown};
+use super::models::QUEUE;
+use super::objects::{Object, Op, each_object};
+use crate::history_checker::CheckResult;
+use crate::input_error::InputError;
+use crate::models::collection::{Effect, effect};
+use crate::prose::list_first;
+use crate::specification::{Options, items_of};
+
+const LOST: Kind = Kind {
+    name: "lost item",
+    noun: "item",
+    said: "that never came out",
+    is_loss: true,
+};
+const UNEXPECTED: Kind = Kind {
+    name: "unexpected item",
+    noun: "item",
+    said: "that came out and had not gone in",
+    is_loss: false,
+};
+
+/// The result of [`queue`](fn@queue), for all keys together. An item is listed once for each copy.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct QueueResult {
+    /// The verdict, with its reason and violations.
+    pub check: CheckResult,
+    /// How many enqueues were invoked.
+    pub attempted: usize,
+    /// How many of them ended ok.
+    pub acknowledged: usize,
+    /// How many items went in and came out.
+    pub ok: usize,
+    /// Acknowledged items that a drained queue never gave out, if dequeues of unknown outcome can't have taken them all.
+    pub lost: Vec<Value>,
+    /// The other acknowledged items that never came out: such dequeues may have taken them, or the queue was not drained.
+    pub unaccounted: Vec<Value>,
+    /// Items that came out when no enqueue can have put them in.
+    pub unexpected: Vec<Value>,
+    /// Items that came out more often than they went in. That is no violation: delivery is at least once.
+    pub duplicated: Vec<Value>,
+    /// Items that came out though their enqueue was not acknowledged.
+    pub recovered: Vec<Value>,
+}
+
+/// Checks a history of `enqueue` and `dequeue` as the model `eventual-queue` does. A `drain` must have been
+/// [interpreted](crate::interpret::interpret).
+///
+/// # Errors
+/// When an operation is none of a queue.
+pub fn queue(history: &History, options: &Options) -> Result<QueueResult, InputError> {
+    let (findings, figures) = judge_all(history, options)?;
+    Ok(QueueResult {
+        check: findings.conclude(),
+        ..figures
+    })
+}
+
+pub(super) fn find<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
+    judge_all(history, options).map(|(findings, _)| findings)
+}
+
+fn judge_all<'h>(history: &'h History, options: &Options) -> Result<(Findings<'h>, QueueResult), InputError> {
+    let mut findings = Findings::new(history, options);
+    let mut figures = QueueResult::default();
+    each_object(history, &QUEUE, options, |object| {
+        judge(object, &mut findings, &mut figures)
+    })?;
+    let mut parts = vec![format!("{} came out", counted(figures.ok as u64, "item"))];
+    for (items, said) in [
+        (&figures.recovered, "of them not acknowledged"),
+        (&figures.duplicated, "more than once"),
+        (
+            &figures.unaccounted,
+            "more may have gone to dequeues of unknown outcome",
+        ),
+    ] {
+        parts.extend((!items.is_empty()).then(|| format!("{} {said}", items.len())));
+    }
+    let lost = if figures.unaccounted.is_empty() {
+        "was lost"
+    } else {
+        "is known to be lost"
+    };
+    findings.passed = format!("Nothing {lost}: {}", parts.join(", "));
+    Ok((findings, figures))
+}
+
+/// The operations on one item.
+#[derive(Default)]
+struct Item {
+    /// Its last acknowledged enqueue, or else its first.
+    put: Option<OpId>,
+    /// The position from which it may be there.
+    possible_from: Option<u32>,
+    possible: usize,
+    acknowledged: usize,
+    taken: usize,
+    /// The operation that gave it out first, by its end.
+    first_out: Option<(u32, OpId)>,
+}
+
+fn judge<'h>(
+    object: &Object<'h, '_>,
+    findings: &mut Findings<'h>,
+    figures: &mut QueueResult,
+) -> Result<(), InputError> {
+    let mut items: FxHashMap<&Value, Item> = FxHashMap::default();
+    // The items in the order of their first mention.
+    let mut order: Vec<&Value> = object.initial.iter().flat_map(items_of).collect();
+    for &value in &order {
+        let it = items.entry(value).or_default();
+        (it.possible_from, it.possible, it.acknowledged) = (Some(0), it.possible + 1, it.acknowledged + 1);
+    }
+    // A dequeue that found nothing, if no later one found something.
+    let (mut unknown, mut empty, mut written) = (0, None, None);
+    for op in object.ops() {
+        let class = object.classify(&op)?;
+        let effect = class.as_ref().map(effect);
+        let value = if op.f == "enqueue" { op.input } else { op.output };
+        match effect {
+            Some(Effect::Remove) => unknown += 1,
+            Some(Effect::Empty) => empty = Some(op),
+            None if op.f != "enqueue" => {}
+            _ => {
+                let it = items.entry(value).or_insert_with(|| {
+                    order.push(value);
+                    Item::default()
+                });
+                if op.f == "enqueue" {
+                    let is_acknowledged = op.is_ok() && effect.is_some();
+                    it.put = if is_acknowledged {
+                        Some(op.id)
+                    } else {
+                        it.put.or(Some(op.id))
+                    };
+                    it.possible_from = it.possible_from.or(effect.map(|_| op.invoked.position));
+                    it.possible += usize::from(effect.is_some());
+                    it.acknowledged += usize::from(is_acknowledged);
+                    figures.attempted += 1;
+                    figures.acknowledged += usize::from(is_acknowledged);
+                    written = written.max(Some(op.end()));
+                } else {
+                    it.taken += usize::from(op.f == "dequeue");
+                    it.first_out = it.first_out.into_iter().chain([(op.end(), op.id)]).min();
+                    empty = None;
+                }
+            }
+        }
+    }
+    let (mut missing, mut unexpected) = (Vec::new(), Vec::new());
+    for value in order {
+        let Some(it) = items.remove(value) else { continue };
+        let copies = |count| std::iter::repeat_n(value, count).cloned();
+        let put = it.put.map(|id| object.op(id));
+        let too_early = it
+            .first_out
+            .filter(|&(end, _)| it.possible_from.is_none_or(|from| from > end));
+        if let (Some((_, out)), Some(_)) = (too_early, &object.initial) {
+            unexpected.push((value, it.put, out));
+            figures.unexpected.extend(copies(it.taken.max(1)));
+            continue;
+        }
+        let ok = it.taken.min(it.possible);
+        figures.ok += ok;
+        figures
+            .recovered
+            .extend(copies(ok.saturating_sub(it.acknowledged)));
+        figures
+            .duplicated
+            .extend(copies(if it.possible > 0 { it.taken - ok } else { 0 }));
+        let absent = it.acknowledged.saturating_sub(it.taken);
+        missing.extend(std::iter::repeat_n((value, put.map(|put| put.id)), absent));
+        findings.is_exercised |= it.acknowledged > 0 && it.taken > 0;
+    }
+    let words = findings.words;
+    let the_same = |values: Vec<&Value>| match values.len() {
+        0 => String::new(),
+        _ => format!(
+            " The same holds for {}.",
+            list_first(values.into_iter().map(shown), NAMED_MAX)
+        ),
+    };
+    if let Some(&(value, put, out)) = unexpected.first() {
+        let (put, out, value) = (put.map(|id| object.op(id)), object.op(out), shown(value));
+        let failed = put.filter(|put| put.outcome == Outcome::Fail);
+        let answer = words.answer(&out);
+        let story = match failed {
+            Some(put) => format!(
+                "{}. Yet {answer} that it was next.",
+                words.write(&put, "enqueued", &value)
+            ),
+            None => format!("{answer} that {value} was next, but nobody had begun to enqueue it by then."),
+        };
+        let others = the_same(unexpected[1..].iter().map(|it| it.0).collect());
+        let ops: Vec<Op<'h>> = failed.into_iter().chain([out]).collect();
+        findings.violation(&UNEXPECTED, unexpected.len(), &ops, story + &others);
+    }
+    let drain =
+        empty.filter(|empty| Some(empty.invoked.position) > written && object.ending.is_healed(empty));
+    findings.final_reads += usize::from(drain.is_some());
+    findings.is_settled |= drain.is_some();
+    let values = missing.iter().map(|(value, _)| (*value).clone());
+    match (drain, missing.first()) {
+        (Some(drain), Some(&(value, put))) if missing.len() > unknown => {
+            let (put, value) = (put.map(|id| object.op(id)), shown(value));
+            let went_in = put.map_or_else(
+                || format!("{value} was there from the beginning"),
+                |put| words.write(&put, "enqueued", &value),
+            );
+            let mut story = format!(
+                "{went_in}. It never came out, and {} that nothing was left.{}",
+                words.answer(&drain),
+                the_same(missing[1..].iter().map(|it| it.0).collect())
+            );
+            if unknown > 0 {
+                story += &format!(" Dequeues of unknown outcome can have taken only {unknown} of these.");
+            }
+            let ops: Vec<Op<'h>> = put.into_iter().chain([drain]).collect();
+            findings.violation(&LOST, missing.len() - unknown, &ops, story);
+            figures.lost.extend(values);
+        }
+        (None, Some((value, _))) => {
+            findings.doubt(|| {
+                format!(
+                    "{} has not come out, and nobody found the queue empty in the end",
+                    shown(value)
+                )
+            });
+            figures.unaccounted.extend(values);
+        }
+        _ => figures.unaccounted.extend(values),
+    }
+    Ok(())
+}

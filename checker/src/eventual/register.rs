@@ -1,0 +1,205 @@
+//! Checks registers for eventual consistency (docs/algorithms.md, Eventual consistency).
+
+use partita_history::{History, Value, counted};
+use rustc_hash::FxHashMap;
+
+use super::findings::{Findings, Kind, shown};
+use super::models::REGISTER;
+use super::objects::{Object, Op, each_object};
+use crate::input_error::InputError;
+use crate::specification::Options;
+
+const LOST: Kind = Kind {
+    name: "lost write",
+    noun: "register",
+    said: "with an overwritten value in the end",
+    is_loss: true,
+};
+const NOWHERE: Kind = Kind {
+    name: "read from nowhere",
+    noun: "read",
+    said: "of what nobody had written",
+    is_loss: false,
+};
+
+/// The last acknowledged write through each node.
+///
+/// Replicas that order writes by logical clocks may let the earlier of two writes win, if the later one came through a node
+/// that had not heard of it. So only what a node knew counts as overwritten by it.
+pub(super) struct LastWrites<'h> {
+    last: FxHashMap<(Option<&'h str>, Option<u64>), Op<'h>>,
+    latest: Option<Op<'h>>,
+    /// Whether clients stand for nodes where those are not known. If not, all are taken to share one.
+    by_client: bool,
+}
+
+impl<'h> LastWrites<'h> {
+    /// Of writes in the order of their invocations.
+    fn new(writes: impl Iterator<Item = Op<'h>>, by_client: bool) -> Self {
+        let mut this = LastWrites {
+            last: FxHashMap::default(),
+            latest: None,
+            by_client,
+        };
+        for write in writes {
+            this.last.insert(this.node(&write), write);
+            this.latest = Some(write);
+        }
+        this
+    }
+
+    pub(super) fn by_client(writes: impl Iterator<Item = Op<'h>>) -> Self {
+        LastWrites::new(writes, true)
+    }
+
+    fn node(&self, op: &Op<'h>) -> (Option<&'h str>, Option<u64>) {
+        (
+            op.node,
+            (self.by_client && op.node.is_none()).then_some(op.process),
+        )
+    }
+
+    /// A write that came through the node of this operation, after it.
+    fn after(&self, op: &Op<'h>) -> Option<Op<'h>> {
+        self.last
+            .get(&self.node(op))
+            .filter(|last| op.precedes(last))
+            .copied()
+    }
+
+    /// If a value can't be there in the end: the last of its `writers`, if it has any, and a write that replaced it.
+    pub(super) fn overwrote(&self, writers: &[Op<'h>], is_initial: bool) -> Option<(Option<Op<'h>>, Op<'h>)> {
+        let mut found = self.latest.filter(|_| is_initial).map(|latest| (None, latest));
+        for writer in writers {
+            found = Some((Some(*writer), self.after(writer)?));
+        }
+        found
+    }
+}
+
+pub(super) fn find<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
+    let mut findings = Findings::new(history, options);
+    let (mut confirmed, mut all) = (0, 0);
+    each_object(history, &REGISTER, options, |object| {
+        confirmed += u64::from(judge(object, &mut findings)?);
+        all += 1;
+        Ok(())
+    })?;
+    findings.is_exercised = confirmed > 0;
+    findings.passed = format!(
+        "Every value that was read had been written, and the last reads agree on a value that was not overwritten ({confirmed} of {})",
+        counted(all, "register")
+    );
+    Ok(findings)
+}
+
+/// Whether the register was read after an acknowledged write had ended.
+fn judge<'h>(object: &Object<'h, '_>, findings: &mut Findings<'h>) -> Result<bool, InputError> {
+    let finals = object.final_reads();
+    findings.note(&finals);
+    let words = findings.words;
+    // The position at which the first write of each value began.
+    let mut written: FxHashMap<Value, u32> = FxHashMap::default();
+    let (mut seen, mut writes) = (Vec::new(), Vec::new());
+    for op in object.ops() {
+        let class = object.classify(&op)?;
+        let Some(access) = class
+            .as_ref()
+            .and_then(|class| object.specification.access(class))
+        else {
+            continue;
+        };
+        if let Some(value) = access.produces() {
+            written.entry(value.clone()).or_insert(op.invoked.position);
+            writes.push((op.id, value.clone()));
+        }
+        if let Some(value) = access.requires().filter(|_| op.deadline().is_some()) {
+            seen.push((op.id, value.clone()));
+        }
+    }
+    let is_initial = |value: &Value| object.initial.as_ref().is_none_or(|initial| initial == value);
+    let mut invented = seen.iter().filter(|(id, value)| {
+        !is_initial(value) && written.get(value).is_none_or(|&from| from > object.op(*id).end())
+    });
+    if let Some((id, value)) = invented.next() {
+        let read = object.op(*id);
+        let (answer, value) = (words.answer(&read), shown(value));
+        let story = format!(
+            "{answer} that the value was {value}, but no write of it had begun by then, or all had failed."
+        );
+        findings.violation(&NOWHERE, 1 + invented.count(), &[read], story);
+    }
+    let acknowledged = writes.iter().map(|(id, _)| object.op(*id)).filter(Op::is_ok);
+    let last = LastWrites::new(acknowledged, false);
+    // A write that the final value can't have survived.
+    let overwriter = |value: &Value| {
+        let of = |ops: &[(usize, Value)]| -> Vec<Op<'h>> {
+            let ops = ops.iter().filter(|(_, other)| other == value);
+            ops.map(|(id, _)| object.op(*id)).collect()
+        };
+        let writers = of(&writes);
+        last.overwrote(&writers, is_initial(value))
+            .or_else(|| match writers[..] {
+                // Whoever saw the value saw this very write.
+                [writer] if !is_initial(value) => {
+                    let replaced = |op: &Op<'h>| match op.is_ok()
+                        && writes.binary_search_by_key(&op.id, |it| it.0).is_ok()
+                    {
+                        true => Some(*op),
+                        false => last.after(op),
+                    };
+                    of(&seen).iter().find_map(replaced).map(|by| (Some(writer), by))
+                }
+                _ => None,
+            })
+    };
+    let said = |read: &Op<'h>| (*read, format!("that the value was {}", shown(read.output)));
+    let Some(read) = finals.certain.iter().chain(&finals.early).next() else {
+        return Ok(false);
+    };
+    let differs = |other: &&Op<'h>| other.output != read.output;
+    let other = finals.certain.iter().find(differs);
+    let lost = [Some(read), other]
+        .into_iter()
+        .flatten()
+        .find_map(|read| Some((read, overwriter(read.output)?)));
+    match (lost, other) {
+        (Some((read, _)), _) if finals.certain.is_empty() => {
+            findings.doubt(|| {
+                format!(
+                    "{} {}, which had been overwritten",
+                    words.answer(read),
+                    said(read).1
+                )
+            });
+        }
+        (Some((read, (writer, by))), _) => {
+            let value = writes
+                .iter()
+                .find(|(id, _)| *id == by.id)
+                .map_or(by.input, |(_, value)| value);
+            let replaced = writer.map_or("the initial value".to_owned(), |writer| {
+                format!("what client {} had written", writer.process)
+            });
+            let story = format!(
+                "{}. That replaced {replaced}, {}. Yet the final read of {}{}, returns that older value.",
+                words.write(&by, "wrote", &shown(value)),
+                shown(read.output),
+                words.read(read),
+                words.later(&by, read),
+            );
+            let ops: Vec<Op<'h>> = writer.into_iter().chain([by, *read]).collect();
+            findings.violation(&LOST, 1, &ops, story);
+        }
+        (None, Some(other)) => {
+            let has_unknown = writes.iter().any(|(id, _)| !object.op(*id).is_ok());
+            findings.disagreement(&finals, has_unknown, [said(other), said(read)]);
+        }
+        (None, None) => {
+            if let Some(other) = finals.early.iter().find(differs) {
+                findings.doubt(|| format!("{} {}, unlike another node", words.answer(other), said(other).1));
+            }
+        }
+    }
+    Ok(last.latest.is_some())
+}

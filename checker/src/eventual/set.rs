@@ -1,0 +1,564 @@
+//! Checks sets and lists for eventual consistency, element by element (docs/algorithms.md, Eventual consistency).
+
+use partita_history::{History, Moment, OpId, Outcome, Value, counted};
+use rustc_hash::FxHashMap;
+
+use super::arrivals::Arrivals;
+use super::final_reads::FinalReads;
+use super::findings::{Findings, Kind, NAMED_MAX, reader, shown};
+use super::models::{Eventual, LIST, SET};
+use super::objects::{Object, Op, each_object};
+use super::register::LastWrites;
+use super::set_result::{Element, Fate, SetResult, quantile_of};
+use crate::input_error::InputError;
+use crate::models::set::{ABSENT, FOUND, REMOVED};
+use crate::prose::{list_first, sentence};
+use crate::specification::{Options, items_of};
+
+const fn kind(name: &'static str, said: &'static str, is_loss: bool) -> Kind {
+    Kind {
+        name,
+        noun: "element",
+        said,
+        is_loss,
+    }
+}
+
+const LOST: Kind = kind("lost element", "missing in the end", true);
+const PHANTOM: Kind = kind("phantom element", "that nobody had added", false);
+const FAILED: Kind = kind("failed addition seen", "whose addition had failed", false);
+const TWICE: Kind = kind("element read twice", "read twice", false);
+const RETURNED: Kind = kind("removed element seen", "there in the end though removed", false);
+
+/// Checks a history of `add`, `remove`, `contains` and `read` as the model `eventual-set` does, and says what became of each
+/// element.
+///
+/// # Errors
+/// When an operation is none of a set.
+pub fn set(history: &History, options: &Options) -> Result<SetResult, InputError> {
+    let mut arrivals = Arrivals::default();
+    let check = find(history, &SET, options, Some(&mut arrivals))?.conclude();
+    Ok(SetResult {
+        check,
+        elements: arrivals.elements,
+        nodes: arrivals.nodes,
+    })
+}
+
+pub(super) fn find_in_sets<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
+    find(history, &SET, options, None)
+}
+
+pub(super) fn find_in_lists<'h>(history: &'h History, options: &Options) -> Result<Findings<'h>, InputError> {
+    find(history, &LIST, options, None)
+}
+
+fn find<'h>(
+    history: &'h History,
+    model: &Eventual,
+    options: &Options,
+    mut arrivals: Option<&mut Arrivals>,
+) -> Result<Findings<'h>, InputError> {
+    let mut findings = Findings::new(history, options);
+    let (mut latencies, mut unread, mut removed) = (Vec::new(), 0, 0);
+    each_object(history, model, options, |object| {
+        let set = Set::of(object, model.model.name == LIST.model.name)?;
+        let fates = set.judge(&mut findings);
+        for (it, &fate) in set.elements.iter().zip(&fates) {
+            latencies.extend(set.latency_ms(it, fate).filter(|_| fate == Fate::Stable));
+            unread += u64::from(fate == Fate::NeverRead && it.acknowledged > 0);
+            removed += u64::from(fate == Fate::Removed);
+        }
+        if let Some(arrivals) = &mut arrivals {
+            let elements = set.elements.iter().zip(fates);
+            let elements = elements.map(|(it, fate)| set.describe(it, fate)).collect();
+            let reads = set.reads.iter().map(|(id, found)| (object.op(*id), &found[..]));
+            let finals = set.finals.certain.iter().map(|read| (*read, set.found(read)));
+            arrivals.add(elements, reads, finals);
+        }
+        Ok(())
+    })?;
+    let mut parts = vec![format!("{} stable", counted(latencies.len() as u64, "element"))];
+    let late = latencies.iter().filter(|&&latency| latency > 0).count();
+    if let ([Some(median), Some(most)], 1..) = ([0.5, 1.0].map(|it| quantile_of(&mut latencies, it)), late) {
+        parts.push(format!(
+            "{late} of them late (stable after {median} ms at the median, {most} ms at most)"
+        ));
+    }
+    parts.extend((unread > 0).then(|| format!("{unread} acknowledged and never read")));
+    parts.extend((removed > 0).then(|| format!("{removed} with removals")));
+    findings.passed = format!("Nothing was lost: {}", parts.join(", "));
+    Ok(findings)
+}
+
+/// What the operations say of one element.
+struct Tracked<'v> {
+    value: &'v Value,
+    add: Option<OpId>,
+    /// The position from which it may be there.
+    possible_from: Option<u32>,
+    /// How many copies of it may be there, and how many must.
+    possible: u32,
+    acknowledged: u32,
+    has_removal: bool,
+    /// Its first acknowledgement or sighting, and the operation that ended then.
+    known: Option<(Moment, OpId)>,
+    /// The reads that began last among those that have it, and among those that lack it.
+    last_present: Option<OpId>,
+    last_absent: Option<OpId>,
+    /// An operation that saw it when it can't have been there.
+    too_early: Option<OpId>,
+    /// A read with more copies than can be there.
+    too_often: Option<OpId>,
+}
+
+/// An addition or removal that may have happened.
+struct Change {
+    place: u32,
+    id: OpId,
+    is_add: bool,
+    /// It was acknowledged, and did not say that it changed nothing.
+    is_certain: bool,
+}
+
+/// One set or list.
+struct Set<'h, 'o> {
+    object: &'o Object<'h, 'o>,
+    is_list: bool,
+    places: FxHashMap<&'o Value, u32>,
+    elements: Vec<Tracked<'o>>,
+    /// The reads that ended ok, in the order of their invocations, each with the sorted places of its elements.
+    reads: Vec<(OpId, Vec<u32>)>,
+    /// Sorted by place.
+    changes: Vec<Change>,
+    finals: FinalReads<'h>,
+}
+
+/// What is wrong with an element, and the operations that show it.
+struct Wrong<'h> {
+    place: u32,
+    earlier: Option<Op<'h>>,
+    read: Op<'h>,
+}
+
+impl<'h, 'o> Set<'h, 'o> {
+    fn of(object: &'o Object<'h, 'o>, is_list: bool) -> Result<Self, InputError> {
+        let mut set = Set {
+            object,
+            is_list,
+            places: FxHashMap::default(),
+            elements: Vec::new(),
+            reads: Vec::new(),
+            changes: Vec::new(),
+            finals: object.final_reads(),
+        };
+        for value in object.initial.iter().flat_map(items_of) {
+            let place = set.place(value);
+            let it = &mut set.elements[place as usize];
+            it.possible_from = Some(0);
+            it.possible += 1;
+            it.acknowledged += 1;
+        }
+        let mut sightings = Vec::new();
+        for op in object.ops() {
+            // To classify a read would copy and sort it.
+            if op.f == "read" && matches!(op.output, Value::List(_) | Value::Null) {
+                if op.is_ok() {
+                    set.reads.push((op.id, Vec::new()));
+                }
+                continue;
+            }
+            let action = object.classify(&op)?.map(|class| class.action);
+            match (op.f, action) {
+                ("add" | "append", _) => set.add(&op, action != Some(FOUND)),
+                ("remove", _) if op.outcome != Outcome::Fail => set.remove(&op, action != Some(ABSENT)),
+                _ => {}
+            }
+            if matches!((op.f, action), ("contains", Some(FOUND)) | (_, Some(REMOVED))) {
+                sightings.push((op.id, set.place(op.input)));
+            }
+        }
+        set.changes.sort_by_key(|change| change.place);
+        for (id, place) in sightings {
+            set.see(&object.op(id), place);
+        }
+        set.take_in_reads();
+        Ok(set)
+    }
+
+    fn place(&mut self, value: &'o Value) -> u32 {
+        *self.places.entry(value).or_insert_with(|| {
+            self.elements.push(Tracked {
+                value,
+                add: None,
+                possible_from: None,
+                possible: 0,
+                acknowledged: 0,
+                has_removal: false,
+                known: None,
+                last_present: None,
+                last_absent: None,
+                too_early: None,
+                too_often: None,
+            });
+            self.elements.len() as u32 - 1
+        })
+    }
+
+    fn add(&mut self, op: &Op<'h>, changes: bool) {
+        let place = self.place(op.input);
+        let it = &mut self.elements[place as usize];
+        let has_failed = op.outcome == Outcome::Fail;
+        if it.add.is_none() || !has_failed && it.possible == 0 || op.is_ok() && it.acknowledged == 0 {
+            it.add = Some(op.id);
+        }
+        if has_failed {
+            return;
+        }
+        it.possible_from.get_or_insert(op.invoked.position);
+        it.possible += 1;
+        if op.is_ok() {
+            it.acknowledged += 1;
+            it.know(op);
+        }
+        self.changes.push(Change {
+            place,
+            id: op.id,
+            is_add: true,
+            is_certain: op.is_ok() && changes,
+        });
+    }
+
+    fn remove(&mut self, op: &Op<'h>, changes: bool) {
+        let place = self.place(op.input);
+        self.elements[place as usize].has_removal = true;
+        self.changes.push(Change {
+            place,
+            id: op.id,
+            is_add: false,
+            is_certain: op.is_ok() && changes,
+        });
+    }
+
+    fn see(&mut self, op: &Op<'_>, place: u32) {
+        let it = &mut self.elements[place as usize];
+        if self.object.initial.is_some() && it.possible_from.is_none_or(|from| from > op.end()) {
+            it.too_early.get_or_insert(op.id);
+        }
+        it.know(op);
+    }
+
+    fn take_in_reads(&mut self) {
+        let mut reads = std::mem::take(&mut self.reads);
+        for (id, found) in &mut reads {
+            let read = self.object.op(*id);
+            found.extend(items_of(read.output).iter().map(|value| self.place(value)));
+            found.sort_unstable();
+            for copies in found.chunk_by(|a, b| a == b) {
+                self.see(&read, copies[0]);
+                let it = &mut self.elements[copies[0] as usize];
+                it.last_present = Some(*id);
+                let most = match (self.is_list, &self.object.initial) {
+                    (true, None) => u32::MAX,
+                    (true, Some(_)) => it.possible.max(1),
+                    (false, _) => 1,
+                };
+                if copies.len() > most as usize {
+                    it.too_often.get_or_insert(*id);
+                }
+            }
+        }
+        // From the last read backwards, an element stays open until a read lacks it. So no read costs more than the length
+        // of the one after it, however many elements there are.
+        let mut open: Vec<u32> = (0..self.elements.len() as u32).collect();
+        for (id, found) in reads.iter().rev() {
+            let mut found = found.iter().peekable();
+            open.retain(|place| {
+                while found.next_if(|other| *other < place).is_some() {}
+                let is_there = found.peek() == Some(&place);
+                self.elements[*place as usize].last_absent = (!is_there).then_some(*id);
+                is_there
+            });
+        }
+        self.reads = reads;
+    }
+
+    fn found(&self, read: &Op<'_>) -> &[u32] {
+        let at = self.reads.binary_search_by_key(&read.id, |(id, _)| *id);
+        at.map_or(&[], |at| &self.reads[at].1)
+    }
+
+    /// Whether a read has fewer copies of an element than it must have in the end.
+    fn lacks(&self, read: &Op<'_>, place: u32) -> bool {
+        let found = self.found(read);
+        let copies = match self.is_list {
+            true => self.elements[place as usize].acknowledged.max(1) as usize,
+            false => 1,
+        };
+        found.get(found.partition_point(|other| *other < place) + copies - 1) != Some(&place)
+    }
+
+    fn began(&self, id: OpId) -> Moment {
+        self.object.op(id).invoked
+    }
+
+    fn latency_ms(&self, it: &Tracked<'_>, fate: Fate) -> Option<u64> {
+        let until = match fate {
+            Fate::Stable => it.last_absent,
+            Fate::Lost => it.last_present,
+            _ => return None,
+        };
+        // Jepsen counts from the nanosecond after the read began.
+        let until = until.map_or(0, |read| self.began(read).time.saturating_add(1));
+        Some(until.saturating_sub(it.known.map_or(0, |(known, _)| known.time)) / 1_000_000)
+    }
+
+    fn describe(&self, it: &Tracked<'_>, fate: Fate) -> Element {
+        Element {
+            key: self.object.key.cloned(),
+            value: it.value.clone(),
+            add: it.add,
+            fate,
+            known_ns: it.known.map(|(known, _)| known.time),
+            latency_ms: self.latency_ms(it, fate),
+            is_duplicated: it.too_often.is_some(),
+            missing_on: Vec::new(),
+            arrivals: Vec::new(),
+        }
+    }
+
+    /// The fate of each element.
+    fn judge(&self, findings: &mut Findings<'h>) -> Vec<Fate> {
+        findings.note(&self.finals);
+        let mut wrong: Vec<(&'static Kind, Wrong<'h>)> = Vec::new();
+        let mut fates = Vec::with_capacity(self.elements.len());
+        for (place, it) in (0..).zip(&self.elements) {
+            let add = it.add.map(|id| self.object.op(id));
+            let seen_by = |id| Wrong {
+                place,
+                earlier: add,
+                read: self.object.op(id),
+            };
+            wrong.extend(it.too_often.map(|id| (&TWICE, seen_by(id))));
+            let has_failed = add.is_some_and(|add| add.outcome == Outcome::Fail);
+            fates.push(match it.too_early {
+                Some(id) => {
+                    wrong.push((if has_failed { &FAILED } else { &PHANTOM }, seen_by(id)));
+                    Fate::Unexpected
+                }
+                None if it.has_removal => self.judge_removed(place, findings, &mut wrong),
+                None => self.judge_added(place, findings, &mut wrong),
+            });
+        }
+        for kind in [&LOST, &PHANTOM, &FAILED, &TWICE, &RETURNED] {
+            let of_kind = wrong.iter().filter(|(other, _)| *other == kind);
+            self.tell(kind, &of_kind.map(|(_, it)| it).collect::<Vec<_>>(), findings);
+        }
+        if let ([first, others @ ..], true) = (&self.finals.certain[..], self.is_list && wrong.is_empty()) {
+            let items = |read: &Op<'h>| items_of(read.output);
+            if let Some(other) = others.iter().find(|other| items(other) != items(first)) {
+                let same = items(first)
+                    .iter()
+                    .zip(items(other))
+                    .take_while(|(a, b)| a == b)
+                    .count();
+                let said = |read: &Op<'h>| match items(read).get(same) {
+                    Some(item) => (
+                        *read,
+                        format!("that item {} of the list is {}", same + 1, shown(item)),
+                    ),
+                    None => (
+                        *read,
+                        format!("that the list has {}", counted(same as u64, "item")),
+                    ),
+                };
+                let has_unknown = self.changes.iter().any(|change| !change.is_certain);
+                findings.disagreement(&self.finals, has_unknown, [said(other), said(first)]);
+            }
+        }
+        fates
+    }
+
+    /// Judges an element that nobody removed.
+    fn judge_added(
+        &self,
+        place: u32,
+        findings: &mut Findings<'h>,
+        wrong: &mut Vec<(&'static Kind, Wrong<'h>)>,
+    ) -> Fate {
+        let it = &self.elements[place as usize];
+        // What was there at first is known from the beginning.
+        let known = match it.known {
+            _ if it.possible_from == Some(0) && it.add.is_none() => None,
+            Some((known, _)) => Some(known.position),
+            None => return Fate::NeverRead,
+        };
+        let is_after = |read: &Op<'_>| Some(read.invoked.position) > known;
+        let misses = |read: &&Op<'h>| self.lacks(read, place) && (is_after(read) || self.finals.is_settled);
+        if let Some(&read) = self.finals.certain.iter().find(misses) {
+            let earlier = it.add.map(|id| self.object.op(id));
+            wrong.push((&LOST, Wrong { place, earlier, read }));
+            return Fate::Lost;
+        }
+        let is_stable = it.last_present > it.last_absent;
+        let last_absent = it.last_absent.filter(|_| !is_stable).map(|id| self.object.op(id));
+        let early = self.finals.early.iter().find(|read| self.lacks(read, place));
+        if let Some(read) = early.copied().or(last_absent).filter(is_after) {
+            let read = findings.words.read(&read);
+            findings.doubt(|| format!("{} is missing from the read of {read}", shown(it.value)));
+        }
+        let last_present = it.last_present.map(|id| self.object.op(id));
+        findings.is_exercised |= is_stable && last_present.is_some_and(|read| is_after(&read));
+        if is_stable { Fate::Stable } else { Fate::NeverRead }
+    }
+
+    /// Judges an element that was also removed, as a register of one bit. Where an addition and a removal came through
+    /// different nodes, either may win.
+    fn judge_removed(
+        &self,
+        place: u32,
+        findings: &mut Findings<'h>,
+        wrong: &mut Vec<(&'static Kind, Wrong<'h>)>,
+    ) -> Fate {
+        let it = &self.elements[place as usize];
+        let changes = &self.changes[self.changes.partition_point(|change| change.place < place)..];
+        let changes = &changes[..changes.partition_point(|change| change.place == place)];
+        let ops = |wanted: fn(&Change, bool) -> bool, is_there| {
+            let changes = changes.iter().filter(move |change| wanted(change, is_there));
+            changes.map(|change| self.object.op(change.id))
+        };
+        let Some(&read) = self.finals.certain.iter().chain(&self.finals.early).next() else {
+            return Fate::Removed;
+        };
+        let is_there = !self.lacks(&read, place);
+        let said = |read: &Op<'h>| {
+            let is = if self.lacks(read, place) { "is not" } else { "is" };
+            (*read, format!("that {} {is} in the set", shown(it.value)))
+        };
+        if let Some(other) = self
+            .finals
+            .certain
+            .iter()
+            .find(|other| self.lacks(other, place) == is_there)
+        {
+            let has_unknown = ops(|_, _| true, true).any(|op| !op.is_ok());
+            findings.disagreement(&self.finals, has_unknown, [said(other), said(&read)]);
+            return Fate::Removed;
+        }
+        let was_there = self
+            .object
+            .initial
+            .as_ref()
+            .map(|all| items_of(all).binary_search(it.value).is_ok());
+        let undoing = LastWrites::by_client(ops(
+            |it, is_there| it.is_certain && it.is_add != is_there,
+            is_there,
+        ));
+        let making: Vec<Op<'h>> = ops(|it, is_there| it.is_add == is_there, is_there).collect();
+        findings.is_exercised |= changes.iter().any(|change| change.is_certain);
+        let Some((_, undone)) = undoing.overwrote(&making, was_there != Some(!is_there)) else {
+            return Fate::Removed;
+        };
+        if self.finals.certain.is_empty() {
+            let (answer, said) = (findings.words.answer(&read), said(&read).1);
+            findings.doubt(|| format!("{answer} {said}"));
+            return Fate::Removed;
+        }
+        let earlier = Some(undone);
+        wrong.push((
+            if is_there { &RETURNED } else { &LOST },
+            Wrong { place, earlier, read },
+        ));
+        if is_there { Fate::Removed } else { Fate::Lost }
+    }
+
+    /// Tells the story of the first element, and names some of the others.
+    fn tell(&self, kind: &'static Kind, all: &[&Wrong<'h>], findings: &mut Findings<'h>) {
+        let Some((&&Wrong { place, earlier, read }, others)) = all.split_first() else {
+            return;
+        };
+        let it = &self.elements[place as usize];
+        let (words, value) = (findings.words, shown(it.value));
+        let (verb, noun) = if self.is_list {
+            ("appended", "list")
+        } else {
+            ("added", "set")
+        };
+        let written =
+            earlier.map(|op| words.write(&op, if op.f == "remove" { "removed" } else { verb }, &value));
+        let answer = words.answer(&read);
+        let mut ops: Vec<Op<'h>> = earlier.into_iter().collect();
+        let mut story = match written {
+            _ if *kind == LOST => {
+                let mut text = written.unwrap_or_else(|| format!("{value} was there from the beginning"));
+                let seen = it
+                    .known
+                    .map(|(_, id)| self.object.op(id))
+                    .filter(|_| it.acknowledged == 0);
+                if let Some(seen) = seen {
+                    text += &format!(", and it was read from {}", words.read(&seen));
+                    ops.push(seen);
+                }
+                let later = ops.last().map_or(String::new(), |op| words.later(op, &read));
+                text + &format!(
+                    ". The final read of {}{later}, lacks it{}.",
+                    words.read(&read),
+                    self.elsewhere(place, findings)
+                )
+            }
+            _ if *kind == TWICE && self.is_list => {
+                format!("{answer} that {value} is in the list more often than it was appended.")
+            }
+            _ if *kind == TWICE => format!("{answer} that {value} is in the set more than once."),
+            Some(written) if *kind == RETURNED => {
+                format!("{written}. Yet in a final read, {answer} that it is in the set.")
+            }
+            Some(written) if *kind == FAILED => format!("{written}. Yet {answer} that it is in the {noun}."),
+            _ => format!("{answer} that {value} is in the {noun}, but nobody had begun to add it by then."),
+        };
+        if !others.is_empty() {
+            let values = others
+                .iter()
+                .map(|other| shown(self.elements[other.place as usize].value));
+            story += &format!(" The same holds for {}.", list_first(values, NAMED_MAX));
+        }
+        ops.push(read);
+        findings.violation(kind, all.len(), &ops, sentence(&story));
+    }
+
+    /// What other reads say of a lost element.
+    fn elsewhere(&self, place: u32, findings: &Findings<'_>) -> String {
+        let (lacking, having): (Vec<&Op<'h>>, Vec<_>) = self
+            .finals
+            .certain
+            .iter()
+            .partition(|read| self.lacks(read, place));
+        let names = |reads: &[&Op<'h>]| list_first(reads.iter().rev().map(|read| reader(read)), NAMED_MAX);
+        let mut text = match lacking.len() {
+            0 | 1 => String::new(),
+            all if having.is_empty() => format!(", as do all {all} final reads"),
+            _ => format!(", as it is with {}", names(&lacking[1..])),
+        };
+        let last_present = self.elements[place as usize]
+            .last_present
+            .map(|id| self.object.op(id));
+        text += &match (having.len(), last_present) {
+            (0, None) => "; no read ever had it".to_owned(),
+            (0, Some(read)) => format!("; it was last read from {}", findings.words.read(&read)),
+            (1, _) => format!("; that of {} has it", names(&having)),
+            _ => format!("; those of {} have it", names(&having)),
+        };
+        text
+    }
+}
+
+impl Tracked<'_> {
+    /// An operation that ended ok added or saw it.
+    fn know(&mut self, op: &Op<'_>) {
+        if let Some(end) = op.completed
+            && self.known.is_none_or(|(known, _)| end.position < known.position)
+        {
+            self.known = Some((end, op.id));
+        }
+    }
+}
