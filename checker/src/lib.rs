@@ -65,6 +65,7 @@
 //! | check a weaker level than linearizability | [`Model::at`] |
 //! | check transactions | the models `list-append` and `rw-register`; [`Options::consistency`], [`Isolation`] |
 //! | tell late from lost | the models `eventual-set`, `eventual-counter`, ...; [`eventual`] has their figures |
+//! | check logs in Kafka's style | the model `kafka-log`; [`kafka_log`] has the figures |
 //! | re-check the proof of a pass | [`verify`], which shares no code with the search |
 //! | find mistakes in the test itself | [`lint()`] |
 //! | measure how far a history is from linearizable | [`severity`] |
@@ -83,7 +84,7 @@
 //! |---|---|
 //! | `verdict`, `specification`, `models`, `input_error`, `prose` | results, the trait of a model, and the built-in models; they know no algorithm |
 //! | `subhistory`, `initial_states`, `unreadable`, `brute_force`, `witness`, `history_checker` | the operations of a key, proofs of a pass, and the trait of a whole-history check |
-//! | `search`, `monitor`, `contradiction`, `isolation`, `invariants`, `eventual` | the algorithms |
+//! | `search`, `monitor`, `contradiction`, `isolation`, `invariants`, `eventual`, `kafka_log` | the algorithms |
 //! | `engine` | runs the cheapest algorithm for each key, in parallel |
 //! | `minimise`, `severity`, `explain`, `lints` | what is said about a violation, and about the test |
 //! | `registry` | pairs each model with its algorithms and explanations |
@@ -110,6 +111,7 @@ mod input_error;
 pub mod interpret;
 mod invariants;
 mod isolation;
+pub mod kafka_log;
 mod lints;
 mod minimise;
 mod models;

@@ -17,6 +17,7 @@ use crate::history_checker::{HistoryChecker, UNSPECIFIED, unspecified};
 use crate::invariants::bank::BankChecker;
 use crate::invariants::unique_ids::UniqueIdsChecker;
 use crate::isolation::{self, IsolationChecker};
+use crate::kafka_log::{self, KafkaLogChecker};
 use crate::lints::FindingKind::{
     self, FailedButSeen, NothingSeen, OtherValueCompleted, RefusedWithoutObserved, RepeatedValues,
 };
@@ -233,6 +234,10 @@ const BUILT_IN: &[Registration] = &[
     converging(&eventual::QUEUE),
     converging(&eventual::REGISTER),
     converging(&eventual::LIST),
+    Registration {
+        online: OnlineEngine::Never,
+        ..whole_history(kafka_log::MODEL, &KafkaLogChecker)
+    },
 ];
 
 /// All built-in models.

@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 
 use partita_history::{EventType, History, Operation, Outcome, PairingError, Value};
 
+use crate::kafka_log;
 use crate::registry::DEFAULT;
 use crate::specification::{Function, Model, Options};
 
@@ -99,6 +100,14 @@ pub fn interpret(
     options: &Options,
 ) -> Result<Interpreted, ModelMismatch> {
     let mut notes = Vec::new();
+    // Logs have one shape in all tools, and offsets must not be mistaken for keys or values.
+    if model.map_or_else(
+        || kafka_log::fits(&history),
+        |model| model.name == kafka_log::NAME,
+    ) {
+        notes.extend(model.is_none().then_some(Note::Model(kafka_log::NAME)));
+        return Ok(interpreted(history, &kafka_log::MODEL, notes));
+    }
     if keys_in_values.unwrap_or_else(|| history.has_keys_in_values()) {
         call_mismatch::keys(&history, keys_in_values.is_some())?;
         history.take_keys_out_of_values()?;
@@ -128,15 +137,19 @@ pub fn interpret(
         notes.insert(place, Note::Model(model.name));
     }
     missing_keys::note_keyless(&mut history);
+    Ok(interpreted(history, model, notes))
+}
+
+fn interpreted(history: History, model: &'static Model, mut notes: Vec<Note>) -> Interpreted {
     let named = history
         .process_names()
         .map(|(process, name)| (name.to_owned(), process));
     notes.extend(named.map(|(name, process)| Note::Process { name, process }));
-    Ok(Interpreted {
+    Interpreted {
         history,
         model,
         notes,
-    })
+    }
 }
 
 fn rename(history: &mut History, functions: &[Function], notes: &mut Vec<Note>) -> Result<(), PairingError> {

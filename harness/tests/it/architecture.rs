@@ -236,7 +236,7 @@ const FLOORS: &[(&str, &[&str])] = &[
         &[
             "verdict specification models input_error prose",
             "subhistory initial_states unreadable brute_force witness history_checker",
-            "search monitor contradiction isolation invariants eventual",
+            "search monitor contradiction isolation invariants eventual kafka_log",
             "engine",
             "minimise severity explain lints",
             "registry",

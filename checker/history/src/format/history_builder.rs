@@ -5,7 +5,7 @@ use rustc_hash::FxHashMap;
 use super::missing_key_errors::is_no_such_key;
 use super::records::canonical_functions::canonical;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
-use super::{Columns, Functions, Options, ReadError};
+use super::{Columns, Functions, Options, ReadError, kafka_fields};
 use crate::history::Record;
 use crate::history::final_marks::is_final_read;
 use crate::{Event, EventType, FaultEvent, History, Operation, Value};
@@ -127,7 +127,7 @@ impl Builder {
             is_failed_read: is_failed && f == "read" && lacks_answer(record.error),
             lacks_value: record.value.is_null() && open.is_none_or(|open| open.input.is_null()),
         };
-        for (name, text) in members {
+        for (name, text) in members.iter().filter(|(name, _)| !kafka_fields::is_one(name)) {
             if !is_failed || beside.is_failed_read && is_no_such_key(text, "") {
                 self.unused.add(name, false, false, text, beside);
             }

@@ -17,6 +17,7 @@ use value_buffer::Slot;
 
 use super::byte_reader::RelativeError;
 use super::history_builder::{Builder, TRANSACTION, is_transaction};
+use super::kafka_fields;
 use crate::history::Record;
 use crate::{EventType, FaultEvent, FaultValue, Value};
 
@@ -57,7 +58,20 @@ impl Parsed<'_> {
                 others,
             } => {
                 let process = name.map_or(record.process, |name| builder.process(name));
-                let record = Record { process, ..record };
+                let of_kafka = others.iter().find(|(name, _)| kafka_fields::is_one(name));
+                let merged = of_kafka.and_then(|(name, text)| {
+                    Some(kafka_fields::merge(
+                        record.value,
+                        name,
+                        &Value::from_json(text).ok()?,
+                    ))
+                });
+                let value = merged.as_ref().unwrap_or(record.value);
+                let record = Record {
+                    process,
+                    value,
+                    ..record
+                };
                 builder.note_unknown_fields(&record, others);
                 builder.add_op(index, record)
             }

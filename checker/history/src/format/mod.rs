@@ -20,6 +20,7 @@ mod json;
 mod json_objects;
 mod json_wrapper;
 pub mod jsonl;
+mod kafka_fields;
 mod line_prefixes;
 mod missing_key_errors;
 mod porcupine_kv;

@@ -22,7 +22,7 @@ use parser::{Form, to_text};
 use super::byte_reader::{ByteReader, Location};
 use super::history_builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
 use super::json_objects::is_comment;
-use super::{Format, Options, ReadError};
+use super::{Format, Options, ReadError, kafka_fields};
 use crate::history::Record;
 use crate::{Event, FaultEvent, FaultValue, History, OpEvent, Value};
 
@@ -162,7 +162,7 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
     reader.enter()?;
     reader.source.bump()?;
     let mut fields = Fields::default();
-    let mut others = Vec::new();
+    let (mut others, mut of_kafka) = (Vec::new(), Vec::new());
     while reader.skip_blank()? != Some(b'}') {
         let place = reader.source.place();
         let name = reader.form()?;
@@ -182,6 +182,10 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
             "error" => &mut fields.error,
             "time" => &mut fields.time,
             "index" => &mut fields.index,
+            _ if kafka_fields::is_one(&name) => {
+                of_kafka.push((name, value.1.into_value()));
+                continue;
+            }
             _ => {
                 others.push((name, to_text(&value.1)));
                 continue;
@@ -193,9 +197,12 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
     }
     reader.source.bump()?;
     reader.leave();
-    let (index, event) = event(fields, begin, builder)?;
-    if let Event::Op(event) = &event {
-        builder.note_unknown_fields(&Record::from(event), &others);
+    let (index, mut event) = event(fields, begin, builder)?;
+    if let Event::Op(event) = &mut event {
+        for (name, field) in of_kafka {
+            event.value = kafka_fields::merge(&event.value, &name, &field);
+        }
+        builder.note_unknown_fields(&Record::from(&*event), &others);
     }
     Ok((index, event))
 }

@@ -1,0 +1,242 @@
+//! The kinds of anomalies in logs; counts them, and keeps a few examples of each.
+
+use std::collections::BTreeMap;
+
+use partita_history::{OpId, Value};
+
+use super::index::{Index, Key, MessageId};
+use crate::prose::{Clock, client_via};
+use crate::specification::items_of;
+use crate::unreadable::shown;
+use crate::verdict::Anomaly;
+
+/// How many anomalies of a kind are told.
+const EXAMPLES_MAX: usize = 3;
+
+/// The anomalies of one kind.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Errors {
+    /// Jepsen's name for them, where it has one: `lost-write`, `poll-skip`, `G1c-realtime`, ...
+    pub name: &'static str,
+    /// How many there are.
+    pub count: usize,
+    /// Whether Kafka allows them, so that they leave the history valid.
+    pub is_allowed: bool,
+    /// The first few.
+    pub examples: Vec<Anomaly>,
+}
+
+impl Errors {
+    pub(super) fn counted(&self) -> String {
+        format!("{} {}", self.count, self.name)
+    }
+}
+
+/// In the order in which they are told.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    LostWrite,
+    Unseen,
+    InconsistentOffsets,
+    Duplicate,
+    UnexpectedMessage,
+    AbortedRead,
+    PrecommittedRead,
+    CommittedAhead,
+    InternalPollSkip,
+    InternalNonmonotonicPoll,
+    PollSkip,
+    NonmonotonicPoll,
+    InternalNonmonotonicSend,
+    NonmonotonicSend,
+    InternalSendSkip,
+    Cycle {
+        needs_send_order: bool,
+        name: &'static str,
+    },
+}
+
+impl Kind {
+    /// Its name, and what that means.
+    fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Kind::LostWrite => (
+                "lost-write",
+                "A committed message is gone, though polls have passed its offset.",
+            ),
+            Kind::Unseen => (
+                "unseen",
+                "An acknowledged message was never polled, not even in the end.",
+            ),
+            Kind::InconsistentOffsets => ("inconsistent-offsets", "One offset has several messages."),
+            Kind::Duplicate => ("duplicate", "One message has several offsets."),
+            Kind::UnexpectedMessage => (
+                "unexpected-message",
+                "A poll returned what nobody sent to that key.",
+            ),
+            Kind::AbortedRead => (
+                "G1a",
+                "Aborted read: a poll returned a message whose send had failed.",
+            ),
+            Kind::PrecommittedRead => (
+                "precommitted-read",
+                "A transaction polled its own message before it committed.",
+            ),
+            Kind::CommittedAhead => (
+                "committed-ahead",
+                "A committed offset is beyond a message that nobody has processed.",
+            ),
+            Kind::InternalPollSkip => ("int-poll-skip", "Within one operation, polls left out a message."),
+            Kind::InternalNonmonotonicPoll => (
+                "int-nonmonotonic-poll",
+                "Within one operation, polls repeated a message or went back.",
+            ),
+            Kind::PollSkip => (
+                "poll-skip",
+                "From one poll to its next, a client missed a message.",
+            ),
+            Kind::NonmonotonicPoll => (
+                "nonmonotonic-poll",
+                "From one poll to its next, a client got a message again or went back.",
+            ),
+            Kind::InternalNonmonotonicSend => (
+                "int-nonmonotonic-send",
+                "The messages of one transaction are in the wrong order.",
+            ),
+            Kind::NonmonotonicSend => (
+                "nonmonotonic-send",
+                "The messages of one client are in the wrong order.",
+            ),
+            Kind::InternalSendSkip => (
+                "int-send-skip",
+                "Another message lies between two of one transaction.",
+            ),
+            Kind::Cycle { name, .. } => (
+                name,
+                "Each of these operations must have come before the next, in a circle.",
+            ),
+        }
+    }
+
+    /// Kafka does not isolate the sends of transactions, and a rebalance may move a subscriber anywhere.
+    fn is_allowed(self, has_subscribers: bool) -> bool {
+        match self {
+            Kind::InternalSendSkip => true,
+            Kind::Cycle { needs_send_order, .. } => needs_send_order,
+            Kind::PollSkip | Kind::NonmonotonicPoll => has_subscribers,
+            _ => false,
+        }
+    }
+}
+
+/// Phrases for stories.
+#[derive(Clone, Copy)]
+pub(super) struct Words<'a> {
+    index: &'a Index<'a>,
+    clock: Clock,
+}
+
+impl Words<'_> {
+    /// `client 4 (via n1)`.
+    pub(super) fn who(self, id: OpId) -> String {
+        client_via(self.index.history.operation(id))
+    }
+
+    /// `at 12.402 s`: when the operation ended.
+    pub(super) fn when(self, id: OpId) -> String {
+        self.clock.ended(self.index.history.operation(id))
+    }
+
+    pub(super) fn key(self, key: Key) -> String {
+        format!("key {}", shown(self.index.keys[key as usize]))
+    }
+
+    /// `message 7`.
+    pub(super) fn message(self, message: MessageId) -> String {
+        match self.index.message(message).value {
+            Value::Str(text) => format!("message \"{}\"", shown(&text.as_str().into())),
+            value => format!("message {}", shown(value)),
+        }
+    }
+
+    /// `message 7 at offset 3`.
+    pub(super) fn placed(self, message: MessageId, offset: Option<i64>) -> String {
+        let at = offset.map(|offset| format!(" at offset {offset}"));
+        self.message(message) + &at.unwrap_or_default()
+    }
+}
+
+/// What has been found so far.
+pub(super) struct Findings<'a> {
+    words: Words<'a>,
+    errors: BTreeMap<Kind, Errors>,
+}
+
+impl<'a> Findings<'a> {
+    pub(super) fn new(index: &'a Index<'a>) -> Findings<'a> {
+        let clock = Clock::new(index.history);
+        Findings {
+            words: Words { index, clock },
+            errors: BTreeMap::new(),
+        }
+    }
+
+    /// Counts an anomaly. `tell` gives its operations and its story, and is called only for the first few, so it may take
+    /// linear time. Returns the example, if one was made.
+    pub(super) fn add(
+        &mut self,
+        kind: Kind,
+        key: Option<Key>,
+        tell: impl FnOnce(Words<'a>) -> (Vec<OpId>, String),
+    ) -> Option<&mut Anomaly> {
+        let index = self.words.index;
+        let (name, gloss) = kind.words();
+        let errors = self.errors.entry(kind).or_insert_with(|| Errors {
+            name,
+            count: 0,
+            is_allowed: kind.is_allowed(index.has_subscribers),
+            examples: Vec::new(),
+        });
+        errors.count += 1;
+        if errors.count > EXAMPLES_MAX {
+            return None;
+        }
+        let (mut operations, story) = tell(self.words);
+        operations.sort_unstable();
+        operations.dedup();
+        let mut anomaly = Anomaly::new(index.history, name, operations, crate::prose::sentence(&story));
+        anomaly.gloss = gloss.to_owned();
+        anomaly.key = key.map(|key| index.keys[key as usize].clone());
+        if let Some(key) = &anomaly.key {
+            for operation in &mut anomaly.involved {
+                operation.result = polls_of(key, &operation.result);
+            }
+        }
+        errors.examples.push(anomaly);
+        errors.examples.last_mut()
+    }
+
+    pub(super) fn into_errors(self) -> Vec<Errors> {
+        self.errors.into_values().collect()
+    }
+}
+
+/// A result whose polls have only this key: a final poll may have thousands.
+fn polls_of(key: &Value, result: &Value) -> Value {
+    let Value::List(steps) = result else {
+        return result.clone();
+    };
+    let name = key.to_string();
+    let narrowed = |step: &Value| match items_of(step) {
+        [f, Value::Map(keys)] => {
+            let kept = keys
+                .entries()
+                .iter()
+                .filter(|(other, _)| other.to_string() == name);
+            Value::pair(f.clone(), Value::map(kept.cloned()))
+        }
+        _ => step.clone(),
+    };
+    Value::List(steps.iter().map(narrowed).collect())
+}
