@@ -15,6 +15,7 @@ use crate::eventual::models::{self as eventual, Eventual};
 use crate::explain::{self, Template};
 use crate::history_checker::{HistoryChecker, UNSPECIFIED, unspecified};
 use crate::invariants::bank::BankChecker;
+use crate::invariants::echo::{self, EchoChecker};
 use crate::invariants::unique_ids::UniqueIdsChecker;
 use crate::isolation::{self, IsolationChecker};
 use crate::kafka_log::{self, KafkaLogChecker};
@@ -228,6 +229,7 @@ const BUILT_IN: &[Registration] = &[
         explain::lock::fenced_lock,
     ),
     whole_history(models::bank::MODEL, &BankChecker),
+    whole_history(echo::MODEL, &EchoChecker),
     whole_history(models::unique_ids::MODEL, &UniqueIdsChecker),
     converging(&eventual::SET),
     converging(&eventual::COUNTER),

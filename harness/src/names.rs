@@ -60,6 +60,15 @@ pub(crate) fn workloads() -> impl Iterator<Item = &'static dyn Workload> {
     partita_workloads::ALL.iter().chain(added).copied()
 }
 
+/// The workload of this name or alias.
+pub(crate) fn workload(name: &str) -> anyhow::Result<&'static dyn Workload> {
+    let found = workloads().find(|workload| workload.name() == name);
+    let names = || workloads().map(|workload| workload.name());
+    found
+        .or_else(|| partita_workloads::find(name))
+        .with_context(|| unknown("workload", name, names()))
+}
+
 /// The deliberate bug of this name.
 pub(crate) fn defect(name: &str) -> anyhow::Result<&'static Defect> {
     let names = || Defect::all().map(|defect| defect.name);

@@ -28,6 +28,7 @@ use std::ops::Deref;
 use anyhow::{Context, bail};
 use partita_checker::Model;
 use partita_generator::faults::{FaultKind, PlannedFault};
+use partita_history::History;
 use partita_nemesis::fault::{self, Fault};
 use partita_nemesis::sandbox::{NetworkChoice, NetworkKind, SandboxOptions};
 use partita_protocols::Defect;
@@ -182,10 +183,10 @@ impl Plan {
         check_own_faults(target)?;
         attach::settle(&mut options, target)?;
         nodes::settle(&mut options, target)?;
-        let unset = target_defaults::settle(&mut options, target);
         let isolation = isolation(options.isolation.as_deref(), target)?;
         options.isolation = isolation.map(str::to_owned);
         let workload = workload(options.workload.as_deref(), target)?;
+        let unset = target_defaults::settle(&mut options, target.run_defaults_for(workload.object()));
         check_settings(&options, workload)?;
         if options.reads == Reads::Local && !target.reads_locally() {
             bail!(
@@ -244,6 +245,14 @@ impl Plan {
         match self.unset.time_limit {
             true => target_defaults::LONGEST_MS.max(self.time_limit_ms),
             false => self.time_limit_ms,
+        }
+    }
+
+    /// A message for each function with too few ok operations.
+    pub(crate) fn shortfalls(&self, history: &History) -> Vec<String> {
+        match self.min_ok {
+            None => partita_workloads::shortfalls(self.workload, history),
+            Some(least) => partita_workloads::too_few(&[], history, least.into()),
         }
     }
 
@@ -380,18 +389,11 @@ pub(crate) fn missing_function(workload: &dyn Workload, target: &dyn Target) -> 
 
 /// The workload asked for, or the first that fits the target.
 fn workload(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<&'static dyn Workload> {
-    let mut all = names::workloads();
     let Some(name) = asked else {
-        let fitting = all.find(|workload| missing_function(*workload, target).is_none());
+        let fitting = names::workloads().find(|workload| missing_function(*workload, target).is_none());
         return fitting.with_context(|| format!("no workload fits target `{}`", target.name()));
     };
-    let workload = all.find(|workload| workload.name() == name).with_context(|| {
-        unknown(
-            "workload",
-            name,
-            names::workloads().map(|workload| workload.name()),
-        )
-    })?;
+    let workload = names::workload(name)?;
     if let Some(missing) = missing_function(workload, target) {
         bail!(
             "workload `{name}` needs `{missing}` on a {}, which target `{}` does not have",
@@ -424,7 +426,12 @@ fn isolation(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<Option<
 /// Refuses settings that the workload would ignore, and those out of range.
 fn check_settings(options: &Options, workload: &dyn Workload) -> anyhow::Result<()> {
     let settings = options.settings();
-    if let Some(name) = settings.given().find(|name| !workload.settings().contains(name)) {
+    let topology = options.topology.as_ref().map(|_| partita_workloads::TOPOLOGY);
+    if let Some(name) = settings
+        .given()
+        .chain(topology)
+        .find(|name| !workload.settings().contains(name))
+    {
         let heeding = names::workloads().filter(|workload| workload.settings().contains(&name));
         let heeding: Vec<_> = heeding.map(|workload| workload.name()).collect();
         bail!(

@@ -2,8 +2,8 @@
 //! and write messages to standard output, one JSON object a line. They need no networking code.
 //!
 //! Each node runs beside a [bridge](bridge), which carries its messages over the test network. So network faults act on single
-//! messages, and a killed node restarts with the files in its directory. Clients perform the workload `lin-kv`. Nodes can also
-//! call Maelstrom's [services](services).
+//! messages, and a killed node restarts with the files in its directory. A [client](client) sends the requests that
+//! [`translations`] makes of operations. Nodes can also call Maelstrom's [services](services).
 
 mod bridge;
 mod client;
@@ -14,6 +14,7 @@ mod message_log;
 mod observer;
 mod peer_messages;
 mod services;
+mod translations;
 
 use std::io;
 use std::net::IpAddr;
@@ -21,16 +22,16 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use partita_history::object::REGISTER;
+use partita_history::object;
 
-use self::client::MaelstromClient;
+use self::client::Rpc;
 use self::diagnostics::Diagnostics;
 use self::observer::MaelstromObserver;
-use crate::client_skeleton::Driver;
+use self::translations::KeyNumbers;
 use crate::target_facts::facts;
 use crate::{
     BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, Node, Observer, Options, Program, Remark,
-    Start, Target, executable,
+    RunDefaults, Start, Target, executable,
 };
 
 /// A node of the user's own.
@@ -39,11 +40,13 @@ pub(crate) struct Maelstrom {
     remarks: Option<Arc<Diagnostics>>,
     /// Likewise.
     options: Option<ClusterOptions>,
+    keys: Option<KeyNumbers>,
 }
 
 pub(crate) static TARGET: Maelstrom = Maelstrom {
     remarks: None,
     options: None,
+    keys: None,
 };
 
 const NAME: &str = "maelstrom";
@@ -53,14 +56,42 @@ pub fn is_reserved_name(name: &str) -> bool {
     message::is_client(name) || services::NAMES.contains(&name)
 }
 
+/// How long Maelstrom's clients wait, except for registers.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// The rate of most of the Gossip Glomers, whose nodes may send many messages for each operation.
+const RATE: f64 = 100.0;
+
 impl Target for Maelstrom {
     facts! { self;
         name: NAME,
-        summary: "your own node that speaks Maelstrom's protocol (lin-kv) on standard input and output: --binary ./my_node",
-        objects: &[REGISTER],
+        summary: "your own node that speaks Maelstrom's protocol on standard input and output: --binary ./my_node",
         // Maelstrom kills no node by default, so most nodes keep everything in memory.
         is_durable: false,
         has_leader: false,
+        serves_all_objects: false,
+    }
+
+    fn functions(&self, object: &str) -> &'static [&'static str] {
+        match object {
+            "set" => &["add", "read"],
+            "register" | "multi-register" | "multi-list" | "counter" | "broadcast" | "ids" | "echo" => {
+                object::find(object).map_or(&[], |object| object.functions)
+            }
+            _ => &[],
+        }
+    }
+
+    fn has_keys(&self, object: &str) -> bool {
+        !matches!(object, "set" | "counter" | "broadcast" | "ids")
+    }
+
+    fn run_defaults_for(&self, object: &str) -> RunDefaults {
+        let mut defaults = RunDefaults::default();
+        if object != object::REGISTER.name {
+            defaults.operation_timeout = Some(TIMEOUT);
+            defaults.rate = Some(RATE);
+        }
+        defaults
     }
 
     /// As long as Maelstrom waits before its final reads.
@@ -74,7 +105,11 @@ impl Target for Maelstrom {
 
     fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
         let (remarks, options) = (Some(Arc::default()), Some(options.clone()));
-        Some(Arc::new(Maelstrom { remarks, options }))
+        Some(Arc::new(Maelstrom {
+            remarks,
+            options,
+            keys: Some(KeyNumbers::default()),
+        }))
     }
 
     fn relays_messages(&self) -> bool {
@@ -146,7 +181,18 @@ impl Target for Maelstrom {
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
         let remarks = self.remarks.clone().unwrap_or_default();
-        Ok(MaelstromClient::new(cluster, node, name, remarks).into_client(options.timeout))
+        let rpc = Rpc::new(cluster, node, name, options.object, remarks);
+        let (keys, timeout) = (self.keys.clone().unwrap_or_default(), options.timeout);
+        Ok(match options.object {
+            "register" => rpc.into_client(translations::Registers(keys), timeout),
+            "multi-register" | "multi-list" => rpc.into_client(translations::Transactions(keys), timeout),
+            "broadcast" => rpc.into_client(translations::BROADCAST, timeout),
+            "set" => rpc.into_client(translations::SET, timeout),
+            "counter" => rpc.into_client(translations::COUNTER, timeout),
+            "ids" => rpc.into_client(translations::UniqueIds, timeout),
+            "echo" => rpc.into_client(translations::Echo, timeout),
+            other => return Err(format!("Maelstrom has no workload on a {other}").into()),
+        })
     }
 
     fn observer(

@@ -3,7 +3,7 @@
 use partita_generator::Generator;
 use partita_history::object::ObjectType;
 
-use crate::{Settings, Workload};
+use crate::{Parameters, Settings, Workload};
 
 /// A workload as data. Each field is what the method of [`Workload`] with its name returns.
 pub(crate) struct Builtin {
@@ -15,7 +15,7 @@ pub(crate) struct Builtin {
     pub(crate) model: &'static str,
     pub(crate) remembers: bool,
     pub(crate) settings: &'static [&'static str],
-    pub(crate) generator: fn(&Settings) -> Box<dyn Generator>,
+    pub(crate) generator: fn(&Parameters) -> Box<dyn Generator>,
 }
 
 impl Workload for Builtin {
@@ -56,6 +56,10 @@ impl Workload for Builtin {
     }
 
     fn generator_with(&self, settings: &Settings) -> Box<dyn Generator> {
-        (self.generator)(settings)
+        self.generator_for(&Parameters::from(*settings))
+    }
+
+    fn generator_for(&self, parameters: &Parameters) -> Box<dyn Generator> {
+        (self.generator)(parameters)
     }
 }

@@ -4,7 +4,9 @@
 mod agreement;
 mod bank;
 mod builtin_definition;
+mod convergent;
 mod counter;
+mod echo;
 mod key_groups;
 mod key_rotation;
 mod list_append;
@@ -27,7 +29,9 @@ use std::collections::BTreeMap;
 use partita_generator::Generator;
 use partita_history::{History, Outcome};
 
-pub use settings::{KEY_SKEW, READ_PERCENT, Settings, TXN_LENGTH};
+pub use settings::{
+    KEY_COUNT, KEY_SKEW, MAX_WRITES_PER_KEY, Parameters, READ_PERCENT, Settings, TOPOLOGY, TXN_LENGTH,
+};
 
 /// The operations that clients perform, and the model that their results are checked against. A workload knows nothing of
 /// targets: any target that offers [`Workload::functions`] can run it.
@@ -63,7 +67,7 @@ pub trait Workload: Sync {
         None
     }
 
-    /// The names of the [`Settings`] that [`Workload::generator_with`] supports: `txn-length`, `read-percent`, `key-skew`.
+    /// The names of the [`Parameters`] that it supports, such as [`TXN_LENGTH`].
     fn settings(&self) -> &'static [&'static str] {
         &[]
     }
@@ -72,6 +76,11 @@ pub trait Workload: Sync {
     fn generator_with(&self, settings: &Settings) -> Box<dyn Generator> {
         let _ = settings;
         self.generator()
+    }
+
+    /// The same, for a workload that supports more than the [`Settings`]. A run calls this one.
+    fn generator_for(&self, parameters: &Parameters) -> Box<dyn Generator> {
+        self.generator_with(parameters)
     }
 }
 
@@ -93,10 +102,21 @@ pub const ALL: &[&dyn Workload] = &[
     &write_skew::WRITE_SKEW,
     &monotonic::MONOTONIC,
     &unique_ids::UNIQUE_IDS,
+    &register::LIN_KV,
+    &convergent::G_SET,
+    &convergent::G_COUNTER,
+    &convergent::PN_COUNTER,
+    &convergent::BROADCAST,
+    &echo::ECHO,
 ];
 
-/// The workload of this name.
+/// The workload of this name, which may also be Maelstrom's name for it.
 pub fn find(name: &str) -> Option<&'static dyn Workload> {
+    let name = match name {
+        "txn-rw-register" => txn_register::TXN_REGISTER.name,
+        "txn-list-append" => txn_append::TXN_APPEND.name,
+        name => name,
+    };
     ALL.iter().copied().find(|workload| workload.name() == name)
 }
 
@@ -105,15 +125,19 @@ pub const OK_MIN: u64 = 20;
 
 /// A message for each function with too few ok operations. A run that did too little must not pass.
 pub fn shortfalls(workload: &dyn Workload, history: &History) -> Vec<String> {
-    let mut ok: BTreeMap<&str, u64> = workload.functions().iter().map(|&f| (f, 0)).collect();
+    too_few(workload.functions(), history, OK_MIN)
+}
+
+/// A message for each function that is `wanted` or was called, and has fewer ok operations than `least`.
+pub fn too_few(wanted: &[&str], history: &History, least: u64) -> Vec<String> {
+    let mut ok: BTreeMap<&str, u64> = wanted.iter().map(|&f| (f, 0)).collect();
     for operation in history.operations() {
-        if operation.outcome == Outcome::Ok {
-            *ok.entry(operation.f).or_default() += 1;
-        }
+        *ok.entry(operation.f).or_default() += u64::from(operation.outcome == Outcome::Ok);
     }
+    let are = if least == 1 { "is" } else { "are" };
     ok.into_iter()
-        .filter(|&(_, count)| count < OK_MIN)
-        .map(|(f, count)| format!("only {count} `{f}` operations ended ok (at least {OK_MIN} are wanted)"))
+        .filter(|&(_, count)| count < least)
+        .map(|(f, count)| format!("only {count} `{f}` operations ended ok (at least {least} {are} wanted)"))
         .collect()
 }
 

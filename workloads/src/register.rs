@@ -1,4 +1,4 @@
-//! The `register` and `plain-register` workloads: reads, writes and compare-and-sets.
+//! The `register`, `plain-register` and `lin-kv` workloads: reads, writes and compare-and-sets.
 
 use std::collections::BTreeMap;
 
@@ -31,6 +31,20 @@ pub(crate) const PLAIN: Builtin = Builtin {
     ..REGISTER
 };
 
+/// For nodes that expect Maelstrom's values. As these repeat, the check is a search, so registers are replaced sooner.
+pub(crate) const LIN_KV: Builtin = Builtin {
+    name: "lin-kv",
+    summary: "reads, writes and compare-and-sets of the values 0 to 4, as in Maelstrom; must be linearizable",
+    generator: |_| {
+        Box::new(Operations {
+            keys: Keys::new('r', 2, 100),
+            values: Some(5),
+            ..Operations::new(true)
+        })
+    },
+    ..REGISTER
+};
+
 /// Registers in use at a time.
 const KEYS: usize = 5;
 /// Operations on one register before the next takes its place: long enough to outlive most faults.
@@ -39,10 +53,14 @@ const OPS_PER_KEY: u32 = 600;
 const READS: u32 = 10;
 /// and of writes; the rest are compare-and-sets.
 const WRITES: u32 = 45;
+/// The share of compare-and-sets that guess the value, if there are few values.
+const GUESSES: f64 = 0.25;
 
 struct Operations {
     compares: bool,
     keys: Keys,
+    /// How many different values there are, unless all are unique.
+    values: Option<i64>,
     last_value: i64,
     /// The last value that anybody saw or wrote, by key: what a compare-and-set expects.
     seen: BTreeMap<Value, Value>,
@@ -53,14 +71,18 @@ impl Operations {
         Operations {
             compares,
             keys: Keys::new('r', KEYS, OPS_PER_KEY),
+            values: None,
             last_value: 0,
             seen: BTreeMap::new(),
         }
     }
 
-    fn unique_value(&mut self) -> Value {
+    fn value(&mut self, rng: &mut Random) -> Value {
         self.last_value += 1;
-        Value::Int(self.last_value)
+        Value::Int(
+            self.values
+                .map_or(self.last_value, |values| rng.random_range(0..values)),
+        )
     }
 }
 
@@ -78,10 +100,13 @@ impl Generator for Operations {
         let (f, value) = if client.only_reads() || die < READS {
             ("read", Value::Null)
         } else if !self.compares || die < READS + WRITES {
-            ("write", self.unique_value())
+            ("write", self.value(rng))
         } else {
-            let from = self.seen.get(&key).cloned().unwrap_or_default();
-            ("cas", Value::pair(from, self.unique_value()))
+            let mut from = self.seen.get(&key).cloned().unwrap_or_default();
+            if self.values.is_some() && (from.is_null() || rng.random_bool(GUESSES)) {
+                from = self.value(rng);
+            }
+            ("cas", Value::pair(from, self.value(rng)))
         };
         Some(Op::new(f, key, value))
     }

@@ -7,12 +7,8 @@ use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{OpEvent, Value};
 use rand::RngExt;
 
-use crate::Settings;
+use crate::settings::{self, Parameters};
 
-/// Keys in use at a time.
-const KEYS: usize = 10;
-/// After this many writes, a key is replaced.
-const WRITES_PER_KEY: u32 = 64;
 /// The percentage of transactions that read old keys. A lost write, or one that only one node has, may show only when that node
 /// leads.
 const OLD_KEY_READS: u32 = 5;
@@ -23,6 +19,8 @@ const FINAL_READS: usize = 10;
 const TXN_LENGTH: u32 = 4;
 const READ_PERCENT: u32 = 50;
 const KEY_SKEW: f64 = 2.0;
+const KEY_COUNT: u32 = 10;
+const WRITES_PER_KEY: u32 = 64;
 
 /// A micro-operation: `["r", "x", null]`.
 pub(crate) fn part(f: &str, key: &Value, value: Value) -> Value {
@@ -61,18 +59,27 @@ pub(crate) struct Mixed {
     keys: Skewed,
     length_max: u32,
     read_percent: u32,
-    last_value: i64,
+    /// Of any key; none if each counts its own.
+    last_value: Option<i64>,
 }
 
 impl Mixed {
-    pub(crate) fn new(write: &'static str, updates: bool, settings: &Settings) -> Mixed {
+    pub(crate) const SETTINGS: &[&str] = &[
+        settings::TXN_LENGTH,
+        settings::READ_PERCENT,
+        settings::KEY_SKEW,
+        settings::KEY_COUNT,
+        settings::MAX_WRITES_PER_KEY,
+    ];
+
+    pub(crate) fn new(write: &'static str, updates: bool, settings: &Parameters) -> Mixed {
         Mixed {
             write,
             updates,
-            keys: Skewed::new(settings.key_skew.unwrap_or(KEY_SKEW)),
+            keys: Skewed::new(settings),
             length_max: settings.txn_length.unwrap_or(TXN_LENGTH).max(1),
             read_percent: settings.read_percent.unwrap_or(READ_PERCENT),
-            last_value: 0,
+            last_value: settings.max_writes_per_key.is_none().then_some(0),
         }
     }
 }
@@ -96,9 +103,10 @@ impl Generator for Mixed {
             if self.updates && parts.len() + 1 < length && rng.random_bool(0.5) {
                 parts.push(read(&key));
             }
-            self.last_value += 1;
-            parts.push(part(self.write, &key, Value::Int(self.last_value)));
-            self.keys.written(slot);
+            self.last_value = self.last_value.map(|last| last + 1);
+            let of_key = self.keys.written(slot);
+            let value = self.last_value.unwrap_or(of_key.into());
+            parts.push(part(self.write, &key, Value::Int(value)));
         }
         Some(txn(parts))
     }
@@ -112,11 +120,12 @@ impl Generator for Mixed {
 }
 
 /// The keys in use. The first is used most, the next less by some factor, and so on.
-struct Skewed {
+pub(crate) struct Skewed {
     /// The number of each key, and of the writes to it.
-    in_use: [(u64, u32); KEYS],
+    in_use: Vec<(u64, u32)>,
     /// The cumulative weights of the keys.
-    shares: [f64; KEYS],
+    shares: Vec<f64>,
+    writes_per_key: u32,
     next: u64,
 }
 
@@ -125,27 +134,31 @@ fn name(number: u64) -> Value {
 }
 
 impl Skewed {
-    fn new(skew: f64) -> Skewed {
+    pub(crate) fn new(parameters: &Parameters) -> Skewed {
+        let count = u64::from(parameters.key_count.unwrap_or(KEY_COUNT).max(1));
+        let skew = parameters.key_skew.unwrap_or(KEY_SKEW);
         let (mut share, mut sum) = (1.0, 0.0);
-        let shares = [(); KEYS].map(|()| {
+        let shares = (0..count).map(|_| {
             sum += share;
             share /= skew;
             sum
         });
-        let mut next = 0;
-        let in_use = [(); KEYS].map(|()| {
-            next += 1;
-            (next - 1, 0)
-        });
-        Skewed { in_use, shares, next }
+        Skewed {
+            in_use: (0..count).map(|number| (number, 0)).collect(),
+            shares: shares.collect(),
+            writes_per_key: parameters.max_writes_per_key.unwrap_or(WRITES_PER_KEY),
+            next: count,
+        }
     }
 
-    fn pick(&self, rng: &mut Random) -> usize {
-        let at = rng.random_range(0.0..self.shares[KEYS - 1]);
-        self.shares.partition_point(|&share| share <= at).min(KEYS - 1)
+    /// The slot of a key in use.
+    pub(crate) fn pick(&self, rng: &mut Random) -> usize {
+        let last = self.shares.len() - 1;
+        let at = rng.random_range(0.0..self.shares[last]);
+        self.shares.partition_point(|&share| share <= at).min(last)
     }
 
-    fn name(&self, slot: usize) -> Value {
+    pub(crate) fn name(&self, slot: usize) -> Value {
         name(self.in_use[slot].0)
     }
 
@@ -154,13 +167,15 @@ impl Skewed {
         name(rng.random_range(0..self.next))
     }
 
-    fn written(&mut self, slot: usize) {
-        let (_, writes) = &mut self.in_use[slot];
-        *writes += 1;
-        if *writes == WRITES_PER_KEY {
+    /// Counts a write, and returns how many its key has had.
+    pub(crate) fn written(&mut self, slot: usize) -> u32 {
+        self.in_use[slot].1 += 1;
+        let (_, writes) = self.in_use[slot];
+        if writes >= self.writes_per_key {
             self.in_use[slot] = (self.next, 0);
             self.next += 1;
         }
+        writes
     }
 }
 
@@ -171,6 +186,7 @@ mod tests {
     use partita_generator::random;
 
     use super::*;
+    use crate::Settings;
 
     const WRITER: Client = Client { process: 0, seat: 0 };
     const READER: Client = Client { process: 1, seat: 1 };
@@ -195,7 +211,7 @@ mod tests {
 
     #[test]
     fn values_are_unique_and_keys_are_replaced() {
-        let mut generator = Mixed::new("append", false, &Settings::default());
+        let mut generator = Mixed::new("append", false, &Parameters::default());
         let mut written: BTreeMap<Value, u32> = BTreeMap::new();
         let mut values = BTreeSet::new();
         for [f, key, value] in drawn(&mut generator, WRITER, 10_000).into_iter().flatten() {
@@ -216,9 +232,28 @@ mod tests {
     }
 
     #[test]
+    fn with_a_limit_of_writes_the_values_of_each_key_count_up_to_it() {
+        let parameters = Parameters {
+            key_count: Some(3),
+            max_writes_per_key: Some(16),
+            ..Parameters::default()
+        };
+        let mut written: BTreeMap<Value, i64> = BTreeMap::new();
+        let steps = drawn(&mut Mixed::new("w", true, &parameters), WRITER, 2_000)
+            .into_iter()
+            .flatten();
+        for [_, key, value] in steps.filter(|[f, ..]| *f == "w".into()) {
+            let writes = written.entry(key).or_default();
+            *writes += 1;
+            assert!(value == Value::Int(*writes) && *writes <= 16);
+            assert!(written.values().filter(|&&writes| writes < 16).count() <= 3);
+        }
+    }
+
+    #[test]
     fn length_reads_and_skew_are_as_set() {
         let seen = |settings: Settings| {
-            let transactions = drawn(&mut Mixed::new("w", false, &settings), WRITER, 4_000);
+            let transactions = drawn(&mut Mixed::new("w", false, &settings.into()), WRITER, 4_000);
             let lengths: BTreeSet<usize> = transactions.iter().map(Vec::len).collect();
             let parts = transactions.iter().flatten();
             let reads = parts.clone().filter(|[f, ..]| *f == "r".into()).count();
@@ -244,7 +279,7 @@ mod tests {
 
     #[test]
     fn where_reads_tell_no_order_many_writes_follow_a_read_of_the_same_key() {
-        let transactions = drawn(&mut Mixed::new("w", true, &Settings::default()), WRITER, 4_000);
+        let transactions = drawn(&mut Mixed::new("w", true, &Parameters::default()), WRITER, 4_000);
         let updates = transactions.iter().flat_map(|parts| parts.windows(2));
         let updates = updates.filter(|pair| {
             let [[f, key, _], [g, same, _]] = pair else {

@@ -3,7 +3,6 @@
 use partita_history::object;
 
 use crate::builtin_definition::Builtin;
-use crate::settings::{KEY_SKEW, READ_PERCENT, TXN_LENGTH};
 use crate::transactions::Mixed;
 
 /// Every item is appended once. A list shows the order of all appends to it, so nothing about the order of transactions has to
@@ -15,6 +14,6 @@ pub(crate) const TXN_APPEND: Builtin = Builtin {
     functions: None,
     model: "list-append",
     remembers: false,
-    settings: &[TXN_LENGTH, READ_PERCENT, KEY_SKEW],
+    settings: Mixed::SETTINGS,
     generator: |settings| Box::new(Mixed::new("append", false, settings)),
 };

@@ -3,7 +3,6 @@
 use partita_history::object;
 
 use crate::builtin_definition::Builtin;
-use crate::settings::{KEY_SKEW, READ_PERCENT, TXN_LENGTH};
 use crate::transactions::Mixed;
 
 /// Every value is written once. For systems without lists; a read tells less here, as it shows only the last write.
@@ -14,6 +13,6 @@ pub(crate) const TXN_REGISTER: Builtin = Builtin {
     functions: None,
     model: "rw-register",
     remembers: false,
-    settings: &[TXN_LENGTH, READ_PERCENT, KEY_SKEW],
+    settings: Mixed::SETTINGS,
     generator: |settings| Box::new(Mixed::new("w", true, settings)),
 };

@@ -166,6 +166,16 @@ object_types! {
         "generate": ALLOCATE;
         ("generate", "null", ANY)
     }
+    /// Messages that every node must get: a set that only grows, in a system that is told which nodes are neighbours.
+    BROADCAST = "broadcast" of Items {
+        "add": STORE, "read": QUERY;
+        ("read", "null", Some("[]")), ("add", "1", ANY)
+    }
+    /// A service that returns what it is sent.
+    ECHO = "echo" of Item {
+        "echo": Signature { takes_item: true, ..EXCHANGE };
+        ("echo", "1", Some("1"))
+    }
 }
 
 #[cfg(test)]

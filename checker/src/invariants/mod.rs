@@ -1,6 +1,7 @@
 //! Checks invariants that need one pass over the results, in the order of their completions.
 
 pub(crate) mod bank;
+pub(crate) mod echo;
 pub(crate) mod unique_ids;
 
 use partita_history::{History, OpId};

@@ -303,7 +303,7 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> EpisodeR
     EpisodeResult {
         observations: observe(run, messages),
         operations: run.summary.operations.values().map(|outcomes| outcomes.ok).sum(),
-        is_starved: !partita_workloads::shortfalls(plan.workload, &run.history).is_empty(),
+        is_starved: !plan.shortfalls(&run.history).is_empty(),
         answered: answered.clamp(0.0, 1.0),
         took: took.map(|value| value.id).collect(),
         roles,

@@ -72,7 +72,8 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     if is_varied("snapshot_entries") && plan.target.is_ours() {
         snapshot_entries.push(Some(SNAPSHOT_ENTRIES));
     }
-    let others = names::workloads().filter(|workload| is_varied("workload") && workload.remembers());
+    let may_vary = is_varied("workload") && plan.target.serves_all_objects();
+    let others = names::workloads().filter(|workload| may_vary && workload.remembers());
     let others = others.filter(|workload| workload.name() != plan.workload.name());
     // Planning fails for a workload that does not fit the target or the options.
     let others = others.filter(|workload| {

@@ -74,6 +74,7 @@ impl Plan {
         options.seed = self.seed;
         options.workload = self.workload.name();
         options.object = self.workload.object();
+        options.topology.clone_from(&self.topology);
         directory.clone_into(&mut options.directory);
         options.node_arguments.clone_from(&self.node_args);
         options.latency = Duration::from_millis(self.latency_ms);

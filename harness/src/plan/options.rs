@@ -15,7 +15,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::sandbox::TcpChoice;
 use partita_targets::{LatencyDistribution, Reads};
-use partita_workloads::Settings;
+use partita_workloads::{Parameters, Settings};
 use serde::{Deserialize, Serialize};
 
 use super::target_defaults::{USUAL, concurrency, rate, time};
@@ -95,6 +95,22 @@ pub(crate) struct Options {
     /// How many times as often each key is used as the next one; 1 is equally often [default: 2]
     #[arg(long, value_name = "FACTOR")]
     pub(crate) key_skew: Option<f64>,
+    /// How many keys are in use at a time [default: 10]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) key_count: Option<u32>,
+    /// After how many writes a key is replaced by a new one [default: 64]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) max_writes_per_key: Option<u32>,
+    /// For broadcast: which nodes are told that they are neighbours [default: grid]
+    #[arg(long, value_parser = ["grid", "line", "total", "tree", "tree2", "tree3", "tree4"])]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) topology: Option<String>,
+    /// How many operations of each function that was called must end ok for a pass [default: 20, of every function]
+    #[arg(long, value_name = "COUNT")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) min_ok: Option<u32>,
     /// The level that decides the verdict: linearizable, sequential, eventual, or an isolation level for transactions (see
     /// `partita list levels`) [default: the workload's, mostly linearizable or strict-serializable]
     #[arg(long, value_name = "LEVEL")]
@@ -224,12 +240,15 @@ impl Options {
     }
 
     /// The settings of the workload's operations.
-    pub(crate) fn settings(&self) -> Settings {
-        Settings {
+    pub(crate) fn settings(&self) -> Parameters {
+        let mut parameters = Parameters::from(Settings {
             txn_length: self.txn_length,
             read_percent: self.read_percent,
             key_skew: self.key_skew,
-        }
+        });
+        parameters.key_count = self.key_count;
+        parameters.max_writes_per_key = self.max_writes_per_key;
+        parameters
     }
 
     /// How long clients work.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use partita_targets::Target;
+use partita_targets::RunDefaults;
 
 use super::Options;
 use super::nemesis::DRAWN_INTERVAL_MS;
@@ -19,6 +19,8 @@ const TIME_LIMIT_MS: u64 = 30_000;
 const CONCURRENCY: u32 = 10;
 const RATE: f64 = 500.0;
 const OPERATION_TIMEOUT_MS: u64 = 1_000;
+/// An operation has at least the time for so many messages, one after the other.
+const MESSAGES_IN_TIME: u64 = 10;
 
 /// How long a load without a time limit may last on a slow system, in milliseconds.
 pub(super) const LONGEST_MS: u64 = 120_000;
@@ -57,8 +59,7 @@ pub(crate) struct Unset {
 }
 
 /// Gives each option that was left out the target's default, or else ours.
-pub(super) fn settle(options: &mut Options, target: &dyn Target) -> Unset {
-    let defaults = target.run_defaults();
+pub(super) fn settle(options: &mut Options, defaults: RunDefaults) -> Unset {
     let unset = Unset {
         time_limit: options.time_limit_ms == UNSET_TIME && defaults.time_limit.is_none(),
         rate: options.rate == UNSET_RATE && defaults.rate.is_none(),
@@ -73,7 +74,8 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> Unset {
     if options.operation_timeout_ms == UNSET_TIME {
         options.operation_timeout_ms = defaults
             .operation_timeout
-            .map_or(OPERATION_TIMEOUT_MS, milliseconds);
+            .map_or(OPERATION_TIMEOUT_MS, milliseconds)
+            .max(options.latency_ms.saturating_mul(MESSAGES_IN_TIME));
     }
     if options.nemesis_interval_ms.is_none() && options.schedule_file.is_none() && options.schedule.is_empty()
     {

@@ -73,7 +73,7 @@ pub(super) fn diagnose(
         let is_rare = summary
             .operations
             .get(operation.f)
-            .is_some_and(|count| count.ok < OK_MIN);
+            .is_some_and(|count| count.ok < plan.min_ok.map_or(OK_MIN, u64::from));
         is_rare || seats.contains(&(operation.process % u64::from(plan.concurrency)))
     };
     let stuck = history.operations().filter(is_stuck);

@@ -20,6 +20,8 @@ use crate::plan::Plan;
 /// One lock covers all of that, so that the generator and the checker see events in the order of the history.
 pub(crate) struct Operations {
     recorder: Arc<Recorder>,
+    /// If not, all keys of the workload mean the target's only object.
+    has_keys: bool,
     inner: Mutex<Inner>,
 }
 
@@ -38,7 +40,7 @@ impl Operations {
     /// The operations of the workload, at the plan's rate.
     pub(super) fn new(plan: &Plan, recorder: Arc<Recorder>, tap: Tap) -> Operations {
         let inner = Inner {
-            generator: plan.workload.generator_with(&plan.settings()),
+            generator: plan.workload.generator_for(&plan.settings()),
             pace: Pace::new(plan.seed, plan.rate),
             rng: random(plan.seed, "operations"),
             tap: Some(tap),
@@ -47,6 +49,7 @@ impl Operations {
         };
         Operations {
             recorder,
+            has_keys: plan.target.has_keys(plan.workload.object()),
             inner: Mutex::new(inner),
         }
     }
@@ -62,7 +65,7 @@ impl Operations {
     pub(super) fn invoke(&self, client: Client, mut turn: Turn, node: Option<&str>) -> io::Result<Poll> {
         let mut inner = lock(&self.inner);
         let inner = &mut *inner;
-        let next = if inner.generator.polls() {
+        let mut next = if inner.generator.polls() {
             turn.elapsed = Duration::from_nanos(self.recorder.now() - inner.began);
             inner.generator.poll(client, turn, &mut inner.rng)
         } else {
@@ -71,7 +74,8 @@ impl Operations {
                 .next(client, &mut inner.rng)
                 .map_or(Poll::Done, Poll::Op)
         };
-        let Poll::Op(op) = &next else { return Ok(next) };
+        let Poll::Op(op) = &mut next else { return Ok(next) };
+        op.key.take_if(|_| !self.has_keys);
         let invocation = OpEvent {
             key: op.key.clone(),
             node: node.map(str::to_owned),

@@ -54,6 +54,9 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &Cluster) -> anyhow::Result
     let prefix = run.deployment.key_prefix();
     let mut tried = Vec::new();
     for (object, steps) in object::ALL.iter().map(|object| (object.name, object.example)) {
+        if !target.serves_all_objects() && object != run.workload.object() {
+            continue;
+        }
         let offered = target.functions(object);
         let steps = steps.iter().filter(|(f, ..)| offered.contains(f));
         for (number, &(f, argument, expected)) in steps.enumerate() {

@@ -253,7 +253,11 @@ mod tests {
 
     #[test]
     fn every_workload_of_real_runs_passes_and_each_of_its_functions_succeeds() {
-        assert_eq!(all(ProtocolKind::Raft).count(), partita_workloads::ALL.len());
+        let is_stored = |it: &&&dyn Workload| !["broadcast", "echo"].contains(&it.object());
+        assert_eq!(
+            all(ProtocolKind::Raft).count(),
+            partita_workloads::ALL.iter().filter(is_stored).count()
+        );
         for workload in all(ProtocolKind::Raft) {
             let (name, run) = (workload.name(), run_of(workload.name(), 1, None, false));
             assert_eq!(

@@ -15,6 +15,8 @@ pub struct ClusterOptions {
     pub workload: &'static str,
     /// The type of object that the workload uses.
     pub object: &'static str,
+    /// The name of the topology that says which nodes are neighbours, if the user chose one.
+    pub topology: Option<String>,
     /// The run directory. A node's own files are in `nodes/NAME`.
     pub directory: PathBuf,
     /// More arguments for the program of each node.

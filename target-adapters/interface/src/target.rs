@@ -74,6 +74,18 @@ pub trait Target: Send + Sync {
     /// The functions that clients can call on this type of object; none if the target has no such objects.
     fn functions(&self, object: &str) -> &'static [&'static str];
 
+    /// Whether there are many objects of this type, each with a key. If there is just one, operations have no key.
+    fn has_keys(&self, object: &str) -> bool {
+        let _ = object;
+        true
+    }
+
+    /// Whether the nodes serve all types of objects that the target offers. If not, only the user knows which they serve, and
+    /// Partita tries no other.
+    fn serves_all_objects(&self) -> bool {
+        true
+    }
+
     /// Whether clients can read the state of the node they ask, without involving other nodes.
     fn reads_locally(&self) -> bool {
         false
@@ -92,6 +104,12 @@ pub trait Target: Send + Sync {
     /// The target's defaults for options of a run.
     fn run_defaults(&self) -> RunDefaults {
         RunDefaults::default()
+    }
+
+    /// The same, if they depend on the type of the objects that clients use.
+    fn run_defaults_for(&self, object: &str) -> RunDefaults {
+        let _ = object;
+        self.run_defaults()
     }
 
     /// Finds the program of the nodes, and its version.

@@ -1,12 +1,11 @@
-//! A client of the workload `lin-kv`.
+//! What the clients of all workloads share: sending a request to a node, and waiting for its reply. A [`Translation`] says
+//! which requests an operation is.
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
-use partita_history::Value;
-use serde::Serialize;
-use serde_json::Value as Json;
+use partita_history::{Value, object};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
@@ -16,156 +15,241 @@ use super::errors;
 use super::message::{Hello, Message};
 use super::observer::line;
 use crate::client_skeleton::{Driver, OpError};
-use crate::{Completion, Node, Request, tcp};
+use crate::{Client, Completion, Node, Request, micro_ops, tcp};
 
-const SILENT: &str = "answered `init`, but no node has answered a request in time. Nodes must reply to `read`, `write` and \
-                      `cas`, and flush standard output after each message; slow ones need a longer --operation-timeout.";
-
-pub(super) struct MaelstromClient {
-    cluster: Vec<Node>,
-    home: usize,
-    /// The node that serves it: its home, unless that was down.
-    at: usize,
-    /// As nodes know it: `c12`.
-    name: String,
-    last_id: i64,
-    connection: Option<BufReader<TcpStream>>,
-    remarks: Arc<Diagnostics>,
+/// Turns the operations of one workload into requests, and their replies into results. It may keep state, and make several
+/// calls for an operation.
+pub(super) trait Translation: Send + 'static {
+    /// An error becomes `fail` if it is definite or the operation only reads, and otherwise `info`.
+    fn perform(
+        &mut self,
+        rpc: &mut Rpc,
+        request: Request<'_>,
+    ) -> impl Future<Output = Result<Completion, CallError>> + Send;
 }
 
-#[derive(Serialize)]
-struct Body<'a> {
-    #[serde(rename = "type")]
-    kind: &'a str,
-    msg_id: i64,
-    key: Value,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<&'a Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    from: Option<&'a Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    to: Option<&'a Value>,
+/// Why a call has no result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum CallError {
+    /// The node could not be reached.
+    NotSent(String),
+    /// It timed out, or the node ended.
+    NoReply(String),
+    /// The node answered with an error: its code, and a description.
+    Refused(i64, String),
+    /// The reply breaks the protocol. [`Rpc::malformed`] makes one.
+    Malformed(String),
 }
 
-impl Driver for MaelstromClient {
-    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
-        let (value, from, to) = match (request.f, request.value.as_pair()) {
-            // Nodes expect a number here, as nobody can know the value of a key without having seen it.
-            ("cas", Some((Value::Null, _))) => {
-                let why = "not sent: lin-kv has no cas of a key that does not exist";
-                return Err(OpError::Definite(why.into()));
+impl CallError {
+    /// Whether the request certainly had no effect.
+    pub(super) fn is_definite(&self) -> bool {
+        match self {
+            CallError::NotSent(_) => true,
+            CallError::Refused(code, _) => errors::find(*code).is_some_and(|error| error.is_definite),
+            CallError::NoReply(_) | CallError::Malformed(_) => false,
+        }
+    }
+
+    /// What the history says about it.
+    pub(super) fn into_text(self) -> String {
+        match self {
+            CallError::NotSent(why) | CallError::NoReply(why) | CallError::Refused(_, why) => why,
+            CallError::Malformed(wrong) => format!("malformed reply: {wrong}"),
+        }
+    }
+
+    fn for_operation(self, request: Request<'_>) -> OpError {
+        match self {
+            CallError::NotSent(why) => OpError::Unavailable(why),
+            CallError::Malformed(_) => OpError::Indefinite(self.into_text()),
+            _ if self.is_definite() || micro_ops::is_read_only(request) => {
+                OpError::Definite(self.into_text())
             }
-            ("cas", Some((from, to))) => (None, Some(from), Some(to)),
-            ("write", _) => (Some(request.value), None, None),
-            _ => (None, None, None),
-        };
-        self.last_id += 1;
-        let body = Body {
-            kind: request.f,
-            msg_id: self.last_id,
-            key: number(request.key.unwrap_or(&Value::Null)),
-            value,
-            from,
-            to,
-        };
-        self.connect(deadline).await.map_err(OpError::Unavailable)?;
-        let answer = timeout_at(deadline, self.call(request, &body)).await;
-        let mut completion = match answer {
-            Ok(Ok(completion)) => completion,
-            Ok(Err(error)) => Completion::unknown(request, error.to_string()),
-            Err(_) => {
-                self.remarks.add(Diagnostic {
-                    kind: DiagnosticKind::Silent,
-                    node: self.cluster[self.at].name.clone(),
-                    text: SILENT.into(),
-                });
-                Completion::unknown(request, "timed out")
-            }
-        };
-        completion.node = (self.at != self.home).then(|| self.cluster[self.at].name.clone());
-        Ok(completion)
+            _ => OpError::Indefinite(self.into_text()),
+        }
     }
 }
 
-impl MaelstromClient {
+/// A client as nodes know it. It has one request open at a time.
+pub(super) struct Rpc {
+    cluster: Vec<Node>,
+    home: usize,
+    /// The node that serves it.
+    at: usize,
+    /// Whether it tries the next node while its own is down.
+    moves_on: bool,
+    /// As in `c12`.
+    name: String,
+    last_id: i64,
+    connection: Option<BufReader<TcpStream>>,
+    /// The beginning of a line, if a timeout came in the middle of it.
+    received: Vec<u8>,
+    /// Of the current operation.
+    deadline: Instant,
+    /// The type of the last request, and its reply.
+    last: Option<(&'static str, Message)>,
+    remarks: Arc<Diagnostics>,
+}
+
+impl Rpc {
     pub(super) fn new(
         cluster: &[Node],
         home: usize,
         name: &str,
+        object: &str,
         remarks: Arc<Diagnostics>,
-    ) -> MaelstromClient {
+    ) -> Rpc {
         let number = name.rsplit('-').next().unwrap_or(name);
-        MaelstromClient {
+        Rpc {
             cluster: cluster.to_vec(),
             home,
             at: home,
+            // All nodes must show the same register. Elsewhere, what each one shows is the point.
+            moves_on: object == object::REGISTER.name,
             name: format!("c{number}"),
             last_id: 0,
             connection: None,
+            received: Vec::new(),
+            deadline: Instant::now(),
+            last: None,
             remarks,
         }
     }
 
-    /// Connects to its home, or to the next node that is up. Nothing has been sent if this fails.
-    async fn connect(&mut self, deadline: Instant) -> Result<(), String> {
-        if self.connection.is_some() {
-            return Ok(());
-        }
-        let mut why = String::new();
-        for _ in 0..self.cluster.len() {
-            let node = &self.cluster[self.at];
-            match timeout_at(deadline, reach(node, &self.name)).await {
-                Ok(Ok(connection)) => {
-                    self.connection = Some(connection);
-                    return Ok(());
+    /// A client that performs operations by this translation.
+    pub(super) fn into_client(self, translation: impl Translation, timeout: Duration) -> Box<dyn Client> {
+        Translated(self, translation).into_client(timeout)
+    }
+
+    /// Sends a request of the type `kind` with these members. Returns the member of the reply that `result` names, or null
+    /// if it names none.
+    pub(super) async fn call(
+        &mut self,
+        kind: &'static str,
+        members: Vec<(&'static str, Value)>,
+        result: Option<&'static str>,
+    ) -> Result<Value, CallError> {
+        self.connect().await.map_err(CallError::NotSent)?;
+        self.last_id += 1;
+        let header = [("type", kind.into()), ("msg_id", self.last_id.into())];
+        let members = header.into_iter().chain(members);
+        let body = Value::map(members.map(|(name, value)| (name.into(), value)));
+        let (message, reply) = match timeout_at(self.deadline, self.exchange(&body)).await {
+            Ok(Ok(reply)) => reply,
+            Ok(Err(error)) => {
+                self.connection = None;
+                return Err(CallError::NoReply(error.to_string()));
+            }
+            Err(_) => {
+                let text = format!(
+                    "answered `init`, but no node has answered a request in time. Nodes must reply to `{kind}`, and flush \
+                     standard output after each message; slow ones need a longer --operation-timeout."
+                );
+                self.report(DiagnosticKind::Silent, text);
+                return Err(CallError::NoReply("timed out".into()));
+            }
+        };
+        self.last = Some((kind, message));
+        let interpreted = interpret(kind, self.last_id, result, &reply);
+        self.remarks.replied(kind, interpreted.is_ok());
+        match &interpreted {
+            Err(CallError::Malformed(wrong)) => return Err(self.malformed(wrong)),
+            Err(CallError::Refused(errors::NOT_SUPPORTED, why)) => {
+                self.remarks.not_supported(&self.cluster[self.at].name, kind, why);
+            }
+            Err(CallError::Refused(errors::CRASH, why)) => {
+                let text = format!("answered `{kind}` with {}.", quoted(why));
+                self.report(DiagnosticKind::CrashReply, text);
+            }
+            Ok(_) => {
+                if let Some(extra) = extra_member(&reply, result) {
+                    let extra = quoted(&extra.to_string());
+                    let text = format!(
+                        "has the extra member {extra} in `{kind}_ok`. Maelstrom refuses such replies."
+                    );
+                    self.report(DiagnosticKind::ExtraMember, text);
                 }
-                Ok(Err(error)) => why = format!("{}: {error}", node.name),
+            }
+            Err(_) => {}
+        }
+        interpreted
+    }
+
+    /// Tells the user what is wrong with the last reply. The run will not pass.
+    pub(super) fn malformed(&self, wrong: &str) -> CallError {
+        if let Some((kind, reply)) = &self.last {
+            let sender = self.cluster.iter().find(|node| node.name == reply.src);
+            let body = quoted(reply.body.get());
+            self.remarks.add(Diagnostic {
+                kind: DiagnosticKind::MalformedReply,
+                node: sender.unwrap_or(&self.cluster[self.at]).name.clone(),
+                text: format!("gave a malformed reply to a {kind}: {body}; {wrong}."),
+            });
+        }
+        CallError::Malformed(wrong.into())
+    }
+
+    fn report(&self, kind: DiagnosticKind, text: String) {
+        let node = self.cluster[self.at].name.clone();
+        self.remarks.add(Diagnostic { kind, node, text });
+    }
+
+    /// Nothing has been sent if this fails.
+    async fn connect(&mut self) -> Result<(), String> {
+        let mut tries = if self.moves_on { self.cluster.len() } else { 1 };
+        while self.connection.is_none() {
+            let node = &self.cluster[self.at];
+            self.received.clear();
+            match timeout_at(self.deadline, reach(node, &self.name)).await {
+                Ok(Ok(connection)) => self.connection = Some(connection),
+                Ok(Err(error)) if tries == 1 => return Err(format!("{}: {error}", node.name)),
+                Ok(Err(_)) => (self.at, tries) = ((self.at + 1) % self.cluster.len(), tries - 1),
                 Err(_) => return Err(format!("{}: timed out connecting", node.name)),
             }
-            self.at = (self.at + 1) % self.cluster.len();
         }
-        Err(why)
+        Ok(())
     }
 
-    /// Sends the request, and interprets the reply.
-    async fn call(&mut self, request: Request<'_>, body: &Body<'_>) -> io::Result<Completion> {
+    /// Sends a request, and returns its reply with the parsed body.
+    async fn exchange(&mut self, body: &Value) -> io::Result<(Message, Value)> {
         let message = Message::new(&self.name, &self.cluster[self.at].name, body)?;
-        // It is put back when the answer is there. After a timeout or an error, the next operation needs another.
+        // A timeout in the middle of the request leaves no connection. One that comes later does.
         let mut connection = self.connection.take().ok_or(io::ErrorKind::NotConnected)?;
         connection.write_all(message.line().as_bytes()).await?;
+        let connection = self.connection.insert(connection);
         loop {
-            let mut line = String::new();
-            if connection.read_line(&mut line).await? == 0 {
+            connection.read_until(b'\n', &mut self.received).await?;
+            if !self.received.ends_with(b"\n") {
                 return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the node ended"));
             }
-            let message: Message = serde_json::from_str(&line)?;
-            let reply: Json = serde_json::from_str(message.body.get())?;
-            let interpreted = match reply["in_reply_to"].as_i64() {
-                Some(id) if id == body.msg_id => interpret(request, &reply),
-                // A second reply to an earlier request.
-                Some(id) if (1..body.msg_id).contains(&id) => continue,
+            let message: Message = serde_json::from_slice(&std::mem::take(&mut self.received))?;
+            let reply = Value::from_json(message.body.get())?;
+            match member(&reply, "in_reply_to") {
+                // A late or second reply to an earlier request.
+                Some(Value::Int(id)) if (1..self.last_id).contains(id) => {}
                 // Not a reply. Maelstrom's clients ignore these too.
-                None if !is_reply(&reply) => continue,
-                _ => Err(format!(
-                    "`in_reply_to` must be the request's `msg_id`, {}",
-                    body.msg_id
-                )),
-            };
-            self.remarks.has_reply.store(true, Relaxed);
-            self.connection = Some(connection);
-            return Ok(interpreted.unwrap_or_else(|wrong| self.malformed(request, &message, &wrong)));
+                None if !is_reply(&reply) => {}
+                _ => return Ok((message, reply)),
+            }
         }
     }
+}
 
-    fn malformed(&self, request: Request<'_>, reply: &Message, wrong: &str) -> Completion {
-        let sender = self.cluster.iter().find(|node| node.name == reply.src);
-        let body = quoted(reply.body.get());
-        self.remarks.add(Diagnostic {
-            kind: DiagnosticKind::MalformedReply,
-            node: sender.unwrap_or(&self.cluster[self.at]).name.clone(),
-            text: format!("gave a malformed reply to a {}: {body}; {wrong}.", request.f),
-        });
-        Completion::unknown(request, format!("malformed reply: {wrong}"))
+struct Translated<T>(Rpc, T);
+
+impl<T: Translation> Driver for Translated<T> {
+    async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
+        let Translated(rpc, translation) = self;
+        rpc.deadline = deadline;
+        let performed = translation.perform(rpc, request).await;
+        let mut completion = match performed.map_err(|error| error.for_operation(request)) {
+            Ok(completion) => completion,
+            Err(error @ OpError::Unavailable(_)) => return Err(error),
+            Err(error) => error.complete(request),
+        };
+        completion.node = (rpc.at != rpc.home).then(|| rpc.cluster[rpc.at].name.clone());
+        Ok(completion)
     }
 }
 
@@ -181,136 +265,120 @@ async fn reach(node: &Node, name: &str) -> io::Result<BufReader<TcpStream>> {
     }
 }
 
-/// Keys are numbers for nodes: `r12` is 12.
-fn number(key: &Value) -> Value {
-    match key {
-        Value::Str(name) => name
-            .trim_start_matches(|c: char| !c.is_ascii_digit())
-            .parse()
-            .map_or_else(|_| key.clone(), Value::Int),
-        _ => key.clone(),
+/// The members of a JSON object; none for any other value.
+pub(super) fn members(object: &Value) -> &[(Value, Value)] {
+    match object {
+        Value::Map(map) => map.entries(),
+        _ => &[],
     }
 }
 
-fn is_reply(body: &Json) -> bool {
-    let kind = body["type"].as_str();
-    kind.is_none_or(|kind| kind == "error" || kind.ends_with("_ok"))
+/// The member of a JSON object with this name.
+pub(super) fn member<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
+    let mut members = members(object).iter();
+    members.find_map(|(key, value)| (text(Some(key)) == Some(name)).then_some(value))
 }
 
-/// What a reply says, or what is wrong with it.
-fn interpret(request: Request<'_>, reply: &Json) -> Result<Completion, String> {
-    let kind = reply["type"].as_str().unwrap_or_default();
-    if kind.strip_suffix("_ok") == Some(request.f) {
-        return Ok(match request.f {
-            "read" => read(reply.get("value").ok_or("`read_ok` needs the member `value`")?),
-            _ => Completion::ok(request.value.clone()),
-        });
-    }
-    if kind != "error" {
-        return Err(format!("its `type` must be `{}_ok` or `error`", request.f));
-    }
-    let code = integer(&reply["code"]).ok_or("an `error` needs an integer as its `code`")?;
-    let known = errors::find(code);
-    let name = known.map_or("an error of the node's own", |error| error.why);
-    let why = format!("{name} ({code}): {}", reply["text"].as_str().unwrap_or_default());
-    Ok(match (request.f, known) {
-        ("read", Some(error)) if error.code == errors::NO_SUCH_KEY => Completion::ok(Value::Null),
-        (_, Some(error)) if error.is_definite => Completion::refused(request, why),
-        _ => Completion::unknown(request, why),
-    })
-}
-
-/// Clients write nothing but integers.
-fn read(value: &Json) -> Completion {
-    match integer(value) {
-        Some(number) => Completion::ok(Value::Int(number)),
-        None if value.is_null() => Completion::ok(Value::Null),
-        None => Completion::unreadable(value.to_string()),
+fn text(value: Option<&Value>) -> Option<&str> {
+    match value {
+        Some(Value::Str(text)) => Some(text),
+        _ => None,
     }
 }
 
-/// Some languages have only one type of number, and write 3 as `3.0`.
-fn integer(value: &Json) -> Option<i64> {
-    value
-        .as_i64()
-        .or_else(|| value.as_f64()?.to_string().parse().ok())
+fn is_reply(body: &Value) -> bool {
+    text(member(body, "type")).is_none_or(|kind| kind == "error" || kind.ends_with("_ok"))
+}
+
+fn extra_member<'a>(reply: &'a Value, result: Option<&str>) -> Option<&'a Value> {
+    let is_known = |name| matches!(name, Some("type" | "msg_id" | "in_reply_to")) || name == result;
+    let mut names = members(reply).iter().map(|(name, _)| name);
+    names.find(|name| !is_known(text(Some(name))))
+}
+
+/// The result in the reply to the request `id`.
+fn interpret(kind: &str, id: i64, result: Option<&str>, reply: &Value) -> Result<Value, CallError> {
+    let malformed = |wrong| Err(CallError::Malformed(wrong));
+    if member(reply, "in_reply_to") != Some(&Value::Int(id)) {
+        return malformed(format!("`in_reply_to` must be the request's `msg_id`, {id}"));
+    }
+    let replied = text(member(reply, "type")).unwrap_or_default();
+    if replied.strip_suffix("_ok") == Some(kind) {
+        return match result.map(|name| (name, member(reply, name))) {
+            None => Ok(Value::Null),
+            Some((_, Some(value))) => Ok(value.clone()),
+            Some((name, None)) => malformed(format!("`{kind}_ok` needs the member `{name}`")),
+        };
+    }
+    if replied != "error" {
+        return malformed(format!("its `type` must be `{kind}_ok` or `error`"));
+    }
+    let code = match member(reply, "code") {
+        Some(&Value::Int(code)) => code,
+        // Maelstrom's library for Go leaves out the code 0, a timeout.
+        None => errors::TIMEOUT,
+        Some(_) => return malformed("an `error` needs an integer as its `code`".into()),
+    };
+    let name = errors::find(code).map_or("an error of the node's own", |error| error.why);
+    let said = text(member(reply, "text")).unwrap_or_default();
+    Err(CallError::Refused(code, format!("{name} ({code}): {said}")))
 }
 
 #[cfg(test)]
 mod tests {
-    use partita_history::Outcome;
-    use serde_json::json;
-
     use super::*;
 
+    fn interpreted(kind: &str, result: Option<&str>, members: &str) -> Result<Value, CallError> {
+        let reply = Value::from_json(&format!(r#"{{"in_reply_to": 7, {members}}}"#)).unwrap();
+        interpret(kind, 7, result, &reply)
+    }
+
     #[test]
-    fn only_definite_errors_say_that_nothing_happened() {
-        let outcome = |f: &str, answer: serde_json::Value| {
-            let value = Value::pair(Value::Int(1), Value::Int(2));
-            let request = Request {
-                f,
-                key: None,
-                value: &value,
-            };
-            interpret(request, &answer).unwrap()
+    fn only_definite_errors_and_reads_fail() {
+        let fails = |f, code: i64| {
+            let error = interpreted(f, None, &format!(r#""type": "error", "code": {code}"#)).unwrap_err();
+            let (key, value) = (None, &Value::Null);
+            matches!(
+                error.for_operation(Request { f, key, value }),
+                OpError::Definite(_)
+            )
         };
-        let error = |code: i64| json!({"type": "error", "code": code, "text": "no"});
-        assert_eq!(
-            outcome("read", json!({"type": "read_ok", "value": 7})).value,
-            Value::Int(7)
+        for code in [1, 10, 11, 12, 14, 20, 21, 22, 30] {
+            assert!(fails("write", code), "{code}");
+        }
+        for code in [0, 13, 2, 1_000] {
+            assert!(!fails("write", code) && fails("read", code), "{code}");
+        }
+        let without_code = interpreted("cas", None, r#""type": "error""#).unwrap_err();
+        assert!(matches!(without_code, CallError::Refused(errors::TIMEOUT, _)));
+    }
+
+    #[test]
+    fn a_reply_has_its_result_to_the_last_digit_or_is_malformed() {
+        let read = |value: &str| {
+            interpreted(
+                "read",
+                Some("value"),
+                &format!(r#""type": "read_ok", "value": {value}"#),
+            )
+        };
+        assert_eq!(read("3.0"), Ok(Value::Int(3)));
+        assert_eq!(read("null"), Ok(Value::Null));
+        assert_ne!(
+            read("123456789012345678901234567"),
+            read("123456789012345678901234568")
         );
-        let missing = outcome("read", error(errors::NO_SUCH_KEY));
-        assert_eq!((missing.outcome, missing.value), (Outcome::Ok, Value::Null));
-        for error_ in errors::ALL
-            .iter()
-            .filter(|error| error.code != errors::NO_SUCH_KEY)
-        {
-            let expected = if error_.is_definite {
-                Outcome::Fail
-            } else {
-                Outcome::Info
-            };
-            assert_eq!(
-                outcome("cas", error(error_.code)).outcome,
-                expected,
-                "{}",
-                error_.why
+        for (kind, members, named) in [
+            ("read", r#""type": "read_ok", "val": 3"#, "`value`"),
+            ("write", r#""type": "read_ok", "value": 3"#, "`write_ok`"),
+            ("read", r#""type": "error", "code": "20""#, "`code`"),
+            ("read", r#""type": "read_ok", "in_reply_to": 8"#, "`msg_id`, 7"),
+        ] {
+            let wrong = interpreted(kind, Some("value"), members);
+            assert!(
+                matches!(&wrong, Err(CallError::Malformed(wrong)) if wrong.contains(named)),
+                "{wrong:?}"
             );
         }
-        assert_eq!(outcome("write", error(1_000)).outcome, Outcome::Info);
-        assert_eq!(outcome("write", json!({"type": "write_ok"})).outcome, Outcome::Ok);
-    }
-
-    #[test]
-    fn a_reply_is_understood_or_unreadable_or_malformed() {
-        let interpreted = |f: &str, reply: Json| {
-            let request = Request {
-                f,
-                key: None,
-                value: &Value::Null,
-            };
-            interpret(request, &reply).map(|completion| completion.value)
-        };
-        let read = |value: Json| interpreted("read", json!({"type": "read_ok", "value": value}));
-        assert_eq!(read(json!(3.0)), Ok(Value::Int(3)));
-        assert_eq!(read(json!(null)), Ok(Value::Null));
-        assert_eq!(read(json!(3.5)), Ok(Value::unreadable(b"3.5")));
-        assert_eq!(read(json!("3")), Ok(Value::unreadable(b"\"3\"")));
-        for (f, reply, named) in [
-            ("read", json!({"type": "read_ok", "val": 3}), "`value`"),
-            ("write", json!({"type": "read_ok", "value": 3}), "`write_ok`"),
-            ("cas", json!([]), "`cas_ok`"),
-            ("cas", json!({"type": "error"}), "`code`"),
-            ("read", json!({"type": "error", "code": "20"}), "`code`"),
-        ] {
-            let wrong = interpreted(f, reply).unwrap_err();
-            assert!(wrong.contains(named), "{wrong}");
-        }
-    }
-
-    #[test]
-    fn keys_are_numbers() {
-        assert_eq!(number(&"r12".into()), Value::Int(12));
-        assert_eq!(number(&"accounts".into()), "accounts".into());
     }
 }

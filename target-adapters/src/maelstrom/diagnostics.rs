@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use serde::{Deserialize, Serialize};
 
@@ -25,6 +24,10 @@ pub(super) enum DiagnosticKind {
     MalformedMessage,
     UnknownReceiver,
     MalformedReply,
+    /// A reply has a member that the protocol does not know.
+    ExtraMember,
+    /// A node answered with the error `crash`.
+    CrashReply,
     /// A request timed out, which only counts while nothing else explains it and none was ever answered.
     Silent,
     /// A line on standard output that was not meant as a message.
@@ -46,11 +49,34 @@ pub(super) struct Diagnostic {
 #[derive(Debug, Default)]
 pub(super) struct Diagnostics {
     reports: Mutex<BTreeMap<DiagnosticKind, BTreeMap<String, String>>>,
-    /// Whether any client has had a reply.
-    pub(super) has_reply: AtomicBool,
+    /// The types of requests that have had a reply.
+    replies: Mutex<BTreeMap<&'static str, Replies>>,
+}
+
+/// What nodes answered to one type of request.
+#[derive(Debug, Default)]
+struct Replies {
+    has_ok: bool,
+    /// The first time that it was not supported, as a sentence.
+    not_supported: Option<String>,
 }
 
 impl Diagnostics {
+    pub(super) fn replied(&self, request: &'static str, is_ok: bool) {
+        lock(&self.replies).entry(request).or_default().has_ok |= is_ok;
+    }
+
+    pub(super) fn not_supported(&self, node: &str, request: &'static str, error: &str) {
+        let mut replies = lock(&self.replies);
+        let first = &mut replies.entry(request).or_default().not_supported;
+        first.get_or_insert_with(|| {
+            format!(
+                "node {node} does not support `{request}`: it answered {}.",
+                quoted(error)
+            )
+        });
+    }
+
     pub(super) fn add(&self, Diagnostic { kind, node, text }: Diagnostic) {
         let mut all = lock(&self.reports);
         if kind == DiagnosticKind::Up {
@@ -63,7 +89,7 @@ impl Diagnostics {
 
     /// One of each kind: all nodes run the same program.
     pub(super) fn remarks(&self) -> Vec<Remark> {
-        let all = lock(&self.reports);
+        let (all, replies) = (lock(&self.reports), lock(&self.replies));
         let is_lost = [DiagnosticKind::MalformedMessage, DiagnosticKind::UnknownReceiver]
             .iter()
             .any(|kind| all.contains_key(kind));
@@ -72,8 +98,11 @@ impl Diagnostics {
             let text = format!("node {node} {text}");
             Some(match kind {
                 DiagnosticKind::Up => return None,
-                DiagnosticKind::Silent if is_lost || self.has_reply.load(Relaxed) => return None,
-                DiagnosticKind::Late | DiagnosticKind::StrayOutput => Remark::Note(text),
+                DiagnosticKind::Silent if is_lost || !replies.is_empty() => return None,
+                DiagnosticKind::Late
+                | DiagnosticKind::StrayOutput
+                | DiagnosticKind::ExtraMember
+                | DiagnosticKind::CrashReply => Remark::Note(text),
                 DiagnosticKind::Unanswered => Remark::NoStart(text),
                 DiagnosticKind::MalformedMessage
                 | DiagnosticKind::UnknownReceiver
@@ -82,7 +111,13 @@ impl Diagnostics {
                 DiagnosticKind::StatelessRestart => Remark::Hint(text),
             })
         };
-        all.iter().filter_map(remarks).collect()
+        // Some nodes use this error for what they can't do just now.
+        let mut never_ok = replies.values().filter(|replies| !replies.has_ok);
+        let not_supported = never_ok.find_map(|replies| replies.not_supported.clone());
+        all.iter()
+            .filter_map(remarks)
+            .chain(not_supported.map(Remark::Breach))
+            .collect()
     }
 }
 

@@ -7,18 +7,20 @@ use crate::error_table::{KnownError, definite, indefinite};
 
 const SOURCE: &str = "doc/protocol.md";
 
+pub(super) const TIMEOUT: i64 = 0;
 pub(super) const NOT_SUPPORTED: i64 = 10;
 pub(super) const MALFORMED: i64 = 12;
+pub(super) const CRASH: i64 = 13;
 pub(super) const NO_SUCH_KEY: i64 = 20;
 pub(super) const PRECONDITION_FAILED: i64 = 22;
 
 pub(super) const ALL: &[KnownError<i64>] = &[
-    indefinite(0, "timeout", SOURCE),
+    indefinite(TIMEOUT, "timeout", SOURCE),
     definite(1, "node-not-found", SOURCE),
     definite(NOT_SUPPORTED, "not-supported", SOURCE),
     definite(11, "temporarily-unavailable", SOURCE),
     definite(MALFORMED, "malformed-request", SOURCE),
-    indefinite(13, "crash", SOURCE),
+    indefinite(CRASH, "crash", SOURCE),
     definite(14, "abort", SOURCE),
     definite(NO_SUCH_KEY, "key-does-not-exist", SOURCE),
     definite(21, "key-already-exists", SOURCE),

@@ -21,7 +21,7 @@ pub(super) fn check(
         // This comes first, because it may be why anything else is missing.
         missing.push("the run was interrupted before its time limit".into());
     }
-    missing.extend(partita_workloads::shortfalls(plan.workload, history));
+    missing.extend(plan.shortfalls(history));
     let events = history.faults.iter().map(|event| &event.value);
     let effective: BTreeSet<u64> = events
         .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took))

@@ -1,0 +1,229 @@
+//! The requests of Maelstrom's workloads, and what their replies mean.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use partita_history::Value;
+
+use super::client::{CallError, Rpc, Translation};
+use super::errors;
+use crate::client_skeleton::to_json;
+use crate::{Completion, Request, lock, micro_ops};
+
+/// `echo`.
+pub(super) struct Echo;
+
+impl Translation for Echo {
+    async fn perform(&mut self, rpc: &mut Rpc, request: Request<'_>) -> Result<Completion, CallError> {
+        let payload = vec![("echo", request.value.clone())];
+        rpc.call("echo", payload, Some("echo")).await.map(Completion::ok)
+    }
+}
+
+/// `unique-ids`.
+pub(super) struct UniqueIds;
+
+impl Translation for UniqueIds {
+    async fn perform(&mut self, rpc: &mut Rpc, _: Request<'_>) -> Result<Completion, CallError> {
+        Ok(Completion::ok(
+            match rpc.call("generate", vec![], Some("id")).await? {
+                // It is an id like any other, but in a history null means that the result is not known.
+                Value::Null => "null".into(),
+                id => id,
+            },
+        ))
+    }
+}
+
+/// `broadcast`, `g-set` and the counters: one object, with `add` and `read`.
+pub(super) struct AddAndRead {
+    /// The type of the request that adds, and the member with its argument.
+    add: (&'static str, &'static str),
+    /// The member with the result of a read.
+    contents: &'static str,
+    is_count: bool,
+    /// Whether a definite error is believed. Maelstrom does not for sets and counters, so their nodes may send any.
+    believes_errors: bool,
+}
+
+pub(super) const BROADCAST: AddAndRead = AddAndRead {
+    add: ("broadcast", "message"),
+    contents: "messages",
+    is_count: false,
+    believes_errors: true,
+};
+pub(super) const SET: AddAndRead = AddAndRead {
+    add: ("add", "element"),
+    contents: "value",
+    is_count: false,
+    believes_errors: false,
+};
+pub(super) const COUNTER: AddAndRead = AddAndRead {
+    add: ("add", "delta"),
+    is_count: true,
+    ..SET
+};
+
+impl Translation for AddAndRead {
+    async fn perform(&mut self, rpc: &mut Rpc, request: Request<'_>) -> Result<Completion, CallError> {
+        if request.f == "add" {
+            let (kind, argument) = self.add;
+            return match rpc
+                .call(kind, vec![(argument, request.value.clone())], None)
+                .await
+            {
+                Err(CallError::Refused(_, why)) if !self.believes_errors => {
+                    Ok(Completion::unknown(request, why))
+                }
+                added => added.map(|_| Completion::ok(request.value.clone())),
+            };
+        }
+        match (
+            rpc.call("read", vec![], Some(self.contents)).await?,
+            self.is_count,
+        ) {
+            (contents @ Value::Int(_), true) | (contents @ Value::List(_), false) => {
+                Ok(Completion::ok(contents))
+            }
+            // So Go writes a list that has never had an item.
+            (Value::Null, false) => Ok(Completion::ok(Value::List(Vec::new()))),
+            (_, true) => Err(rpc.malformed(&format!("`{}` must be an integer", self.contents))),
+            (_, false) => Err(rpc.malformed(&format!("`{}` must be a list", self.contents))),
+        }
+    }
+}
+
+/// `lin-kv`.
+pub(super) struct Registers(pub(super) KeyNumbers);
+
+impl Translation for Registers {
+    async fn perform(&mut self, rpc: &mut Rpc, request: Request<'_>) -> Result<Completion, CallError> {
+        let key = ("key", self.0.of(request.key.unwrap_or(&Value::Null)));
+        let done = |_| Completion::ok(request.value.clone());
+        match (request.f, request.value.as_pair()) {
+            // Nodes expect a number here, as nobody can know the value of a key without having seen it.
+            ("cas", Some((Value::Null, _))) => {
+                let why = "not sent: lin-kv has no cas of a key that does not exist";
+                Ok(Completion::refused(request, why))
+            }
+            ("cas", Some((from, to))) => {
+                match rpc
+                    .call("cas", vec![key, ("from", from.clone()), ("to", to.clone())], None)
+                    .await
+                {
+                    Err(CallError::Refused(errors::NO_SUCH_KEY, _)) => {
+                        Ok(Completion::not_applied(request, Value::Null))
+                    }
+                    swapped => swapped.map(done),
+                }
+            }
+            ("write", _) => rpc
+                .call("write", vec![key, ("value", request.value.clone())], None)
+                .await
+                .map(done),
+            _ => match rpc.call("read", vec![key], Some("value")).await {
+                Err(CallError::Refused(errors::NO_SUCH_KEY, _)) => Ok(Completion::ok(Value::Null)),
+                Ok(value @ (Value::Int(_) | Value::Null)) => Ok(Completion::ok(value)),
+                // Clients write nothing but integers.
+                other => other.map(|value| Completion::unreadable(to_json(&value))),
+            },
+        }
+    }
+}
+
+/// `txn-rw-register` and `txn-list-append`.
+pub(super) struct Transactions(pub(super) KeyNumbers);
+
+impl Translation for Transactions {
+    async fn perform(&mut self, rpc: &mut Rpc, request: Request<'_>) -> Result<Completion, CallError> {
+        let numbered = |step: &[Value]| match step {
+            [f, key, value] => Value::from([f.clone(), self.0.of(key), value.clone()]),
+            other => Value::List(other.to_vec()),
+        };
+        let sent = Value::List(
+            micro_ops::of(&micro_ops::in_group(request))
+                .map(numbered)
+                .collect(),
+        );
+        let reply = rpc.call("txn", vec![("txn", sent.clone())], Some("txn")).await?;
+        let result = micro_ops::with_reads(request, &reply).filter(|_| has_same_steps(&sent, &reply));
+        result.map(Completion::ok).ok_or_else(|| {
+            let sent = to_json(&sent);
+            rpc.malformed(&format!(
+                "`txn` must be the steps of the request, {sent}, with the reads filled in"
+            ))
+        })
+    }
+}
+
+fn has_same_steps(sent: &Value, reply: &Value) -> bool {
+    micro_ops::of(sent)
+        .zip(micro_ops::of(reply))
+        .all(|steps| match steps {
+            ([Value::Str(f), ..], [_, _, _]) if f == "r" => steps.0[..2] == steps.1[..2],
+            (sent, replied) => sent == replied,
+        })
+}
+
+/// Nodes expect keys to be integers. All clients of a cluster share one numbering.
+#[derive(Clone, Default)]
+pub(super) struct KeyNumbers(Arc<Mutex<Numbered>>);
+
+#[derive(Default)]
+struct Numbered {
+    by_key: BTreeMap<Value, i64>,
+    taken: BTreeSet<i64>,
+}
+
+impl KeyNumbers {
+    /// `r12` is 12 unless that is taken, so that a node's log can be compared with the history.
+    pub(super) fn of(&self, key: &Value) -> Value {
+        let Numbered { by_key, taken } = &mut *lock(&self.0);
+        let number = by_key.entry(key.clone()).or_insert_with(|| {
+            let own: Option<u32> = key
+                .to_string()
+                .trim_start_matches(char::is_alphabetic)
+                .parse()
+                .ok();
+            let own = own.map(i64::from).filter(|own| !taken.contains(own));
+            let number = own.unwrap_or_else(|| taken.last().map_or(0, |last| last + 1));
+            taken.insert(number);
+            number
+        });
+        Value::Int(*number)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn different_keys_have_different_numbers() {
+        let numbers = KeyNumbers::default();
+        let keys = ["r12", "r3", "s12", "4-1", "r13", "r12"];
+        assert_eq!(
+            keys.map(|key| numbers.of(&key.into())),
+            [12, 3, 13, 14, 15, 12].map(Value::Int)
+        );
+    }
+
+    #[test]
+    fn a_reply_to_a_transaction_may_differ_only_in_what_was_read() {
+        let sent = Value::from_json(r#"[["r",1,null],["w",2,5]]"#).unwrap();
+        for (reply, is_same) in [
+            (r#"[["r",1,7],["w",2,5]]"#, true),
+            (r#"[["r",1.0,null],["w",2,5.0]]"#, true),
+            (r#"[["r",2,7],["w",2,5]]"#, false),
+            (r#"[["r",1,7],["w",2,6]]"#, false),
+            (r#"[["w",2,5],["r",1,7]]"#, false),
+            (r#"[["r",1],["w",2,5]]"#, false),
+        ] {
+            assert_eq!(
+                has_same_steps(&sent, &Value::from_json(reply).unwrap()),
+                is_same,
+                "{reply}"
+            );
+        }
+    }
+}
