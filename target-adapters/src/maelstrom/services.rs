@@ -1,22 +1,20 @@
 //! Maelstrom's services: key-value stores with three consistency levels, and a timestamp oracle.
 //!
 //! All nodes share them, faults don't affect them, and they live as long as the cluster. The weaker ones are as weak as
-//! allowed, to expose nodes that assume more.
+//! Maelstrom's, to expose nodes that assume more, and no weaker, as nodes wait for them to catch up.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::hash::{DefaultHasher, Hasher};
 
 use partita_history::Value;
-use serde::Deserialize;
-use serde_json::json;
 
+use super::client::member;
 use super::errors;
 use super::message::Message;
 use crate::client_skeleton::to_json;
 
-/// How many old states a client of `seq-kv` can still see.
-const OLD_STATES: usize = 32;
-/// How many replicas `lww-kv` has.
-const REPLICAS: usize = 5;
+/// How many states a client of `seq-kv` can see, including the newest.
+const STATES: usize = 32;
 
 /// What nodes call the services.
 pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
@@ -24,189 +22,200 @@ pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
 /// All services of one cluster.
 #[derive(Default)]
 pub(super) struct Services {
-    linearizable: Store,
+    linearizable: BTreeMap<Value, Value>,
     sequential: Sequential,
     last_write_wins: LastWriteWins,
-    timestamp: u64,
+    timestamp: i64,
+    dice: Dice,
 }
 
-/// A request to a service.
-#[derive(Debug, Deserialize)]
-struct ServiceRequest {
-    #[serde(rename = "type")]
-    kind: String,
-    msg_id: Option<i64>,
-    #[serde(default)]
-    key: Value,
-    #[serde(default)]
-    value: Value,
-    #[serde(default)]
-    from: Value,
-    #[serde(default)]
-    to: Value,
-    #[serde(default)]
-    create_if_not_exists: bool,
-}
-
-/// Keys are compared as JSON: `1` and `"1"` differ.
-type Store = BTreeMap<String, Value>;
-type Reply = serde_json::Value;
+/// The members of a reply.
+type Reply = Vec<(&'static str, Value)>;
 
 impl Services {
     /// The answer to a message, if it is for a service.
     pub(super) fn answer(&mut self, message: &Message) -> Option<Message> {
-        let request: Result<ServiceRequest, _> = serde_json::from_str(message.body.get());
-        let mut answer = match (&request, message.dest.as_str()) {
+        let body = Value::from_json(message.body.get());
+        let request = ServiceRequest(body.as_ref().unwrap_or(&Value::Null));
+        let mut reply = match (&body, message.dest.as_str()) {
             (Err(error), name) if NAMES.contains(&name) => refusal(errors::MALFORMED, &error.to_string()),
-            (Ok(request), "lin-kv") => apply(&mut self.linearizable, request),
-            (Ok(request), "seq-kv") => self.sequential.apply(&message.src, request),
-            (Ok(request), "lww-kv") => self.last_write_wins.apply(request),
-            (Ok(request), "lin-tso") if request.kind == "ts" => {
-                self.timestamp += 1;
-                json!({"type": "ts_ok", "ts": self.timestamp - 1})
+            (_, "lin-kv") => {
+                let key = request.get("key");
+                let (reply, written) = request.apply(self.linearizable.get(key), true);
+                self.linearizable
+                    .extend(written.map(|value| (key.clone(), value.clone())));
+                reply
             }
-            (Ok(request), "lin-tso") => not_supported(request),
+            (_, "seq-kv") => self.sequential.apply(&message.src, request, &mut self.dice),
+            (_, "lww-kv") => self.last_write_wins.apply(request, &mut self.dice),
+            (_, "lin-tso") if request.kind() == "ts" => {
+                self.timestamp += 1;
+                vec![("type", "ts_ok".into()), ("ts", Value::Int(self.timestamp - 1))]
+            }
+            (_, "lin-tso") => request.not_supported(),
             _ => return None,
         };
-        if let Some(id) = request.ok().and_then(|request| request.msg_id) {
-            answer["in_reply_to"] = id.into();
+        reply.extend(member(request.0, "msg_id").map(|id| ("in_reply_to", id.clone())));
+        let reply = Value::map(reply.into_iter().map(|(name, value)| (name.into(), value)));
+        Message::new(&message.dest, &message.src, &reply).ok()
+    }
+}
+
+/// The body of a request. Keys and values are any JSON: `1` and `"1"` differ.
+#[derive(Clone, Copy)]
+struct ServiceRequest<'a>(&'a Value);
+
+impl<'a> ServiceRequest<'a> {
+    fn get(self, name: &str) -> &'a Value {
+        member(self.0, name).unwrap_or(&Value::Null)
+    }
+
+    fn kind(self) -> &'a str {
+        match self.get("type") {
+            Value::Str(kind) => kind,
+            _ => "",
         }
-        Message::new(&message.dest, &message.src, &answer).ok()
+    }
+
+    /// The reply if the key has the value `found`, and the value that is written. `may_create` is whether a `cas` can ask for
+    /// the key to be created.
+    fn apply(self, found: Option<&Value>, may_create: bool) -> (Reply, Option<&'a Value>) {
+        let creates =
+            may_create && !matches!(self.get("create_if_not_exists"), Value::Null | Value::Bool(false));
+        let no_such_key = || (refusal(errors::NO_SUCH_KEY, "key does not exist"), None);
+        match (self.kind(), found) {
+            ("read", Some(value)) => (vec![("type", "read_ok".into()), ("value", value.clone())], None),
+            ("read", None) => no_such_key(),
+            ("write", _) => (vec![("type", "write_ok".into())], Some(self.get("value"))),
+            ("cas", None) if !creates => no_such_key(),
+            // Some nodes look for these words.
+            ("cas", Some(value)) if value != self.get("from") => {
+                let text = format!(
+                    "current value {} is not {}",
+                    to_json(value),
+                    to_json(self.get("from"))
+                );
+                (refusal(errors::PRECONDITION_FAILED, &text), None)
+            }
+            ("cas", _) => (vec![("type", "cas_ok".into())], Some(self.get("to"))),
+            _ => (self.not_supported(), None),
+        }
+    }
+
+    fn not_supported(self) -> Reply {
+        refusal(
+            errors::NOT_SUPPORTED,
+            &format!("there is no request `{}`", self.kind()),
+        )
     }
 }
 
 fn refusal(code: i64, text: &str) -> Reply {
-    json!({"type": "error", "code": code, "text": text})
+    vec![
+        ("type", "error".into()),
+        ("code", code.into()),
+        ("text", text.into()),
+    ]
 }
 
-fn not_supported(request: &ServiceRequest) -> Reply {
-    refusal(
-        errors::NOT_SUPPORTED,
-        &format!("there is no request `{}`", request.kind),
-    )
-}
+/// Random numbers, the same in every run.
+#[derive(Default)]
+struct Dice(DefaultHasher);
 
-fn apply(store: &mut Store, request: &ServiceRequest) -> Reply {
-    let key = to_json(&request.key);
-    let found = store.get(&key);
-    match (request.kind.as_str(), found) {
-        ("read", Some(value)) => json!({"type": "read_ok", "value": value}),
-        ("write", _) => {
-            store.insert(key, request.value.clone());
-            json!({"type": "write_ok"})
-        }
-        ("cas", None) if !request.create_if_not_exists => no_such_key(),
-        ("cas", Some(value)) if *value != request.from => {
-            let text = format!("the value is {}, not {}", to_json(value), to_json(&request.from));
-            refusal(errors::PRECONDITION_FAILED, &text)
-        }
-        ("cas", _) => {
-            store.insert(key, request.to.clone());
-            json!({"type": "cas_ok"})
-        }
-        ("read", None) => no_such_key(),
-        _ => not_supported(request),
+impl Dice {
+    fn below(&mut self, limit: usize) -> usize {
+        self.0.write_u8(0);
+        (self.0.finish() % limit as u64) as usize
     }
 }
 
-fn no_such_key() -> Reply {
-    refusal(errors::NO_SUCH_KEY, "the key does not exist")
-}
-
-/// `seq-kv`: all clients share one order of states, but a read may see an old one. No client ever goes back.
+/// `seq-kv`: all clients share one order of states, but a request that changes nothing may see an old one. No client ever goes
+/// back.
 #[derive(Default)]
 struct Sequential {
-    /// The newest is last.
-    states: VecDeque<Store>,
-    /// The number of the oldest of them.
-    first: usize,
+    newest: BTreeMap<Value, Value>,
+    /// The number of the newest state.
+    last: usize,
+    /// The key of each recent change, and its value before. The last one led to the newest state.
+    changes: VecDeque<(Value, Option<Value>)>,
     /// The number of the state that each client saw last.
     seen: BTreeMap<String, usize>,
 }
 
 impl Sequential {
-    fn apply(&mut self, client: &str, request: &ServiceRequest) -> Reply {
-        if self.states.is_empty() {
-            self.states.push_back(Store::new());
+    fn apply(&mut self, client: &str, request: ServiceRequest<'_>, dice: &mut Dice) -> Reply {
+        let (key, seen) = (
+            request.get("key"),
+            self.seen.entry(client.to_owned()).or_default(),
+        );
+        let behind = dice.below((self.last - *seen).min(self.changes.len()) + 1);
+        let mut later = self.changes.range(self.changes.len() - behind..);
+        let next_change = later.find(|(changed, _)| changed == key);
+        let found = next_change.map_or_else(|| self.newest.get(key), |(_, before)| before.as_ref());
+        let (reply, written) = request.apply(found, true);
+        if written.is_none() || written == found {
+            *seen = self.last - behind;
+            return reply;
         }
-        let newest = self.first + self.states.len() - 1;
-        // A client that keeps asking sees everything in the end.
-        let next = self.seen.get(client).map_or(0, |seen| seen + 1);
-        let at = next.clamp(self.first, newest);
-        let old = &self.states[at - self.first];
-        let mut state = old.clone();
-        let answer = apply(&mut state, request);
-        if state == *old {
-            self.seen.insert(client.to_owned(), at);
-            return answer;
+        let (reply, written) = request.apply(self.newest.get(key), true);
+        if let Some(value) = written {
+            let before = self.newest.insert(key.clone(), value.clone());
+            self.changes.push_back((key.clone(), before));
+            self.last += 1;
+            if self.changes.len() == STATES {
+                self.changes.pop_front();
+            }
         }
-        let mut state = self.states.back().cloned().unwrap_or_default();
-        let answer = apply(&mut state, request);
-        self.states.push_back(state);
-        if self.states.len() > OLD_STATES {
-            self.states.pop_front();
-            self.first += 1;
-        }
-        self.seen
-            .insert(client.to_owned(), self.first + self.states.len() - 1);
-        answer
+        *seen = self.last;
+        reply
     }
 }
 
-/// Replicas that answer alone and learn from each other late. The newest write of a key wins.
+/// `lww-kv`: two replicas that answer alone and learn from each other late. The write with the later logical time wins.
 #[derive(Default)]
-struct LastWriteWins {
-    replicas: [Replica; REPLICAS],
-    requests: usize,
-}
+struct LastWriteWins([Replica; 2]);
 
-#[derive(Clone, Default)]
+/// A value, after the time of its write and the replica that took it.
+type Stamped = (u64, usize, Value);
+
+#[derive(Default)]
 struct Replica {
     clock: u64,
-    store: Store,
-    /// When each key was written.
-    written: BTreeMap<String, u64>,
+    store: BTreeMap<Value, Stamped>,
+    /// The writes of the other replica that it has not heard of.
+    unheard: Vec<(Value, Stamped)>,
 }
 
 impl LastWriteWins {
-    fn apply(&mut self, request: &ServiceRequest) -> Reply {
-        self.requests += 1;
-        // Steps without a common factor, so that each pair meets in time.
-        let (from, to) = (self.requests % REPLICAS, self.requests / REPLICAS % REPLICAS);
-        let other = self.replicas[from].clone();
-        self.replicas[to].merge(other);
-        let replica = &mut self.replicas[self.requests * 3 % REPLICAS];
-        let before = replica.store.get(&to_json(&request.key)).cloned();
-        let answer = apply(&mut replica.store, request);
-        let key = to_json(&request.key);
-        if replica.store.get(&key) != before.as_ref() || request.kind == "write" {
-            replica.clock += 1;
-            replica.written.insert(key, replica.clock);
-        }
-        answer
-    }
-}
-
-impl Replica {
-    fn merge(&mut self, other: Replica) {
-        self.clock = self.clock.max(other.clock);
-        for (key, value) in other.store {
-            let theirs = (other.written.get(&key), to_json(&value));
-            let ours = (
-                self.written.get(&key),
-                self.store.get(&key).map(to_json).unwrap_or_default(),
-            );
-            if theirs > ours {
-                self.written
-                    .extend(other.written.get(&key).map(|at| (key.clone(), *at)));
-                self.store.insert(key, value);
+    fn apply(&mut self, request: ServiceRequest<'_>, dice: &mut Dice) -> Reply {
+        // With every second request, one of them learns from the other.
+        if let Some(replica) = self.0.get_mut(dice.below(4)) {
+            for (key, theirs) in replica.unheard.drain(..) {
+                replica.clock = replica.clock.max(theirs.0);
+                if replica.store.get(&key).is_none_or(|ours| *ours < theirs) {
+                    replica.store.insert(key, theirs);
+                }
             }
         }
+        let (key, at) = (request.get("key"), dice.below(2));
+        let replica = &mut self.0[at];
+        let (reply, written) = request.apply(replica.store.get(key).map(|(.., value)| value), false);
+        if let Some(value) = written {
+            replica.clock += 1;
+            let write = (replica.clock, at, value.clone());
+            replica.store.insert(key.clone(), write.clone());
+            self.0[1 - at].unheard.push((key.clone(), write));
+        }
+        reply
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use serde_json::json;
+
     use super::*;
 
     fn ask(
@@ -252,43 +261,71 @@ mod tests {
     }
 
     #[test]
-    fn seq_kv_shows_old_states_but_never_goes_back() {
+    fn keys_and_values_are_any_json_to_the_last_digit() {
         let services = &mut Services::default();
-        for value in 1..=5 {
-            write(services, "n1", "seq-kv", value);
-        }
-        assert_eq!(read(services, "n1", "seq-kv"), 5, "its own write");
-        let seen: Vec<_> = (0..7).map(|_| read(services, "n2", "seq-kv")).collect();
+        let mut answer = |body: &str| {
+            let line = format!(r#"{{"src": "n1", "dest": "lin-kv", "body": {body}}}"#);
+            let answer = services.answer(&serde_json::from_str(&line).unwrap()).unwrap();
+            answer.body.get().to_owned()
+        };
+        answer(r#"{"type": "write", "key": {"a": 1, "b": [2]}, "value": [1234567890123456789012345, 0.5]}"#);
+        let read = answer(r#"{"type": "read", "key": {"b": [2], "a": 1}, "create_if_not_exists": null}"#);
         assert_eq!(
-            seen,
-            [
-                json!(null),
-                json!(1),
-                json!(2),
-                json!(3),
-                json!(4),
-                json!(5),
-                json!(5)
-            ]
+            read,
+            r#"{"type":"read_ok","value":[1234567890123456789012345,0.5]}"#
         );
     }
 
     #[test]
-    fn lww_kv_forgets_writes_and_agrees_in_the_end() {
+    fn seq_kv_shows_recent_states_never_goes_back_and_soon_catches_up() {
         let services = &mut Services::default();
-        write(services, "n1", "lww-kv", 1);
-        write(services, "n2", "lww-kv", 2);
-        let seen: Vec<_> = (0..200).map(|_| read(services, "n1", "lww-kv")).collect();
-        assert!(
-            seen.contains(&json!(null)),
-            "a replica that has not heard of the key"
-        );
-        assert!(
-            seen[100..]
-                .iter()
-                .all(|value| *value == seen[100] && !value.is_null()),
-            "{seen:?}"
-        );
+        for value in 1..=100 {
+            write(services, "n0", "seq-kv", value);
+        }
+        assert_eq!(read(services, "n0", "seq-kv"), 100, "its own write");
+        let mut first_reads = BTreeSet::new();
+        for client in 1..500 {
+            let seen = [(); 20].map(|()| read(services, &format!("n{client}"), "seq-kv").as_u64().unwrap());
+            assert!(seen.is_sorted() && seen[19] == 100, "{seen:?}");
+            first_reads.insert(seen[0]);
+        }
+        assert_eq!(first_reads, (69..=100).collect());
+    }
+
+    #[test]
+    fn seq_kv_changes_only_its_newest_state_and_shows_that_to_the_writer() {
+        let services = &mut Services::default();
+        for round in 1..100 {
+            write(services, "n0", "seq-kv", 2 * round);
+            write(services, "n0", "seq-kv", 2 * round + 1);
+            let stale = json!({"type": "cas", "key": "x", "from": 2 * round, "to": 0});
+            assert_eq!(ask(services, "n1", "seq-kv", stale)["type"], "error");
+            ask(
+                services,
+                "n1",
+                "seq-kv",
+                json!({"type": "write", "key": "y", "value": round}),
+            );
+            assert_eq!(read(services, "n1", "seq-kv"), 2 * round + 1);
+        }
+    }
+
+    #[test]
+    fn lww_kv_shows_old_values_and_agrees_in_the_end() {
+        let services = &mut Services::default();
+        let mut stale = 0;
+        for value in 1..=50 {
+            write(services, "n1", "lww-kv", 2 * value);
+            write(services, "n2", "lww-kv", 2 * value + 1);
+            let seen = [(); 80].map(|()| read(services, "n1", "lww-kv"));
+            stale += usize::from(seen[0] != 2 * value + 1);
+            assert!(
+                seen[60..]
+                    .iter()
+                    .all(|last| *last == seen[60] && last.as_u64() >= Some(2 * value))
+            );
+        }
+        assert!(stale > 5, "{stale}");
     }
 
     #[test]
