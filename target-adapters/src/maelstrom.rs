@@ -1,37 +1,38 @@
 //! Nodes written for [Maelstrom](https://github.com/jepsen-io/maelstrom): programs that read messages from standard input
 //! and write messages to standard output, one JSON object a line. They need no networking code.
 //!
-//! Each node runs beside a [bridge](bridge), which carries its messages over the test network. So network faults act on single
-//! messages, and a killed node restarts with the files in its directory. A [client](client) sends the requests that
-//! [`translations`] makes of operations. Nodes can also call Maelstrom's [services](services).
+//! A [relay](relay) in the controller carries their messages. So network faults act on single messages, and a killed node
+//! restarts with the files in its directory. A [client](client) sends the requests that [`translations`] makes of operations.
+//! Nodes can also call Maelstrom's [services](services).
 
-mod bridge;
 mod client;
 mod diagnostics;
 mod errors;
+mod latency;
 mod message;
 mod message_log;
-mod observer;
-mod peer_messages;
+mod node_process;
+mod relay;
+mod router;
 mod services;
 mod translations;
 
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use partita_history::object;
 
 use self::client::Rpc;
 use self::diagnostics::Diagnostics;
-use self::observer::MaelstromObserver;
+use self::relay::{MaelstromObserver, MaelstromRelay};
 use self::translations::KeyNumbers;
 use crate::target_facts::facts;
 use crate::{
-    BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, Node, Observer, Options, Program, Remark,
-    RunDefaults, Start, Target, executable,
+    Client, ClientError, ClientOptions, ClusterOptions, MessageNetwork, Node, Observer, Options, ProcessEnv,
+    Program, Relay, Remark, RunDefaults, Start, Target, executable,
 };
 
 /// A node of the user's own.
@@ -41,12 +42,14 @@ pub(crate) struct Maelstrom {
     /// Likewise.
     options: Option<ClusterOptions>,
     keys: Option<KeyNumbers>,
+    relay: OnceLock<Arc<MaelstromRelay>>,
 }
 
 pub(crate) static TARGET: Maelstrom = Maelstrom {
     remarks: None,
     options: None,
     keys: None,
+    relay: OnceLock::new(),
 };
 
 const NAME: &str = "maelstrom";
@@ -60,6 +63,19 @@ pub fn is_reserved_name(name: &str) -> bool {
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The rate of most of the Gossip Glomers, whose nodes may send many messages for each operation.
 const RATE: f64 = 100.0;
+
+impl Maelstrom {
+    /// The body of a request that each node gets after `init`, and must answer before it is up.
+    fn setup(&self, _cluster: &[Node]) -> Option<serde_json::Value> {
+        None
+    }
+
+    fn started_relay(&self) -> Result<Arc<MaelstromRelay>, ClientError> {
+        Ok(Arc::clone(
+            self.relay.get().ok_or("the relay has not been started")?,
+        ))
+    }
+}
 
 impl Target for Maelstrom {
     facts! { self;
@@ -109,6 +125,7 @@ impl Target for Maelstrom {
             remarks,
             options,
             keys: Some(KeyNumbers::default()),
+            relay: OnceLock::new(),
         }))
     }
 
@@ -116,11 +133,19 @@ impl Target for Maelstrom {
         true
     }
 
+    fn relay(&self, cluster: &[Node], network: Arc<dyn MessageNetwork>) -> io::Result<Arc<dyn Relay>> {
+        let (Some(options), Some(remarks)) = (&self.options, &self.remarks) else {
+            return Err(io::Error::other("this target is shared, and has no cluster"));
+        };
+        let relay = MaelstromRelay::start(cluster, options, self.setup(cluster).as_ref(), network, remarks)?;
+        Ok(self.relay.get_or_init(|| Arc::new(relay)).clone())
+    }
+
     fn remarks(&self) -> Vec<Remark> {
-        self.remarks
-            .iter()
-            .flat_map(|remarks| remarks.remarks())
-            .collect()
+        let failed = self.relay.get().filter(|relay| relay.has_failed());
+        let failed = failed.map(|_| Remark::Breach("Partita has stopped carrying messages.".into()));
+        let of_nodes = self.remarks.iter().flat_map(|remarks| remarks.remarks());
+        failed.into_iter().chain(of_nodes).collect()
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
@@ -143,34 +168,27 @@ impl Target for Maelstrom {
     fn command(
         &self,
         program: &Program,
-        options: &Options,
-        cluster: &[Node],
-        node: &Node,
-        data: &Path,
-        _start: Start,
+        _: &Options,
+        _: &[Node],
+        _: &Node,
+        _: &Path,
+        _: Start,
     ) -> Vec<String> {
-        let mut command = options.helper(NAME);
-        command.extend([
-            format!("--id={}", node.name),
-            format!("--listen-peer={}", node.peer_listen),
-            format!("--listen-client={}", node.client_listen),
-            format!("--data={}", data.display()),
-        ]);
-        for node in cluster {
-            command.push(format!("--node={}={}", node.name, node.peer));
-        }
-        command.extend(["--".into(), program.path.display().to_string()]);
-        command.extend(
-            self.options
-                .iter()
-                .flat_map(|options| options.node_arguments.clone()),
-        );
-        command
+        let arguments = self
+            .options
+            .iter()
+            .flat_map(|options| options.node_arguments.clone());
+        [program.path.display().to_string()]
+            .into_iter()
+            .chain(arguments)
+            .collect()
     }
 
-    /// The bridge of a node.
-    fn helper<'a>(&'a self, arguments: &'a [String]) -> BoxFuture<'a, io::Result<u8>> {
-        Box::pin(async move { bridge::BridgeOptions::parse(arguments)?.run().await })
+    fn surroundings(&self, _: &[Node], _: &Node, data: &Path) -> ProcessEnv {
+        ProcessEnv {
+            directory: Some(data.to_owned()),
+            ..ProcessEnv::default()
+        }
     }
 
     fn client(
@@ -181,7 +199,14 @@ impl Target for Maelstrom {
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
         let remarks = self.remarks.clone().unwrap_or_default();
-        let rpc = Rpc::new(cluster, node, name, options.object, remarks);
+        let rpc = Rpc::new(
+            cluster,
+            node,
+            name,
+            options.object,
+            self.started_relay()?,
+            remarks,
+        );
         let (keys, timeout) = (self.keys.clone().unwrap_or_default(), options.timeout);
         Ok(match options.object {
             "register" => rpc.into_client(translations::Registers(keys), timeout),
@@ -195,15 +220,7 @@ impl Target for Maelstrom {
         })
     }
 
-    fn observer(
-        &self,
-        cluster: &[Node],
-        source: Option<IpAddr>,
-        timeout: Duration,
-    ) -> Result<Box<dyn Observer>, ClientError> {
-        let remarks = self.remarks.clone().unwrap_or_default();
-        Ok(Box::new(MaelstromObserver::new(
-            cluster, source, timeout, &remarks,
-        )))
+    fn observer(&self, _: &[Node], _: Option<IpAddr>, _: Duration) -> Result<Box<dyn Observer>, ClientError> {
+        Ok(Box::new(MaelstromObserver(self.started_relay()?)))
     }
 }

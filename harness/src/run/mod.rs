@@ -14,6 +14,7 @@
 
 pub(crate) mod after_verdict;
 pub(crate) mod broken_clients;
+mod carried_latency;
 mod checks;
 mod clients;
 mod cluster_operator;

@@ -17,7 +17,7 @@ use super::online_checker::{self, OnlineChecker, Tap};
 use super::run_facts::Observations;
 use super::setup::RunContext;
 use super::startup::{self, LiveCluster};
-use super::{broken_clients, load_phase, node_remarks, recovery, teardown};
+use super::{broken_clients, carried_latency, load_phase, node_remarks, recovery, teardown};
 use crate::verdict::{self, EndReason, Findings};
 
 /// How long the verdict waits for the online checker, which can be far behind when many outcomes are unknown.
@@ -90,6 +90,10 @@ async fn test(
         recovery::heal_and_read(run, &live, online, next_process, observed).await?;
     }
     observed.remarks = remarks();
+    if let Some(relay) = cluster.relay() {
+        observed.messages = Some(relay.finish().map_err(anyhow::Error::msg)?);
+        carried_latency::record(run.plan.latency_ms, observed);
+    }
 
     // 6. The history is complete, so it is checked while the nodes are inspected and stopped.
     let tap = live.clients.operations.untap();

@@ -95,6 +95,7 @@ pub(super) async fn start_nodes(
     };
     launcher.programs.options.steps = steps;
     let (target, nodes, source) = (&*launcher.target, &launcher.nodes, cluster.control_source());
+    cluster.start_relay(|network| target.relay(nodes, network))?;
     let observer = target.observer(nodes, source, STATUS_TIMEOUT);
     let status = StatusPoller::new(
         observer.map_err(anyhow::Error::from_boxed)?,

@@ -3,6 +3,7 @@
 mod command_faults;
 mod corrupted_nodes;
 mod node_names;
+mod relayed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -95,6 +96,7 @@ pub struct Cluster {
     last_hit: Mutex<Option<Vec<usize>>>,
     /// When each fault last began to interfere with links.
     imposed: Mutex<BTreeMap<u64, Instant>>,
+    relay: relayed::RelaySlot,
 }
 
 impl Cluster {
@@ -172,6 +174,7 @@ impl Cluster {
             corrupted: CorruptedNodes::default(),
             last_hit: Mutex::default(),
             imposed: Mutex::default(),
+            relay: relayed::RelaySlot::default(),
         }
     }
 

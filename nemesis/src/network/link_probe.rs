@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use super::link::{Interference, Link};
+use super::message_switch::MessageSwitch;
 use super::netns::{Expected, Netns};
 use super::proxy::{Proxy, Traffic};
 use super::switch::Counters;
@@ -24,24 +25,32 @@ const WATCH: Duration = Duration::from_millis(250);
 /// How long it waits for anything to try to cross.
 const TIMEOUT: Duration = Duration::from_millis(1_000);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How long a relay may take to pass on what a fault has kept back.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a probe of datagrams is repeated if other faults disturb it, which one does that comes and goes.
 const PROBES: usize = 8;
 
 impl Network {
     /// Notes how things stand just before links are interfered with.
     pub(crate) fn begin_period(&self, links: &BTreeSet<Link>) -> Period {
-        let (traffic, counted) = match self {
-            Network::Netns(netns) => (
-                BTreeMap::new(),
-                netns.tally(links).map(|tally| (links.clone(), tally)),
-            ),
-            Network::Proxy(proxy) => (proxy.traffic(links), None),
-            Network::Attached(_) => (BTreeMap::new(), None),
+        let traffic = match self {
+            Network::Proxy(proxy) => proxy.traffic(links),
+            _ => BTreeMap::new(),
         };
+        let counted = self.tally(links).map(|tally| (links.clone(), tally));
         Period {
             begun: Instant::now(),
             traffic,
             counted,
+        }
+    }
+
+    /// What the switch has counted on these links, if there is one.
+    fn tally(&self, links: &BTreeSet<Link>) -> Option<Counters> {
+        match self {
+            Network::Netns(netns) => netns.tally(links),
+            Network::Messages(switch) => Some(switch.tally(links)),
+            Network::Proxy(_) | Network::Attached(_) => None,
         }
     }
 
@@ -50,6 +59,7 @@ impl Network {
         let period = self.begin_period(links);
         let evidence = match self {
             Network::Netns(netns) => probe_by_datagrams(netns).await,
+            Network::Messages(switch) => probe_by_messages(switch).await,
             Network::Proxy(proxy) => watch_cut(proxy, &period).await,
             Network::Attached(_) => Evidence::uncertain(NOT_OURS),
         };
@@ -61,7 +71,7 @@ impl Network {
     pub(crate) async fn probe_refusal(&self, links: &BTreeSet<Link>) -> Option<Evidence> {
         match self {
             Network::Netns(netns) => Some(traffic_probe::probe_refusal(netns, links).await),
-            Network::Proxy(_) | Network::Attached(_) => None,
+            Network::Proxy(_) | Network::Messages(_) | Network::Attached(_) => None,
         }
     }
 
@@ -75,6 +85,7 @@ impl Network {
     ) -> Evidence {
         match self {
             Network::Netns(netns) => traffic_probe::probe(netns, fault, interference, links).await,
+            Network::Messages(switch) => traffic_probe::probe_messages(switch, interference, links).await,
             Network::Proxy(proxy) if interference.is_cut() => {
                 watch_cut(proxy, &self.begin_period(links)).await
             }
@@ -87,11 +98,12 @@ impl Network {
     pub(crate) async fn probe_healed(&self, period: &Period) -> Evidence {
         let mut evidence = match self {
             Network::Netns(netns) => probe_by_datagrams(netns).await,
+            Network::Messages(switch) => probe_by_messages(switch).await,
             Network::Proxy(proxy) => watch_healed(proxy, period).await,
             Network::Attached(_) => Evidence::uncertain(NOT_OURS),
         };
-        if let (Network::Netns(netns), Some((links, before))) = (self, &period.counted) {
-            let counted = netns.tally(links).unwrap_or_default() - *before;
+        if let Some((links, before)) = &period.counted {
+            let counted = self.tally(links).unwrap_or_default() - *before;
             evidence.note(format!("since it began: {counted}"));
         }
         evidence
@@ -109,8 +121,11 @@ impl Network {
 
     /// Describes the links that don't carry traffic although no fault is in force.
     pub(crate) async fn leftovers(&self) -> Option<String> {
-        let Network::Netns(netns) = self else { return None };
-        let evidence = probe_by_datagrams(netns).await;
+        let evidence = match self {
+            Network::Netns(netns) => probe_by_datagrams(netns).await,
+            Network::Messages(switch) => probe_by_messages(switch).await,
+            Network::Proxy(_) | Network::Attached(_) => return None,
+        };
         (!evidence.is_certain()).then(|| evidence.to_string())
     }
 }
@@ -130,6 +145,19 @@ async fn probe_by_datagrams(netns: &Netns) -> Evidence {
         }
     }
     Evidence::uncertain("other faults changed the network during every probe")
+}
+
+/// Likewise. A link that has just been healed passes nothing at once until the relay has taken what waited there.
+async fn probe_by_messages(switch: &MessageSwitch) -> Evidence {
+    let began = Instant::now();
+    loop {
+        let (expected, carried) = switch.probe_all();
+        let evidence = judge(&expected, &carried);
+        if evidence.is_certain() || began.elapsed() >= DRAIN_TIMEOUT {
+            return evidence;
+        }
+        tokio::time::sleep(WATCH).await;
+    }
 }
 
 fn judge(Expected { cut, open }: &Expected, carried: &BTreeSet<Link>) -> Evidence {

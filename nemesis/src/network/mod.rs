@@ -3,6 +3,7 @@
 mod iptables;
 mod link;
 mod link_probe;
+mod message_switch;
 mod netns;
 mod proxy;
 pub(crate) mod switch;
@@ -11,11 +12,13 @@ mod traffic_probe;
 mod udp_prober;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 
 pub(crate) use iptables::Iptables;
 pub(crate) use link::LinkFault;
 pub use link::{Endpoint, Interference, Jitter, Link, Share};
+pub(crate) use message_switch::MessageSwitch;
 pub(crate) use netns::{Netns, NetnsBackend, NetnsSetup};
 pub(crate) use proxy::Proxy;
 
@@ -33,6 +36,8 @@ pub enum PortRole {
 pub(crate) enum Network {
     Netns(Netns),
     Proxy(Proxy),
+    /// The nodes have no addresses: a relay carries their messages.
+    Messages(Arc<MessageSwitch>),
     /// Not ours: each node is reached directly at its address, and no link can be changed.
     Attached(Vec<SocketAddr>),
 }
@@ -52,13 +57,14 @@ impl Network {
         match self {
             Network::Netns(_) => (netns::address(Endpoint::Node(node)), fixed_port(role)).into(),
             Network::Proxy(proxy) => proxy.listen(node, role),
+            Network::Messages(_) => (Ipv4Addr::LOCALHOST, 0).into(),
             Network::Attached(addresses) => addresses[node],
         }
     }
 
     pub(crate) fn dial(&self, node: usize, role: PortRole) -> SocketAddr {
         match self {
-            Network::Netns(_) | Network::Attached(_) => self.listen(node, role),
+            Network::Netns(_) | Network::Messages(_) | Network::Attached(_) => self.listen(node, role),
             Network::Proxy(proxy) => proxy.front(node, role),
         }
     }
@@ -66,7 +72,7 @@ impl Network {
     pub(crate) fn control_source(&self) -> Option<IpAddr> {
         match self {
             Network::Netns(_) => Some(netns::control_source()),
-            Network::Proxy(_) | Network::Attached(_) => None,
+            Network::Proxy(_) | Network::Messages(_) | Network::Attached(_) => None,
         }
     }
 
@@ -77,6 +83,10 @@ impl Network {
                 "recovery of tcp".into(),
                 "the forwarder keeps connections open: held bytes are delivered when a link is healed".into(),
             )]),
+            Network::Messages(_) => BTreeMap::from([(
+                "switch".into(),
+                "our own, in the controller, on any network: a frame is one message of the nodes".into(),
+            )]),
             Network::Attached(_) => BTreeMap::new(),
         }
     }
@@ -86,6 +96,10 @@ impl Network {
         match self {
             Network::Netns(netns) => netns.impose(force, links).await,
             Network::Proxy(proxy) => proxy.impose(force, links),
+            Network::Messages(switch) => {
+                switch.impose(force, links);
+                Ok(())
+            }
             Network::Attached(_) => Err(NOT_OURS.into()),
         }
     }
@@ -95,6 +109,7 @@ impl Network {
         match self {
             Network::Netns(netns) => netns.lift(fault).await,
             Network::Proxy(proxy) => Ok(proxy.lift(fault)),
+            Network::Messages(switch) => Ok(switch.change(|table| table.lift(fault).links)),
             Network::Attached(_) => Ok(BTreeSet::new()),
         }
     }
@@ -104,6 +119,7 @@ impl Network {
         match self {
             Network::Netns(netns) => netns.lift_all(),
             Network::Proxy(proxy) => Ok(proxy.lift_all()),
+            Network::Messages(switch) => Ok(switch.change(|table| table.lift_all().links)),
             Network::Attached(_) => Ok(BTreeSet::new()),
         }
     }
@@ -113,6 +129,7 @@ impl Network {
         match self {
             Network::Netns(netns) => netns.cut(),
             Network::Proxy(proxy) => proxy.cut(),
+            Network::Messages(switch) => switch.cut(),
             Network::Attached(_) => BTreeSet::new(),
         }
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use super::link::{Interference, Jitter, Link};
+use super::message_switch::{MessageSwitch, on_messages};
 use super::netns::Netns;
 use super::switch::Counters;
 use super::udp_prober::Arrivals;
@@ -72,6 +73,36 @@ pub(super) async fn probe(
         if certain || trials.are_over() {
             return Evidence::new(certain, format!("{text}; the switch: {counted}"));
         }
+    }
+}
+
+/// Sends probe messages over links until the switch has counted the interference.
+pub(super) async fn probe_messages(
+    switch: &MessageSwitch,
+    interference: Interference,
+    links: &BTreeSet<Link>,
+) -> Evidence {
+    let (mut trials, before) = (Trials::begin(), switch.tally(links));
+    let length = if matches!(interference, Interference::Rate(_)) {
+        LONG
+    } else {
+        1
+    };
+    let counted = || switch.tally(links) - before;
+    loop {
+        let open = if interference.is_cut() {
+            links.clone()
+        } else {
+            links - &switch.cut()
+        };
+        let shows = (0..COUNT).any(|_| {
+            switch.send_probes(&open, length);
+            counts(on_messages(interference), counted())
+        });
+        if shows || trials.are_over() {
+            return Evidence::new(shows, format!("the switch, with probe messages: {}", counted()));
+        }
+        tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
 

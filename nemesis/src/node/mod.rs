@@ -19,7 +19,7 @@ use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use local::{LocalNode, Resource};
+pub(crate) use local::{LocalNode, Pipes, Resource};
 pub use process_spec::{CommandSpec, Exit, ProcessState, UnexpectedExit};
 use requests::{Request, Response};
 

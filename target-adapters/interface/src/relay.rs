@@ -1,8 +1,38 @@
 //! For nodes without networking code, whose messages the controller carries between their standard inputs and outputs.
 
-use std::time::Duration;
+use std::process::{ChildStdin, ChildStdout};
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+
+/// Carries the messages of one cluster: see [`Target::relay`](crate::Target::relay).
+pub trait Relay: Send + Sync {
+    /// Takes the standard input and output of a node, given by its index, each time that it is started.
+    fn started(&self, node: usize, input: ChildStdin, output: ChildStdout);
+
+    /// Stops carrying messages, and completes their logs. The nodes' pipes stay open.
+    ///
+    /// # Errors
+    /// When the relay itself has lost messages. The run then says nothing about the nodes.
+    fn finish(&self) -> Result<MessageStats, String>;
+}
+
+/// The links over which a [`Relay`] sends, and on which faults act. An end of a link is a node's index, or `None` for the
+/// clients.
+pub trait MessageNetwork: Send + Sync {
+    /// Sends a message, and returns whether it arrives at once. If not, it is lost, or it comes from
+    /// [`take_due`](MessageNetwork::take_due) later. `message` gives its text, if that is needed.
+    fn passes(&self, from: Option<usize>, to: Option<usize>, message: &dyn Fn() -> Vec<u8>) -> bool;
+
+    /// When the next delayed message is due. Healing a fault can make that earlier.
+    fn next_due(&self) -> Option<Instant>;
+
+    /// A delayed message that is due now, after its sender and receiver.
+    fn take_due(&self) -> Option<(Option<usize>, Option<usize>, Vec<u8>)>;
+
+    /// Whether a node has a process that is not paused.
+    fn is_running(&self, node: usize) -> bool;
+}
 
 /// What became of the messages of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,8 +42,7 @@ pub struct MessageStats {
     pub clients: MessageCounts,
     /// All others: between nodes, and between nodes and services.
     pub servers: MessageCounts,
-    /// How much longer than its latency the relay kept a message: the median and the 99th percentile. `None` if no message
-    /// had a latency.
+    /// How much longer than their latency the relay kept the servers' messages: the median and the 99th percentile.
     pub lateness: Option<(Duration, Duration)>,
 }
 

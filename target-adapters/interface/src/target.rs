@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::{
     Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, ClusterOptions, CommandFault,
-    Compatibility, FaultCommands, Node, Observer, Remark,
+    Compatibility, FaultCommands, MessageNetwork, Node, Observer, Relay, Remark,
 };
 
 /// How long a start or a recovery may take if the target does not say.
@@ -53,6 +53,15 @@ pub trait Target: Send + Sync {
     /// a latency, and arguments and names for its nodes.
     fn relays_messages(&self) -> bool {
         false
+    }
+
+    /// Starts the relay of such a target, before its nodes, observer and clients.
+    ///
+    /// # Errors
+    /// When it can't be started.
+    fn relay(&self, cluster: &[Node], network: Arc<dyn MessageNetwork>) -> io::Result<Arc<dyn Relay>> {
+        let _ = (cluster, network);
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     /// Whether a healthy cluster has exactly one leader, and all nodes know it.

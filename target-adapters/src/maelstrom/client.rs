@@ -6,16 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use partita_history::{Value, object};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, quoted};
 use super::errors;
-use super::message::{Hello, Message};
-use super::observer::line;
+use super::message::Message;
+use super::relay::{Connection, MaelstromRelay};
 use crate::client_skeleton::{Driver, OpError};
-use crate::{Client, Completion, Node, Request, micro_ops, tcp};
+use crate::{Client, Completion, Node, Request, micro_ops};
 
 /// Turns the operations of one workload into requests, and their replies into results. It may keep state, and make several
 /// calls for an operation.
@@ -82,9 +80,8 @@ pub(super) struct Rpc {
     /// As in `c12`.
     name: String,
     last_id: i64,
-    connection: Option<BufReader<TcpStream>>,
-    /// The beginning of a line, if a timeout came in the middle of it.
-    received: Vec<u8>,
+    connection: Option<Connection>,
+    relay: Arc<MaelstromRelay>,
     /// Of the current operation.
     deadline: Instant,
     /// The type of the last request, and its reply.
@@ -98,6 +95,7 @@ impl Rpc {
         home: usize,
         name: &str,
         object: &str,
+        relay: Arc<MaelstromRelay>,
         remarks: Arc<Diagnostics>,
     ) -> Rpc {
         let number = name.rsplit('-').next().unwrap_or(name);
@@ -110,7 +108,7 @@ impl Rpc {
             name: format!("c{number}"),
             last_id: 0,
             connection: None,
-            received: Vec::new(),
+            relay,
             deadline: Instant::now(),
             last: None,
             remarks,
@@ -130,7 +128,7 @@ impl Rpc {
         members: Vec<(&'static str, Value)>,
         result: Option<&'static str>,
     ) -> Result<Value, CallError> {
-        self.connect().await.map_err(CallError::NotSent)?;
+        self.connect().map_err(CallError::NotSent)?;
         self.last_id += 1;
         let header = [("type", kind.into()), ("msg_id", self.last_id.into())];
         let members = header.into_iter().chain(members);
@@ -196,16 +194,14 @@ impl Rpc {
     }
 
     /// Nothing has been sent if this fails.
-    async fn connect(&mut self) -> Result<(), String> {
+    fn connect(&mut self) -> Result<(), String> {
+        self.connection.take_if(|connection| connection.is_closed());
         let mut tries = if self.moves_on { self.cluster.len() } else { 1 };
         while self.connection.is_none() {
-            let node = &self.cluster[self.at];
-            self.received.clear();
-            match timeout_at(self.deadline, reach(node, &self.name)).await {
-                Ok(Ok(connection)) => self.connection = Some(connection),
-                Ok(Err(error)) if tries == 1 => return Err(format!("{}: {error}", node.name)),
-                Ok(Err(_)) => (self.at, tries) = ((self.at + 1) % self.cluster.len(), tries - 1),
-                Err(_) => return Err(format!("{}: timed out connecting", node.name)),
+            match self.relay.connect(self.at, &self.name) {
+                Ok(connection) => self.connection = Some(connection),
+                Err(error) if tries == 1 => return Err(format!("{}: {error}", self.cluster[self.at].name)),
+                Err(_) => (self.at, tries) = ((self.at + 1) % self.cluster.len(), tries - 1),
             }
         }
         Ok(())
@@ -214,16 +210,10 @@ impl Rpc {
     /// Sends a request, and returns its reply with the parsed body.
     async fn exchange(&mut self, body: &Value) -> io::Result<(Message, Value)> {
         let message = Message::new(&self.name, &self.cluster[self.at].name, body)?;
-        // A timeout in the middle of the request leaves no connection. One that comes later does.
-        let mut connection = self.connection.take().ok_or(io::ErrorKind::NotConnected)?;
-        connection.write_all(message.line().as_bytes()).await?;
-        let connection = self.connection.insert(connection);
+        let connection = self.connection.as_mut().ok_or(io::ErrorKind::NotConnected)?;
+        connection.send(message);
         loop {
-            connection.read_until(b'\n', &mut self.received).await?;
-            if !self.received.ends_with(b"\n") {
-                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the node ended"));
-            }
-            let message: Message = serde_json::from_slice(&std::mem::take(&mut self.received))?;
+            let message = connection.receive().await?;
             let reply = Value::from_json(message.body.get())?;
             match member(&reply, "in_reply_to") {
                 // A late or second reply to an earlier request.
@@ -250,18 +240,6 @@ impl<T: Translation> Driver for Translated<T> {
         };
         completion.node = (rpc.at != rpc.home).then(|| rpc.cluster[rpc.at].name.clone());
         Ok(completion)
-    }
-}
-
-/// A connection to a node that is ready for clients.
-async fn reach(node: &Node, name: &str) -> io::Result<BufReader<TcpStream>> {
-    let mut connection = BufReader::new(tcp::connect(node.client, None).await?);
-    connection
-        .write_all(&line(&Hello::Client(name.to_owned())))
-        .await?;
-    match connection.read_line(&mut String::new()).await? {
-        0 => Err(io::Error::other("the node has not answered `init` yet")),
-        _ => Ok(connection),
     }
 }
 

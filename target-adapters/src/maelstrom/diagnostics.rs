@@ -1,9 +1,7 @@
-//! Diagnostics about Maelstrom nodes that break the protocol, collected from bridges and clients.
+//! Diagnostics about Maelstrom nodes that break the protocol, collected from the router and the clients.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-
-use serde::{Deserialize, Serialize};
 
 use crate::Remark;
 use crate::lock;
@@ -12,8 +10,7 @@ use crate::lock;
 const QUOTED_MAX: usize = 200;
 
 /// What was noticed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum DiagnosticKind {
     /// A node has not answered `init` yet, ...
     Late,
@@ -36,8 +33,8 @@ pub(super) enum DiagnosticKind {
     StatelessRestart,
 }
 
-/// A line from a bridge to the controller.
-#[derive(Debug, Serialize, Deserialize)]
+/// What was noticed about a node.
+#[derive(Debug)]
 pub(super) struct Diagnostic {
     pub(super) kind: DiagnosticKind,
     pub(super) node: String,

@@ -1,4 +1,4 @@
-//! The message format of Maelstrom, and the handshake with a bridge.
+//! The message format of Maelstrom, and what the router knows about a message on its way.
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 /// A message. Its body is passed on unparsed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Message {
-    /// Its number, which the bridge of its sender gives it. Maelstrom numbers messages, too.
+    /// Its number, which the router gives it. Maelstrom numbers messages, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) id: Option<u64>,
     pub(super) src: String,
@@ -52,14 +52,41 @@ impl BodyHeader {
     }
 }
 
-/// The first line that a client, or the controller, writes to a bridge.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Hello {
-    /// A client with this name: messages to and from it follow.
-    Client(String),
-    /// The controller provides the services: messages to and from them follow, and the bridge's reports.
-    Services,
-    /// The controller asks whether the node is up.
-    Status,
+/// Who really sent a message, whatever its `src` says; or who is to get it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Party {
+    Node(usize),
+    Client,
+    /// The client that sends `init`. No fault hits its messages.
+    Starter,
+    Service,
+}
+
+impl Party {
+    pub(super) fn node(self) -> Option<usize> {
+        match self {
+            Party::Node(node) => Some(node),
+            _ => None,
+        }
+    }
+}
+
+/// A message on its way.
+pub(super) struct Envelope {
+    pub(super) from: Party,
+    pub(super) to: Party,
+    pub(super) message: Message,
+    /// The `type` of its body.
+    pub(super) kind: String,
+}
+
+impl Envelope {
+    /// About how much memory it takes, in bytes.
+    pub(super) fn size(&self) -> usize {
+        self.message.body.get().len() + 300
+    }
+
+    pub(super) fn is_of_clients(&self) -> bool {
+        is_client(&self.message.src) || is_client(&self.message.dest)
+    }
 }

@@ -31,7 +31,12 @@ impl Deployment for Started {
         sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
-        Box::pin(async move { Ok(Cluster::start_network(sandbox, &plan.nodes, directory).await?) })
+        Box::pin(async move {
+            Ok(match plan.target.relays_messages() {
+                true => Cluster::relayed(sandbox, &plan.nodes, directory)?,
+                false => Cluster::start_network(sandbox, &plan.nodes, directory).await?,
+            })
+        })
     }
 
     fn start_node(&self, cluster: &Cluster, launcher: &Launcher, node: usize) -> anyhow::Result<()> {

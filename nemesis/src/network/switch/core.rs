@@ -22,7 +22,7 @@ const KEPT_MAX: usize = 256 << 20;
 
 /// What is to be done with a frame that has arrived.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Action {
+pub(crate) enum Action {
     /// It is forwarded at once.
     PassOn,
     /// It is queued, held or dropped.
@@ -34,7 +34,7 @@ pub(super) enum Action {
 type Queue = BTreeMap<(Time, u64), (Link, Vec<u8>)>;
 
 #[derive(Debug, Default)]
-pub(super) struct Core {
+pub(crate) struct Core {
     lanes: BTreeMap<Link, Lane>,
     /// The queued frames, by due time and then in order of arrival.
     queue: Queue,
@@ -77,7 +77,7 @@ struct Delivery {
 
 impl Core {
     /// A frame that would go over this link.
-    pub(super) fn arrive(&mut self, now: Time, link: Link, frame: &[u8]) -> Action {
+    pub(crate) fn arrive(&mut self, now: Time, link: Link, frame: &[u8]) -> Action {
         let lane = self.lanes.entry(link).or_default();
         lane.tally.arrived += 1;
         if lane.conditions.is_empty() && lane.waiting == 0 {
@@ -120,7 +120,7 @@ impl Core {
     }
 
     /// The next frame that is due, and its destination.
-    pub(super) fn take_due(&mut self, now: Time) -> Option<(Endpoint, Vec<u8>)> {
+    pub(crate) fn take_due(&mut self, now: Time) -> Option<(Endpoint, Vec<u8>)> {
         let first = self.queue.first_entry().filter(|first| first.key().0 <= now)?;
         let (link, frame) = first.remove();
         self.kept -= frame.len();
@@ -132,12 +132,22 @@ impl Core {
     }
 
     /// When the next frame is due.
-    pub(super) fn next_due(&self) -> Option<Time> {
+    pub(crate) fn next_due(&self) -> Option<Time> {
         self.queue.first_key_value().map(|(&(due, _), _)| due)
     }
 
+    /// Who sent that frame.
+    pub(crate) fn next_sender(&self) -> Option<Endpoint> {
+        self.queue.first_key_value().map(|(_, (link, _))| link.from)
+    }
+
+    /// Whether a link has a fault or queued frames. If not, a frame passes whatever it holds.
+    pub(crate) fn is_busy(&self, link: Link) -> bool {
+        self.lanes.get(&link).is_some_and(Lane::is_busy)
+    }
+
     /// From now on this is in force and nothing else: on all links at once.
-    pub(super) fn set(&mut self, now: Time, mut in_force: BTreeMap<Link, Vec<LinkFault>>) {
+    pub(crate) fn set(&mut self, now: Time, mut in_force: BTreeMap<Link, Vec<LinkFault>>) {
         for (link, lane) in &mut self.lanes {
             lane.set(*link, now, in_force.remove(link).unwrap_or_default());
         }
@@ -167,7 +177,7 @@ impl Core {
         busy.map(|(link, _)| *link).collect()
     }
 
-    pub(super) fn tally(&self, link: Link) -> Counters {
+    pub(crate) fn tally(&self, link: Link) -> Counters {
         self.lanes.get(&link).map(|lane| lane.tally).unwrap_or_default()
     }
 

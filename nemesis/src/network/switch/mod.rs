@@ -29,7 +29,7 @@ use nix::sys::prctl::set_timerslack;
 use nix::sys::time::TimeSpec;
 use parking_lot::Mutex;
 
-use self::core::{Action, Core};
+pub(super) use self::core::{Action, Core};
 pub(crate) use self::counters::Counters;
 use self::fast_path::FastPath;
 use self::frame::FrameKind;

@@ -4,7 +4,7 @@ use std::fs::{self, OpenOptions};
 use std::io;
 use std::os::unix::process::{CommandExt, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -24,6 +24,15 @@ use crate::{fd_limit, procfs};
 
 /// How many lines of its log are kept with an unexpected exit.
 const LAST_LINES: usize = 3;
+
+/// Takes the standard input and output of each process of a node.
+pub(crate) struct Pipes(pub(crate) Box<dyn Fn(ChildStdin, ChildStdout) + Send + Sync>);
+
+impl std::fmt::Debug for Pipes {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Pipes")
+    }
+}
 
 /// A node's process. Shared with the thread that waits for its exit.
 #[derive(Debug)]
@@ -112,15 +121,20 @@ impl Process {
     pub(super) fn spawn(
         self: &Arc<Self>,
         netns_thread: &NetnsThread,
-        command: Command,
+        mut command: Command,
         is_other: bool,
+        pipes: Option<&Pipes>,
     ) -> io::Result<Option<i32>> {
+        if pipes.is_some() {
+            command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        }
         let mut inner = self.inner.lock();
         if self.state().pid().is_some() {
             return Ok(None);
         }
         let mut child = netns_thread.run(move || tied_to_thread(command).spawn())?;
         let pid = child.id().cast_signed();
+        let piped = child.stdin.take().zip(child.stdout.take());
         inner.ending = None;
         inner.is_other = is_other;
         inner.expected.restart();
@@ -129,6 +143,10 @@ impl Process {
         let process = Arc::clone(self);
         let watcher = std::thread::Builder::new().name(format!("watch {pid}"));
         watcher.spawn(move || process.watch(&mut child))?;
+        drop(inner);
+        if let Some((Pipes(take), (input, output))) = pipes.zip(piped) {
+            take(input, output);
+        }
         Ok(Some(pid))
     }
 

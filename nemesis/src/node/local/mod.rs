@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+pub(crate) use self::child::Pipes;
 use self::child::Process;
 use self::expected_exit::ExpectedExit;
 pub(crate) use self::rlimit::Resource;
@@ -51,6 +52,8 @@ pub(crate) struct LocalNode {
     keeps_other: AtomicBool,
     /// By fault: how many seconds its time since boot is to be ahead.
     uptime_shifts: Mutex<BTreeMap<u64, i64>>,
+    /// Without it, the node has no standard input, and its standard output goes to its log.
+    pub(crate) pipes: Option<Pipes>,
 }
 
 /// What a fault holds on a node. Dropping it ends the fault.
@@ -78,6 +81,7 @@ impl LocalNode {
             on_other: AtomicBool::new(false),
             keeps_other: AtomicBool::new(false),
             uptime_shifts: Mutex::default(),
+            pipes: None,
         }
     }
 
@@ -103,7 +107,9 @@ impl LocalNode {
         if ahead != 0 {
             clock::shift_boot_time(&mut command, ahead);
         }
-        let started = self.process.spawn(&self.netns_thread, command, is_other)?;
+        let started = self
+            .process
+            .spawn(&self.netns_thread, command, is_other, self.pipes.as_ref())?;
         if started.is_some() {
             self.clock.booted(ahead);
             // Before the clocks: a thread that waits in a sync can't be stopped to patch them.

@@ -1,0 +1,79 @@
+//! A cluster whose nodes have no networking code: a relay carries their messages, on standard input and output.
+
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use partita_target::{MessageNetwork, Relay};
+
+use super::{Cluster, ClusterError, folders, system};
+use crate::namespaces::NetnsThread;
+use crate::network::{MessageSwitch, Network};
+use crate::node::{LocalNode, Node, Pipes};
+use crate::sandbox::Sandbox;
+use crate::{fd_limit, netlink};
+
+/// A cluster's relay, once it has one.
+#[derive(Clone, Default)]
+pub(super) struct RelaySlot(Arc<OnceLock<Arc<dyn Relay>>>);
+
+impl std::fmt::Debug for RelaySlot {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("RelaySlot")
+    }
+}
+
+impl Cluster {
+    /// Like [`start_network`](Cluster::start_network), for nodes that exchange messages on standard input and output. Call
+    /// [`start_relay`](Cluster::start_relay) before the first node is started.
+    pub fn relayed(
+        sandbox: &Sandbox,
+        names: &[String],
+        run_dir: &Path,
+    ) -> Result<Arc<Cluster>, ClusterError> {
+        // Each node takes some.
+        fd_limit::allow_many();
+        let (folders, slot) = (folders(names, run_dir)?, RelaySlot::default());
+        let mut nodes = Vec::<Arc<dyn Node>>::new();
+        for (index, (name, folder)) in names.iter().zip(&folders).enumerate() {
+            let is_isolated = sandbox.netns().is_some();
+            let thread = NetnsThread::open(name, is_isolated).map_err(system("make a network namespace"))?;
+            if is_isolated {
+                thread
+                    .run(|| netlink::set_up("lo"))
+                    .map_err(system("set up loopback"))?;
+            }
+            let slot = slot.clone();
+            let mut node = LocalNode::new(name, folder, sandbox.mark(), Arc::new(thread));
+            node.pipes = Some(Pipes(Box::new(move |input, output| {
+                if let Some(relay) = slot.0.get() {
+                    relay.started(index, input, output);
+                }
+            })));
+            nodes.push(Arc::new(node));
+        }
+        let switch = MessageSwitch::new(nodes.iter().map(Arc::downgrade).collect());
+        let network = Network::Messages(Arc::new(switch));
+        let mut cluster = Cluster::new(sandbox, names.to_vec(), folders, nodes, network);
+        cluster.facts.extend(cluster.network.facts());
+        cluster.relay = slot;
+        Ok(Arc::new(cluster))
+    }
+
+    /// Starts the relay of a [`relayed`](Cluster::relayed) cluster on its network. Does nothing for another cluster.
+    pub fn start_relay(
+        &self,
+        start: impl FnOnce(Arc<dyn MessageNetwork>) -> io::Result<Arc<dyn Relay>>,
+    ) -> Result<(), ClusterError> {
+        if let Network::Messages(switch) = &self.network {
+            let relay = start(switch.clone()).map_err(system("start the relay"))?;
+            self.relay.0.get_or_init(|| relay);
+        }
+        Ok(())
+    }
+
+    /// The relay that carries the nodes' messages, if there is one.
+    pub fn relay(&self) -> Option<&dyn Relay> {
+        self.relay.0.get().map(|relay| &**relay)
+    }
+}

@@ -1,0 +1,167 @@
+//! The relay: the thread that runs the [router](super::router), and what the controller and clients use to reach it.
+
+use std::io::{self, Write as _};
+use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
+use std::process::{ChildStdin, ChildStdout};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, mpsc};
+use std::thread::JoinHandle;
+
+use serde_json::Value as Json;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+
+use super::diagnostics::Diagnostics;
+use super::message::Message;
+use super::router::{Command, Router};
+use crate::{BoxFuture, ClusterOptions, MessageNetwork, MessageStats, Node, Observer, Relay, Status, lock};
+
+/// What a node that is up is called in reports.
+const ROLE: &str = "node";
+
+/// The thread ends when this is dropped.
+pub(super) struct MaelstromRelay {
+    commands: mpsc::Sender<Command>,
+    /// Wakes the thread. After `commands`, so that it finds them closed when this is.
+    bell: UnixStream,
+    thread: Mutex<Option<JoinHandle<Result<MessageStats, String>>>>,
+    /// It has the nodes' pipes, which must stay open after the thread has ended: a node would take that as its own end.
+    _router: Arc<Mutex<Router>>,
+    network: Arc<dyn MessageNetwork>,
+    are_up: Arc<[AtomicBool]>,
+    /// By node: its directory, and whether it was ever started.
+    data: Vec<(PathBuf, AtomicBool)>,
+}
+
+impl MaelstromRelay {
+    /// Starts the thread. `setup` is the body of a request that each node gets after `init`.
+    pub(super) fn start(
+        cluster: &[Node],
+        options: &ClusterOptions,
+        setup: Option<&Json>,
+        network: Arc<dyn MessageNetwork>,
+        remarks: &Arc<Diagnostics>,
+    ) -> io::Result<MaelstromRelay> {
+        let router = Router::new(cluster, options, setup, Arc::clone(&network), remarks)?;
+        let are_up = Arc::clone(&router.are_up);
+        let (commands, received) = mpsc::channel();
+        let (bell, heard) = UnixStream::pair()?;
+        bell.set_nonblocking(true)?;
+        let router = Arc::new(Mutex::new(router));
+        let of_thread = Arc::clone(&router);
+        let thread = std::thread::Builder::new().name("relay".into());
+        let thread = thread.spawn(move || lock(&of_thread).run(&received, &heard))?;
+        let data = |node: &Node| options.directory.join("nodes").join(&node.name).join("data");
+        Ok(MaelstromRelay {
+            commands,
+            bell,
+            thread: Mutex::new(Some(thread)),
+            _router: router,
+            network,
+            are_up,
+            data: cluster
+                .iter()
+                .map(|node| (data(node), AtomicBool::new(false)))
+                .collect(),
+        })
+    }
+
+    /// If the thread has ended, [`finish`](Relay::finish) says why.
+    fn ask(&self, command: Command) {
+        if self.commands.send(command).is_ok() {
+            // A full bell is ringing already.
+            let _ = (&self.bell).write(&[0]);
+        }
+    }
+
+    /// Whether the thread has ended before it was told to.
+    pub(super) fn has_failed(&self) -> bool {
+        lock(&self.thread).as_ref().is_some_and(JoinHandle::is_finished)
+    }
+
+    /// Whether a node is ready for clients; if not, why.
+    fn check_up(&self, node: usize) -> Result<(), &'static str> {
+        if !self.network.is_running(node) {
+            Err("the node does not run")
+        } else if !self.are_up[node].load(Relaxed) {
+            Err("the node has not answered `init` yet")
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Connects the client of this name to a node.
+    ///
+    /// # Errors
+    /// When the node is not ready for clients.
+    pub(super) fn connect(self: &Arc<Self>, node: usize, name: &str) -> io::Result<Connection> {
+        self.check_up(node).map_err(io::Error::other)?;
+        let (to_client, inbox) = unbounded_channel();
+        self.ask(Command::Connect(node, name.to_owned(), to_client));
+        let relay = Arc::clone(self);
+        Ok(Connection { relay, node, inbox })
+    }
+}
+
+impl Relay for MaelstromRelay {
+    fn started(&self, node: usize, input: ChildStdin, output: ChildStdout) {
+        let (data, has_run) = &self.data[node];
+        // Here, because a disk with a fault must not hold up the thread.
+        let is_empty = || std::fs::read_dir(data).is_ok_and(|mut files| files.next().is_none());
+        let has_forgotten = has_run.swap(true, Relaxed) && is_empty();
+        self.ask(Command::Started {
+            node,
+            input,
+            output,
+            has_forgotten,
+        });
+    }
+
+    fn finish(&self) -> Result<MessageStats, String> {
+        self.ask(Command::Finish);
+        let thread = lock(&self.thread).take().ok_or("the relay has finished before")?;
+        thread.join().map_err(|_| "the relay panicked")?
+    }
+}
+
+/// A node is up if it runs and has answered `init`. Nothing is sent to ask.
+pub(super) struct MaelstromObserver(pub(super) Arc<MaelstromRelay>);
+
+impl Observer for MaelstromObserver {
+    fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
+        Box::pin(async move {
+            self.0.check_up(node)?;
+            Ok(Status {
+                role: ROLE.to_owned(),
+                ..Status::default()
+            })
+        })
+    }
+}
+
+/// A client's way to one process of a node. It also gets what other nodes send to the client.
+pub(super) struct Connection {
+    relay: Arc<MaelstromRelay>,
+    node: usize,
+    inbox: UnboundedReceiver<Message>,
+}
+
+impl Connection {
+    /// Whether the process has ended, so that nothing can be sent to it.
+    pub(super) fn is_closed(&self) -> bool {
+        self.inbox.is_closed()
+    }
+
+    pub(super) fn send(&self, message: Message) {
+        self.relay.ask(Command::Send(self.node, message));
+    }
+
+    /// The next message to the client.
+    ///
+    /// # Errors
+    /// When the process has ended.
+    pub(super) async fn receive(&mut self) -> io::Result<Message> {
+        let ended = || io::Error::new(io::ErrorKind::UnexpectedEof, "the node ended");
+        self.inbox.recv().await.ok_or_else(ended)
+    }
+}

@@ -1,0 +1,401 @@
+//! Routes all messages between nodes, clients and services, on the thread of the [relay](super::relay).
+//!
+//! ```text
+//! a node's standard output --\                                     /--> a node's standard input
+//!                 a client ----> latency --> faults of the link --+---> a client
+//!                a service --/                                     \--> a service
+//! ```
+//! It runs in the controller, so faults of the nodes' processes and clocks don't reach it. Only a fault loses a message.
+
+use std::collections::{BTreeMap, HashMap};
+use std::io::{self, Read as _};
+use std::os::fd::AsFd as _;
+use std::os::unix::net::UnixStream;
+use std::process::{ChildStdin, ChildStdout};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::mpsc::{Receiver, TryRecvError};
+use std::time::{Duration, Instant};
+
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use serde_json::Value as Json;
+use tokio::sync::mpsc::UnboundedSender;
+
+use super::diagnostics::{DiagnosticKind, Diagnostics, quoted};
+use super::latency::Latency;
+use super::message::{BodyHeader, Envelope, Message, Party, is_client};
+use super::message_log::MessageLog;
+use super::node_process::{INIT_CLIENT, NodeProcess};
+use super::services::{self, Services};
+use crate::{ClusterOptions, MessageCounts, MessageNetwork, MessageStats, Node};
+
+/// How often logs are written, and nodes that are starting are looked at.
+const TICK: Duration = Duration::from_millis(100);
+/// The most that may wait for its latency or its receiver, in bytes.
+const WAITING_MAX: usize = 256 << 20;
+
+/// What other threads ask of the relay.
+pub(super) enum Command {
+    Started {
+        node: usize,
+        input: ChildStdin,
+        output: ChildStdout,
+        /// Whether the node has run before, and has left no file.
+        has_forgotten: bool,
+    },
+    /// A client of this node, by its name, and where its messages go.
+    Connect(usize, String, UnboundedSender<Message>),
+    /// A message from a client to this node.
+    Send(usize, Message),
+    Finish,
+}
+
+/// The state of the relay's thread.
+pub(super) struct Router {
+    names: Vec<String>,
+    by_name: HashMap<String, usize>,
+    processes: Vec<NodeProcess>,
+    logs: Vec<MessageLog>,
+    /// Whether each node is ready for clients, for other threads to see.
+    pub(super) are_up: Arc<[AtomicBool]>,
+    /// By name: the node that each has connected to, and where its messages go.
+    clients: HashMap<String, (usize, UnboundedSender<Message>)>,
+    services: Services,
+    network: Arc<dyn MessageNetwork>,
+    latency: Latency,
+    /// The messages that wait for their latency, by due time and id.
+    queue: BTreeMap<(Instant, u64), Envelope>,
+    queued_bytes: usize,
+    stats: MessageStats,
+}
+
+impl Router {
+    /// `setup` is the body of a request that each node gets after `init`.
+    pub(super) fn new(
+        cluster: &[Node],
+        options: &ClusterOptions,
+        setup: Option<&Json>,
+        network: Arc<dyn MessageNetwork>,
+        remarks: &Arc<Diagnostics>,
+    ) -> io::Result<Router> {
+        let names: Vec<String> = cluster.iter().map(|node| node.name.clone()).collect();
+        let folder = |name: &String| options.directory.join("nodes").join(name);
+        let process = |name: &String| NodeProcess::new(name, &folder(name), setup.cloned(), remarks);
+        let logs = names.iter().map(|name| MessageLog::create(&folder(name)));
+        Ok(Router {
+            by_name: names.iter().cloned().zip(0..).collect(),
+            processes: names.iter().map(process).collect(),
+            logs: logs.collect::<io::Result<_>>()?,
+            are_up: names.iter().map(|_| AtomicBool::new(false)).collect(),
+            names,
+            clients: HashMap::new(),
+            services: Services::default(),
+            network,
+            latency: Latency::new(options),
+            queue: BTreeMap::new(),
+            queued_bytes: 0,
+            stats: MessageStats::default(),
+        })
+    }
+
+    /// Carries messages until it is told to finish. A byte from `bell` says that there are commands.
+    ///
+    /// # Errors
+    /// When it can't carry them all.
+    pub(super) fn run(
+        &mut self,
+        commands: &Receiver<Command>,
+        bell: &UnixStream,
+    ) -> Result<MessageStats, String> {
+        let carried = self.carry(commands, bell);
+        self.logs.iter_mut().for_each(MessageLog::flush);
+        self.are_up.iter().for_each(|is_up| is_up.store(false, Relaxed));
+        self.clients.clear();
+        self.queue.clear();
+        self.stats.lateness = self.latency.lateness();
+        let failed = |error| format!("Partita stopped carrying messages, so the run has no verdict: {error}");
+        carried.map(|()| self.stats).map_err(failed)
+    }
+
+    fn carry(&mut self, commands: &Receiver<Command>, mut bell: &UnixStream) -> io::Result<()> {
+        let mut buffer = vec![0; 1 << 16];
+        let mut next_tick = Instant::now() + TICK;
+        loop {
+            let (has_rung, have_written) = self.wait(bell, next_tick)?;
+            for node in have_written {
+                self.read(node, &mut buffer);
+            }
+            if has_rung {
+                let _ = bell.read(&mut buffer);
+                loop {
+                    match commands.try_recv() {
+                        Ok(Command::Finish) | Err(TryRecvError::Disconnected) => return Ok(()),
+                        Ok(command) => self.obey(command, &mut buffer),
+                        Err(TryRecvError::Empty) => break,
+                    }
+                }
+            }
+            if Instant::now() >= next_tick {
+                self.tick()?;
+                next_tick = Instant::now() + TICK;
+            }
+            self.release_due();
+            self.processes.iter_mut().for_each(NodeProcess::write);
+        }
+    }
+
+    /// Waits until there is something to do. Returns whether the bell has rung, and which nodes have written.
+    fn wait(&self, bell: &UnixStream, next_tick: Instant) -> io::Result<(bool, Vec<usize>)> {
+        let queued = self.queue.first_key_value().map(|(&(due, _), _)| due);
+        let due = [queued, self.network.next_due()].into_iter().flatten();
+        let time = due
+            .fold(next_tick, Instant::min)
+            .saturating_duration_since(Instant::now());
+        // Rounded up, so that no message is early, and those of one millisecond share a wake-up.
+        let timeout = PollTimeout::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(PollTimeout::MAX);
+        let mut files = vec![PollFd::new(bell.as_fd(), PollFlags::POLLIN)];
+        let mut nodes = Vec::with_capacity(self.processes.len());
+        for (node, process) in self.processes.iter().enumerate() {
+            if let Some(output) = process.output() {
+                files.push(PollFd::new(output, PollFlags::POLLIN));
+                nodes.push(node);
+            }
+        }
+        let full = self.processes.iter().filter_map(NodeProcess::full_input);
+        files.extend(full.map(|input| PollFd::new(input, PollFlags::POLLOUT)));
+        match poll(&mut files, timeout) {
+            Ok(_) | Err(Errno::EINTR) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let mut are_ready = files.iter().map(|file| file.any() != Some(false));
+        let has_rung = are_ready.next() == Some(true);
+        nodes.retain(|_| are_ready.next() == Some(true));
+        Ok((has_rung, nodes))
+    }
+
+    fn obey(&mut self, command: Command, buffer: &mut [u8]) {
+        match command {
+            Command::Started {
+                node,
+                input,
+                output,
+                has_forgotten,
+            } => {
+                // What its last process wrote before it ended was sent.
+                while self.read(node, buffer) {}
+                let init = self.processes[node].start(input, output, &self.names, has_forgotten);
+                self.node_changed(node, init);
+            }
+            Command::Connect(node, name, inbox) if self.processes[node].is_up() => {
+                self.clients.insert(name, (node, inbox));
+            }
+            Command::Send(node, message) => self.send(Party::Client, Party::Node(node), message),
+            Command::Connect(..) | Command::Finish => {}
+        }
+    }
+
+    /// Draws the consequences of a step in a node's start, or of its end. `request` is for the next step.
+    fn node_changed(&mut self, node: usize, request: Option<Message>) {
+        let is_up = self.processes[node].is_up();
+        self.are_up[node].store(is_up, Relaxed);
+        if !is_up {
+            self.clients.retain(|_, (of, _)| *of != node);
+        }
+        if let Some(request) = request {
+            // At once: nothing may come before `init`.
+            let envelope = self.number(Party::Starter, Party::Node(node), request);
+            self.deliver(envelope);
+        }
+        for envelope in self.processes[node].release_held() {
+            self.deliver(envelope);
+        }
+    }
+
+    fn tick(&mut self) -> io::Result<()> {
+        self.logs.iter_mut().for_each(MessageLog::flush);
+        self.clients.retain(|_, (_, inbox)| !inbox.is_closed());
+        for node in 0..self.processes.len() {
+            if !self.processes[node].is_up() && self.network.is_running(node) {
+                self.processes[node].watch_start(TICK);
+                self.node_changed(node, None);
+            }
+        }
+        if self.queued_bytes
+            + self
+                .processes
+                .iter()
+                .map(NodeProcess::waiting_bytes)
+                .sum::<usize>()
+            > WAITING_MAX
+        {
+            return Err(io::Error::other(format!(
+                "more than {} MiB of them were waiting. Nodes must read as fast as they send; does each pass on every \
+                 message, also one that it has seen before?",
+                WAITING_MAX >> 20
+            )));
+        }
+        Ok(())
+    }
+
+    /// Sends what a node has written. Returns whether there was anything.
+    fn read(&mut self, node: usize, buffer: &mut [u8]) -> bool {
+        let Some(messages) = self.processes[node].read(buffer) else {
+            self.node_changed(node, None);
+            return false;
+        };
+        for message in messages {
+            self.route(node, message);
+        }
+        true
+    }
+
+    /// Sends a node's message to its `dest`.
+    fn route(&mut self, node: usize, message: Message) {
+        let dest = message.dest.as_str();
+        let to = match self.by_name.get(dest) {
+            Some(&peer) => Party::Node(peer),
+            None if dest == INIT_CLIENT => Party::Starter,
+            // Of any node: a leader may answer what a follower passed on.
+            None if is_client(dest) => Party::Client,
+            None if services::NAMES.contains(&dest) => Party::Service,
+            None => return self.unknown_receiver(node, &message),
+        };
+        self.send(Party::Node(node), to, message);
+    }
+
+    fn unknown_receiver(&mut self, node: usize, message: &Message) {
+        let advice = match message.dest.as_str() {
+            "n0" => "With --node-count, Maelstrom's nodes begin at n0, but here at n1: take",
+            _ => "Take",
+        };
+        let text = format!(
+            "sent {} to the unknown name {}; the nodes are {}. {advice} their names from `node_ids` of `init`, and a \
+             client's from `src`.",
+            quoted(&BodyHeader::of(message).kind),
+            quoted(&message.dest),
+            self.names.join(", "),
+        );
+        self.processes[node].complain(DiagnosticKind::UnknownReceiver, text);
+    }
+
+    fn send(&mut self, from: Party, to: Party, message: Message) {
+        let envelope = self.number(from, to, message);
+        let mut due = Instant::now();
+        if !envelope.is_of_clients() {
+            due += self.latency.draw((from, to));
+        }
+        self.queued_bytes += envelope.size();
+        self.queue.insert((due, self.stats.all().sent), envelope);
+    }
+
+    /// Gives a message its id, and counts and logs it as sent.
+    fn number(&mut self, from: Party, to: Party, mut message: Message) -> Envelope {
+        message.id = Some(self.stats.all().sent);
+        let kind = BodyHeader::of(&message).kind;
+        let envelope = Envelope {
+            from,
+            to,
+            message,
+            kind,
+        };
+        self.counts(&envelope).sent += 1;
+        if let Some(node) = from.node().or(to.node()) {
+            self.logs[node].sent(&envelope.message, &envelope.kind);
+        }
+        envelope
+    }
+
+    fn counts(&mut self, envelope: &Envelope) -> &mut MessageCounts {
+        match envelope.is_of_clients() {
+            true => &mut self.stats.clients,
+            false => &mut self.stats.servers,
+        }
+    }
+
+    /// Passes on the messages whose latency is over, and those that a fault has delayed until now.
+    fn release_due(&mut self) {
+        while let Some(first) = self.queue.first_entry()
+            && let Some(late) = Instant::now().checked_duration_since(first.key().0)
+        {
+            let envelope = first.remove();
+            self.queued_bytes -= envelope.size();
+            if !envelope.is_of_clients() {
+                self.latency.record(late);
+            }
+            let (from, to) = (envelope.from, envelope.to);
+            let has_link = |party| matches!(party, Party::Node(_) | Party::Client);
+            // Faults are judged on arrival, as in Maelstrom.
+            if from == to
+                || !(has_link(from) && has_link(to))
+                || self
+                    .network
+                    .passes(from.node(), to.node(), &|| envelope.message.line().into_bytes())
+            {
+                self.deliver(envelope);
+            }
+        }
+        while let Some((from, to, line)) = self.network.take_due() {
+            if let Ok(message) = serde_json::from_slice::<Message>(&line) {
+                let [from, to] = [from, to].map(|end| end.map_or(Party::Client, Party::Node));
+                let kind = BodyHeader::of(&message).kind;
+                self.deliver(Envelope {
+                    from,
+                    to,
+                    message,
+                    kind,
+                });
+            }
+        }
+    }
+
+    /// Hands a message to its receiver. It is lost if that is a node that is down, or a client that has given up.
+    fn deliver(&mut self, envelope: Envelope) {
+        match envelope.to {
+            Party::Node(node) if self.processes[node].holds(envelope.from) => {
+                self.processes[node].hold(envelope)
+            }
+            Party::Node(node) => {
+                if self.processes[node].give(&envelope.message) {
+                    self.arrived(&envelope);
+                }
+            }
+            Party::Client => {
+                let client = self.clients.get(&envelope.message.dest);
+                if let Some(inbox) = client
+                    .map(|(_, inbox)| inbox.clone())
+                    .filter(|inbox| !inbox.is_closed())
+                {
+                    self.arrived(&envelope);
+                    let _ = inbox.send(envelope.message);
+                }
+            }
+            Party::Starter => {
+                self.arrived(&envelope);
+                if let Party::Node(node) = envelope.from {
+                    let next = self.processes[node].answered(&envelope.message, &envelope.kind);
+                    self.node_changed(node, next);
+                }
+            }
+            Party::Service => {
+                self.arrived(&envelope);
+                // The answer goes to the `src`, which is a client if the node has passed on its request.
+                if let Some(answer) = self.services.answer(&envelope.message) {
+                    let to = match self.by_name.get(&answer.dest) {
+                        Some(&node) => Party::Node(node),
+                        None if is_client(&answer.dest) => Party::Client,
+                        None => envelope.from,
+                    };
+                    self.send(Party::Service, to, answer);
+                }
+            }
+        }
+    }
+
+    fn arrived(&mut self, envelope: &Envelope) {
+        self.counts(envelope).received += 1;
+        if let Some(node) = envelope.to.node().or(envelope.from.node()) {
+            self.logs[node].arrived(&envelope.message, &envelope.kind);
+        }
+    }
+}
