@@ -87,6 +87,7 @@
 //! | `search`, `monitor`, `contradiction`, `isolation`, `invariants`, `eventual`, `kafka_log` | the algorithms |
 //! | `engine` | runs the cheapest algorithm for each key, in parallel |
 //! | `minimise`, `severity`, `explain`, `lints` | what is said about a violation, and about the test |
+//! | `sequential` | sequential consistency of all keys together |
 //! | `registry` | pairs each model with its algorithms and explanations |
 //! | `checking`, `online`, `interpret`, `assertion`, `run` | the entry points |
 
@@ -121,6 +122,7 @@ mod prose;
 mod registry;
 pub mod run;
 mod search;
+mod sequential;
 pub mod severity;
 mod specification;
 mod subhistory;

@@ -336,9 +336,11 @@ impl Registration {
 }
 
 impl Model {
-    /// The model with this name.
+    /// The model with this name. `sequential-register` is `register` [at](Model::at) the level sequential.
     pub fn by_name(name: &str) -> Option<&'static Model> {
-        all().find(|model| model.name == name)
+        let named = |name| all().find(|model| model.name == name);
+        named(name)
+            .or_else(|| named(name.strip_prefix(levels::SEQUENTIAL)?)?.at(levels::ObjectLevel::Sequential))
     }
 
     /// Whether histories are checked for [isolation levels](crate::transactions::Level).

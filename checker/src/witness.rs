@@ -36,35 +36,53 @@ impl Witness {
     /// Describes each step, to show why a surprising history is valid. It stops at the first operation that the model
     /// rejects, so a witness that [`verify`](crate::verify) accepts is described in full.
     pub fn describe(&self, history: &History, model: &Model, options: &Options) -> Vec<DescribedStep> {
-        let known = self.order.iter().copied().filter(|&id| history.get(id).is_some());
-        let operations = known.collect();
-        let Ok(origins) = KeySpecifications::new(history, &[(self.key.as_ref(), operations)], model, options)
-        else {
+        // An order that proves sequential consistency has the operations of all keys.
+        let mut keys: BTreeMap<Option<&Value>, Vec<OpId>> = BTreeMap::new();
+        for &id in self.order.iter().filter(|&&id| history.get(id).is_some()) {
+            keys.entry(history.operation(id).key).or_default().push(id);
+        }
+        let keys: Vec<_> = keys.into_iter().collect();
+        let Ok(origins) = KeySpecifications::new(history, &keys, model, options) else {
             return Vec::new();
         };
-        let steps = origins.of(0).map(|origin| self.describe_from(origin, history));
+        let from = |origin| {
+            let specification = |(place, (key, _)): (usize, &(_, _))| (*key, origins.nth(place, origin));
+            self.describe_from(&keys.iter().enumerate().map(specification).collect(), history)
+        };
+        let steps = (0..origins.of(0).count()).map(from);
         steps.max_by_key(Vec::len).unwrap_or_default()
     }
 
-    /// The same, from the initial state of this specification.
-    fn describe_from(&self, specification: &dyn Specification, history: &History) -> Vec<DescribedStep> {
+    /// The same, from the initial states of these specifications.
+    fn describe_from(
+        &self,
+        specifications: &BTreeMap<Option<&Value>, &dyn Specification>,
+        history: &History,
+    ) -> Vec<DescribedStep> {
         let clock = Clock::new(history);
-        let mut state = specification.initial();
+        let mut states = BTreeMap::new();
         // What took effect already, and began last.
         let mut latest: Option<(u32, OpId)> = None;
         let mut steps = Vec::with_capacity(self.order.len());
         for &id in &self.order {
             let Some(operation) = history.get(id) else { break };
+            let specification = specifications[&operation.key];
+            let state = states
+                .entry(operation.key)
+                .or_insert_with(|| specification.initial());
             let Ok(Some(class)) = specification.classify(&operation) else {
                 break;
             };
-            let Some(next) = specification.step(&state, &class) else {
+            let Some(next) = specification.step(state, &class) else {
                 break;
             };
             let invoked = operation.invoked.position;
             let why = match latest.filter(|&(began, _)| began > invoked) {
                 _ if operation.deadline().is_none() => {
                     "its outcome is unknown, and here it is taken to have happened".to_owned()
+                }
+                Some((began, _)) if operation.deadline() < Some(began) => {
+                    "real time has it earlier, but only the order of each client counts".to_owned()
                 }
                 Some((_, other)) => {
                     let other = history.operation(other);
@@ -78,7 +96,7 @@ impl Witness {
                 None => String::new(),
             };
             latest = latest.max(Some((invoked, id)));
-            state = next;
+            *state = next;
             steps.push(DescribedStep {
                 operation: id,
                 what: format!(
@@ -86,7 +104,7 @@ impl Witness {
                     client_via(operation),
                     specification.describe(&operation)
                 ),
-                state: specification.describe_state(self.key.as_ref(), &state),
+                state: specification.describe_state(operation.key, state),
                 why,
             });
         }

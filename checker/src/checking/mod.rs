@@ -1,11 +1,13 @@
 //! The entry points. A check has two steps: the verdict, which is known early, and then the explanations.
 
 mod by_key;
+mod sequential_check;
 pub(crate) mod verdict_sentence;
 
 use partita_history::{History, Outcome, Value};
 
 use self::by_key::ByKey;
+use self::sequential_check::Sequential;
 use crate::history_checker::{CheckContext, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::lints::{self, Finding};
@@ -59,8 +61,21 @@ pub fn judge<'h>(
     options: &Options,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<Judged<'h>, InputError> {
-    let checker = registry::of(model, options).history_checker(options.engine);
-    judge_by(history, model, checker, &CheckContext { options, stop })
+    with_checker(model, options, |checker| {
+        judge_by(history, model, checker, &CheckContext { options, stop })
+    })
+}
+
+/// Calls `work` with the model's check of whole histories; with none if it is checked key by key.
+fn with_checker<T>(
+    model: &Model,
+    options: &Options,
+    work: impl FnOnce(Option<&dyn HistoryChecker>) -> T,
+) -> T {
+    match model.sequential_of() {
+        Some(linearizable) => work(Some(&Sequential(linearizable))),
+        None => work(registry::of(model, options).history_checker(options.engine)),
+    }
 }
 
 /// Checks a history with a [`HistoryChecker`], which need not be registered. Otherwise like [`check`].
@@ -241,10 +256,7 @@ pub fn verify(
     options: &Options,
     witnesses: &[Witness],
 ) -> Result<(), WitnessError> {
-    match (
-        registry::of(model, options).history_checker(options.engine),
-        witnesses,
-    ) {
+    with_checker(model, options, |checker| match (checker, witnesses) {
         (None, _) => witness::verify_by_key(history, model, options, witnesses),
         (Some(checker), [witness]) => checker.verify(history, options, &witness.order),
         (Some(_), []) if !model.has_specification() => Err(WitnessError::NoOrder),
@@ -252,7 +264,7 @@ pub fn verify(
             key: None,
             count: other.len(),
         }),
-    }
+    })
 }
 
 /// Looks for signs of a wrong or weak test in a history. Mistakes come first. Operations that the model does not understand

@@ -3,7 +3,7 @@
 /// Leaves out units as long as `fails` says that what is kept is still a violation (a form of delta debugging:
 /// Zeller and Hildebrandt, TSE 2002): halves first, single ones last.
 /// Once `is_spent` says so, what is kept stays.
-pub(super) fn reduce<U: Copy>(
+pub(crate) fn reduce<U: Copy>(
     units: Vec<U>,
     is_spent: impl Fn() -> bool,
     mut fails: impl FnMut(&[U]) -> bool,

@@ -20,7 +20,7 @@
 //!
 //! No further single step keeps the result a violation, unless the budget was spent before.
 
-mod delta_debug;
+pub(crate) mod delta_debug;
 mod still_fails;
 mod superseded_writes;
 

@@ -193,10 +193,16 @@ impl Online {
     pub fn new(model: &Model, options: &Options) -> Online {
         let specification: Arc<dyn Specification> = Arc::from((model.specification)(options));
         let registration = registry::of(model, options);
-        let checker = registration.history_checker(options.engine);
+        // A sequential order may put a read after a write that has not begun yet.
+        let is_sequential = model.sequential_of().is_some();
+        let is_whole = is_sequential || registration.history_checker(options.engine).is_some();
         Online {
-            engine: registration.online,
-            prefixes: checker.map(|_| PrefixChecker::new(model, options)),
+            engine: if is_sequential {
+                OnlineEngine::Never
+            } else {
+                registration.online
+            },
+            prefixes: is_whole.then(|| PrefixChecker::new(model, options)),
             tally: AnswerCounts::default(),
             unreadable: BTreeMap::new(),
             specification,

@@ -7,7 +7,7 @@ mod differential;
 mod explanations;
 mod history_checkers;
 mod initial_states;
-mod model_generator;
+pub(crate) mod model_generator;
 mod models;
 mod monitors;
 mod online;

@@ -93,7 +93,8 @@ impl CheckedFile<'_> {
         let mut counts = units::counted(*operations as u64, "operation");
         // Transactions have their keys inside, and are judged together; so is all that a user's own check sees.
         if analysis.isolation.is_none()
-            && Model::by_name(&analysis.model).is_some_and(Model::has_specification)
+            && Model::by_name(&analysis.model)
+                .is_some_and(|model| model.has_specification() && !is_sequential(model))
         {
             let keys = units::counted(analysis.keys.len() as u64, "key");
             counts.push_str(&format!(", {keys}"));
@@ -161,12 +162,19 @@ impl CheckedFile<'_> {
             self.notes.iter().cloned().chain(notes).collect(),
         );
         run.summary.checks.extend(self.other_checks.iter().cloned());
-        if self.analysis.verdict == Verdict::Valid {
+        // The drawing puts each operation at a moment while it ran.
+        if self.analysis.verdict == Verdict::Valid
+            && !Model::by_name(&self.analysis.model).is_some_and(is_sequential)
+        {
             let drawn = |it: &Witness| partita_reports::order(&run.history, it.key.as_ref(), &it.order);
             run.orders = witnesses.iter().filter_map(drawn).take(DRAWN_MAX).collect();
         }
         partita_reports::html(&run)
     }
+}
+
+fn is_sequential(model: &Model) -> bool {
+    model.level() == Some(partita_checker::ObjectLevel::Sequential)
 }
 
 /// Adds one line, whatever characters the history put into it.

@@ -239,6 +239,7 @@ const FLOORS: &[(&str, &[&str])] = &[
             "search monitor contradiction isolation invariants eventual kafka_log",
             "engine",
             "minimise severity explain lints",
+            "sequential",
             "registry",
             "checking online interpret assertion run",
             "fuzzing",

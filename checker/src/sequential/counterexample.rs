@@ -1,0 +1,263 @@
+//! Finds the few operations that show a violation of sequential consistency, and tells their story.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use partita_history::{OpId, Value, counted};
+use rustc_hash::FxHashMap;
+
+use super::search::{Found, Keeps, search};
+use super::{Objects, Op, unique_registers};
+use crate::minimise::delta_debug::reduce;
+use crate::prose::{Clock, client, client_via, list_first, sentence};
+use crate::search::Budget;
+use crate::specification::Access;
+use crate::verdict::{Anomaly, Edge, EdgeKind, Partial, Step, Stuck};
+
+/// How many operations may be looked at for one counterexample, and how many configurations in one attempt: about a second.
+const WORK_MAX: u64 = 2_000_000;
+const ATTEMPT_MAX: u64 = 20_000;
+/// The most operations that a story lists, and the most clients at which it says that the order ends.
+const TOLD_MAX: usize = 16;
+const STUCK_MAX: usize = 3;
+
+/// The operations that are `wanted`, the writes of the register values that they found, and so on. Values must be unique.
+pub(super) fn with_sources(objects: &Objects<'_>, ops: &[Op], wanted: impl Fn(&Op) -> bool) -> Vec<Op> {
+    let access = |op: &Op| objects.keys[op.key].specification.access(objects.class(op));
+    let written = |(at, op): (usize, &Op)| Some(((op.key, access(op).and_then(Access::produces)?), at));
+    let writers: FxHashMap<(usize, &Value), usize> = ops.iter().enumerate().filter_map(written).collect();
+    let mut kept = vec![false; ops.len()];
+    let mut next: Vec<usize> = (0..ops.len()).filter(|&at| wanted(&ops[at])).collect();
+    while let Some(at) = next.pop() {
+        if !std::mem::replace(&mut kept[at], true) {
+            let found = access(&ops[at]).and_then(Access::requires);
+            next.extend(found.and_then(|value| writers.get(&(ops[at].key, value))));
+        }
+    }
+    ops.iter()
+        .zip(kept)
+        .filter_map(|(op, is_kept)| is_kept.then_some(*op))
+        .collect()
+}
+
+/// Explains why `ops` have no order. `hint` are some of them that may be enough.
+pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: Budget<'_>) -> Anomaly {
+    let work = Cell::new(0);
+    let is_spent = || work.get() > WORK_MAX || (budget.stop)();
+    let attempt = |ops: &[Op], keeps| {
+        let configurations = ATTEMPT_MAX + ops.len() as u64;
+        // A small counterexample gets its story even after the time limit.
+        let found = search(
+            objects,
+            ops,
+            keeps,
+            Budget {
+                configurations,
+                stop: &|| false,
+                ..budget
+            },
+        );
+        let cost = if matches!(found, Found::Spent) {
+            configurations
+        } else {
+            2 * ops.len() as u64
+        };
+        work.set(work.get() + cost);
+        found
+    };
+    let fails = |ops: &[Op]| match attempt(ops, Keeps::ClientOrder) {
+        Found::Spent | Found::OutOfMemory => {
+            matches!(unique_registers::decide(objects, ops, budget), Some(Err(_)))
+        }
+        found => matches!(found, Found::Stuck(_)),
+    };
+    let is_possible = |ops: &[Op]| matches!(attempt(ops, Keeps::Nothing), Found::Order(_));
+    let hinted = with_sources(objects, ops, |op| hint.contains(&op.id));
+    let mut core = if !hinted.is_empty() && fails(&hinted) {
+        hinted
+    } else {
+        ops.to_vec()
+    };
+
+    // Leaving out keys and observers only makes an order easier to find.
+    let only = |ops: &[Op], keep: &dyn Fn(&Op) -> bool| ops.iter().copied().filter(keep).collect::<Vec<_>>();
+    let keys: BTreeSet<usize> = core.iter().map(|op| op.key).collect();
+    let on = |keys: &[usize]| only(&core, &|op| keys.binary_search(&op.key).is_ok());
+    core = on(&reduce(keys.into_iter().collect(), is_spent, |keys| {
+        fails(&on(keys))
+    }));
+    for are_observers in [true, false] {
+        // Without a change, a result may come from nowhere, and that would be another violation than the one found.
+        let is_alike = |ops: &[Op]| fails(ops) && (are_observers || is_possible(ops));
+        let is_candidate = |op: &Op| objects.is_observer(op) == are_observers;
+        let with = |kept: &[u32]| {
+            only(&core, &|op| {
+                !is_candidate(op) || kept.binary_search(&op.invoked).is_ok()
+            })
+        };
+        let candidates = core.iter().filter(|op| is_candidate(op)).map(|op| op.invoked);
+        core = with(&reduce(candidates.collect(), is_spent, |kept| {
+            is_alike(&with(kept))
+        }));
+    }
+    let minimal = !is_spent();
+    let is_impossible = matches!(attempt(&core, Keeps::Nothing), Found::Stuck(_));
+    let longest = match attempt(
+        &core,
+        if is_impossible {
+            Keeps::Nothing
+        } else {
+            Keeps::ClientOrder
+        },
+    ) {
+        Found::Stuck(longest) => Some(longest),
+        _ => None,
+    };
+    Anomaly {
+        minimal,
+        ..tell(objects, &core, longest.as_deref(), is_impossible)
+    }
+}
+
+/// The anomaly of operations without an order. `is_impossible`: not even if clients' orders are ignored.
+fn tell(objects: &Objects<'_>, core: &[Op], longest: Option<&[usize]>, is_impossible: bool) -> Anomaly {
+    let (history, clock) = (objects.history, Clock::new(objects.history));
+    let describe = |op: &Op| {
+        objects.keys[op.key]
+            .specification
+            .describe(&history.operation(op.id))
+    };
+    let mut by_client: BTreeMap<u64, Vec<&Op>> = BTreeMap::new();
+    core.iter()
+        .for_each(|op| by_client.entry(op.process).or_default().push(op));
+    let keys: BTreeSet<usize> = core.iter().map(|op| op.key).collect();
+    let mut sentences = Vec::new();
+    if core.len() <= TOLD_MAX {
+        for ops in by_client.values() {
+            let told = |op: &&Op| {
+                format!(
+                    "{} ({})",
+                    describe(op),
+                    clock.at(history.operation(op.id).invoked)
+                )
+            };
+            let told: Vec<String> = ops.iter().map(told).collect();
+            let who = sentence(&client_via(history.operation(ops[0].id)));
+            sentences.push(format!("{who}: {}.", told.join(", then ")));
+        }
+    } else {
+        let names = keys.iter().filter_map(|&key| objects.keys[key].name);
+        let names: Vec<String> = names.map(|name| format!(" key {name}")).collect();
+        let on = if names.is_empty() { "" } else { " on" };
+        let (count, clients) = (
+            counted(core.len() as u64, "operation"),
+            counted(by_client.len() as u64, "client"),
+        );
+        let names = list_first(names.into_iter(), STUCK_MAX).replace("  ", " ");
+        sentences.push(format!("{count} of {clients}{on}{names} contradict each other."));
+    }
+    sentences.push(match is_impossible {
+        true => "No order of the operations gives these results, however late any of them took effect.".to_owned(),
+        false => "No single order gives these results and keeps the order of each client, even if real time is ignored.".to_owned(),
+    });
+    let partial = longest.map(|longest| partial(objects, core, longest, is_impossible));
+    if let Some(Partial { steps, stuck }) = &partial {
+        let ends = stuck.iter().map(|stuck| {
+            let operation = history.operation(stuck.operation);
+            let began = clock.at(operation.invoked);
+            format!(
+                "the {} of {} {began} can't follow ({})",
+                operation.f,
+                client(operation),
+                stuck.why
+            )
+        });
+        let ends = list_first(ends, STUCK_MAX);
+        sentences.push(format!(
+            "At best {} of the {} can be put in order, and then {ends}.",
+            steps.len(),
+            core.len()
+        ));
+    }
+    let pairs = by_client.values().flat_map(|ops| ops.windows(2));
+    let edge = |pair: &[&Op]| Edge {
+        before: pair[0].id,
+        after: pair[1].id,
+        why: format!("client {} did them in this order", pair[0].process),
+        kind: EdgeKind::Process,
+        key: None,
+    };
+    let (name, gloss) = match is_impossible {
+        true => ("impossible result", ""),
+        false => (
+            "no sequential order",
+            "Clients saw operations in an order that contradicts their own, or each other's.",
+        ),
+    };
+    let operations = core.iter().map(|op| op.id).collect();
+    let key = keys
+        .first()
+        .filter(|_| keys.len() == 1)
+        .map(|&key| &objects.keys[key]);
+    Anomaly {
+        gloss: gloss.to_owned(),
+        key: key.and_then(|key| key.name.cloned()),
+        initial: key.map(|key| key.specification.initial()).unwrap_or_default(),
+        edges: pairs
+            .take(if is_impossible { 0 } else { TOLD_MAX })
+            .map(edge)
+            .collect(),
+        partials: partial.into_iter().filter(|_| core.len() <= TOLD_MAX).collect(),
+        ..Anomaly::new(history, name, operations, sentences.join(" "))
+    }
+}
+
+/// The longest order in words, and why the operations that would be next are impossible.
+fn partial(objects: &Objects<'_>, core: &[Op], longest: &[usize], in_any_order: bool) -> Partial {
+    let mut states: BTreeMap<usize, Value> = BTreeMap::new();
+    let state_of = |states: &BTreeMap<usize, Value>, op: &Op| {
+        states
+            .get(&op.key)
+            .cloned()
+            .unwrap_or_else(|| objects.keys[op.key].specification.initial())
+    };
+    let mut steps = Vec::new();
+    for op in longest.iter().map(|&at| &core[at]) {
+        let key = &objects.keys[op.key];
+        let state = key
+            .specification
+            .step(&state_of(&states, op), objects.class(op))
+            .unwrap_or_default();
+        steps.push(Step {
+            operation: op.id,
+            state: key.specification.describe_state(key.name, &state),
+        });
+        states.insert(op.key, state);
+    }
+    let (taken, mut clients): (BTreeSet<_>, _) = (longest.iter().collect(), BTreeSet::new());
+    let left = core
+        .iter()
+        .enumerate()
+        .filter(|(at, op)| op.deadline.is_some() && !taken.contains(at));
+    let next = left
+        .filter(|(_, op)| clients.insert(op.process) || in_any_order)
+        .map(|(_, op)| {
+            let (key, state) = (&objects.keys[op.key], state_of(&states, op));
+            let why = match key.specification.step(&state, objects.class(op)) {
+                Some(_) => "it would change what another operation has yet to see".to_owned(),
+                None => format!(
+                    "{}, but {}",
+                    key.specification.describe_need(objects.class(op)),
+                    key.specification.describe_state(key.name, &state)
+                ),
+            };
+            Stuck {
+                operation: op.id,
+                why,
+            }
+        });
+    Partial {
+        stuck: next.take(TOLD_MAX).collect(),
+        steps,
+    }
+}

@@ -1,0 +1,57 @@
+//! Objects that only grow. Once one is past what an operation has yet to see, no order can follow, and the search turns back.
+
+use partita_history::Value;
+
+use crate::specification::{OpClass, Specification, items_of};
+use crate::subhistory::Classes;
+
+/// How an object grows.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Growth {
+    Set,
+    List,
+    Counter,
+}
+
+impl Growth {
+    /// None if the operations of these classes can bring back an earlier state.
+    pub(super) fn of(specification: &dyn Specification, classes: &Classes) -> Option<Growth> {
+        let mut all = classes.iter();
+        match specification.facts().model {
+            "grow-only-set" => Some(Growth::Set),
+            "list" => Some(Growth::List),
+            "counter" => {
+                // Small enough that the count can't wrap around.
+                let is_small = |value: &Value| matches!(value, Value::Null | Value::Int(0..0x2000_0000));
+                let rises = is_small(&specification.initial()) && all.all(|class| is_small(&class.argument));
+                rises.then_some(Growth::Counter)
+            }
+            _ => None,
+        }
+    }
+
+    /// The size of the state that an operation of this class reports, if it reports one.
+    pub(super) fn size(self, class: &OpClass) -> Option<i64> {
+        match (self, &class.result) {
+            (Growth::Set | Growth::List, Value::List(items)) => Some(items.len() as i64),
+            (Growth::Counter, Value::Int(count)) => Some(*count),
+            _ => None,
+        }
+    }
+
+    /// Whether the state can still grow into the one that this class reports.
+    pub(super) fn may_reach(self, state: &Value, class: &OpClass) -> bool {
+        let (has, wanted) = (items_of(state), items_of(&class.result));
+        match self {
+            Growth::Set => {
+                // Both are sorted.
+                let mut wanted = wanted.iter();
+                has.iter().all(|element| wanted.any(|other| other == element))
+            }
+            Growth::List => wanted.starts_with(has),
+            Growth::Counter => {
+                !matches!((state, &class.result), (Value::Int(now), Value::Int(then)) if now > then)
+            }
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! The check of sequential consistency against brute force, and on the examples of the literature.
+
+use partita_history::{Call, Event, EventType, History, OpEvent, OpId, Operation, Outcome, Value};
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+use crate::tests::model_generator::{self, Shape};
+use crate::{Analysis, InitialState, Model, ObjectLevel, Options, Verdict, check_with_witness, verify};
+
+fn sequential(name: &str) -> &'static Model {
+    Model::by_name(name).unwrap().at(ObjectLevel::Sequential).unwrap()
+}
+
+/// Checks a history, and verifies the proof of a pass.
+fn checked(history: &History, model: &Model, options: &Options) -> Analysis {
+    let (analysis, witnesses) = check_with_witness(history, model, options, &|| false).unwrap();
+    if analysis.verdict == Verdict::Valid {
+        assert_eq!(
+            verify(history, model, options, &witnesses),
+            Ok(()),
+            "{}",
+            model.name
+        );
+    }
+    analysis
+}
+
+/// Tries every order of these operations, straight from the definition.
+fn has_order(history: &History, model: &Model, left: &[OpId], states: &[(Option<&Value>, Value)]) -> bool {
+    let specification = (model.specification)(&Options::default());
+    let class = |id| specification.classify(&history.operation(id)).unwrap();
+    let is_needed = |&id: &OpId| history.operation(id).deadline().is_some() && class(id).is_some();
+    !left.iter().any(is_needed)
+        || left.iter().any(|&id| {
+            let operation = history.operation(id);
+            let is_earlier =
+                |other: &OpId| *other < id && history.operation(*other).process == operation.process;
+            let state = states.iter().rfind(|(key, _)| *key == operation.key);
+            let state = state.map_or_else(|| specification.initial(), |(_, state)| state.clone());
+            let next = class(id).and_then(|class| specification.step(&state, &class));
+            let rest: Vec<OpId> = left.iter().copied().filter(|&other| other != id).collect();
+            !left.iter().filter(|other| is_earlier(other)).any(is_needed)
+                && next.is_some_and(|next| {
+                    has_order(
+                        history,
+                        model,
+                        &rest,
+                        &[states, &[(operation.key, next)]].concat(),
+                    )
+                })
+        })
+}
+
+/// The operations of each key as those of three clients that take turns at random, which mostly spoils real time.
+fn interleaved(rng: &mut ChaCha8Rng, keys: &[History]) -> History {
+    let mut scripts: Vec<Vec<(usize, Operation<'_>)>> = vec![Vec::new(); 3];
+    let mut left: Vec<_> = keys
+        .iter()
+        .map(|history| history.operations().rev())
+        .enumerate()
+        .collect();
+    while !left.is_empty() {
+        let at = rng.random_range(0..left.len());
+        match left[at].1.next() {
+            Some(operation) => scripts[operation.process as usize % 3].push((left[at].0, operation)),
+            None => drop(left.remove(at)),
+        }
+    }
+    for script in scripts.iter_mut().filter(|script| script.len() > 1) {
+        let at = rng.random_range(1..script.len());
+        script.swap(at, at - usize::from(rng.random_bool(0.4)));
+    }
+    let (mut events, mut processes) = (Vec::new(), [0, 1, 2]);
+    while scripts.iter().any(|script| !script.is_empty()) {
+        let client = rng.random_range(0..3);
+        let Some((key, operation)) = scripts[client].pop() else {
+            continue;
+        };
+        for (kind, value) in [
+            (EventType::Invoke, operation.input),
+            (operation.outcome.into(), operation.output),
+        ] {
+            events.push(Event::Op(OpEvent {
+                key: Some(Value::Int(key as i64)),
+                ..OpEvent::new(processes[client], kind, operation.f, value.clone())
+            }));
+        }
+        processes[client] += if operation.outcome == Outcome::Info { 3 } else { 0 };
+    }
+    History::from_events(events).unwrap()
+}
+
+/// A register whose writes are unique, and whose operations find any value so far.
+fn unique_register(rng: &mut ChaCha8Rng, operations: u64) -> History {
+    let mut values = vec![Value::Null];
+    let calls = (0..operations).map(|at| {
+        let (found, new) = (values.choose(rng).unwrap().clone(), Value::Int(at as i64));
+        let (client, times) = (rng.random_range(0..3), 2 * at..2 * at + 1);
+        let call = match rng.random_range(0..5) {
+            0..2 => Call::new(client, times, "write", new.clone()),
+            2 => Call::new(client, times, "cas", Value::pair(found, new.clone())),
+            _ => return Call::new(client, times, "read", ()).returned(found),
+        };
+        values.push(new);
+        if rng.random_bool(0.2) {
+            call.unknown()
+        } else {
+            call
+        }
+    });
+    History::from_calls(calls.collect::<Vec<_>>()).unwrap()
+}
+
+/// Compares random histories with brute force. Returns how many fail, and how many pass without being linearizable.
+fn compare(name: &str, count: u64, key: impl Fn(&mut ChaCha8Rng, usize) -> History) -> (u32, u32) {
+    let (model, mut failed, mut late) = (sequential(name), 0, 0);
+    for seed in 0..crate::tests::histories(count) {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let sizes: &[usize] = if seed % 2 == 0 { &[7] } else { &[4, 4] };
+        let keys: Vec<History> = sizes.iter().map(|&size| key(&mut rng, size)).collect();
+        let history = interleaved(&mut rng, &keys);
+        let analysis = checked(&history, model, &Options::default());
+        let all: Vec<OpId> = (0..history.len()).collect();
+        let context = format!("{name}, seed {seed}: {analysis}");
+        assert_ne!(analysis.verdict, Verdict::Unknown, "{context}");
+        assert_eq!(
+            analysis.verdict != Verdict::Invalid,
+            has_order(&history, model, &all, &[]),
+            "{context}"
+        );
+        for anomaly in &analysis.anomalies {
+            assert!(!has_order(&history, model, &anomaly.operations, &[]), "{context}");
+            failed += 1;
+        }
+        late += u32::from(analysis.reason.contains("though not linearizable"));
+    }
+    (failed, late)
+}
+
+#[test]
+fn every_model_agrees_with_brute_force() {
+    for model in crate::model::ALL
+        .iter()
+        .filter(|model| model.level() == Some(ObjectLevel::Linearizable))
+    {
+        let specification = (model.specification)(&Options::default());
+        let (failed, late) = compare(model.name, 150, |rng, operations| {
+            let shape = Shape {
+                operations,
+                clients: 3,
+                crashed: 10,
+                wrong: 10,
+            };
+            model_generator::history(rng, model.name, &*specification, shape)
+        });
+        assert!(
+            failed > 0 && late > 0,
+            "{}: {failed} failed, {late} were late",
+            model.name
+        );
+    }
+}
+
+#[test]
+fn unique_registers_agree_with_brute_force() {
+    let (failed, late) = compare("cas-register", 1_000, |rng, size| {
+        unique_register(rng, size as u64)
+    });
+    assert!(failed > 100 && late > 100, "{failed} failed, {late} were late");
+}
+
+/// Each client writes one key, and then misses the other's write.
+fn store_buffering(write: &str, written: i64, missed: Value) -> History {
+    History::from_calls([
+        Call::new(1, 0..1, write, written).on("x"),
+        Call::new(2, 2..3, write, written).on("y"),
+        Call::new(1, 4..5, "read", ()).on("y").returned(missed.clone()),
+        Call::new(2, 6..7, "read", ()).on("x").returned(missed),
+        Call::new(3, 8..9, write, 2).on("z"),
+    ])
+    .unwrap()
+}
+
+#[test]
+fn keys_that_pass_alone_can_fail_together() {
+    for (model, history) in [
+        ("register", store_buffering("write", 1, Value::Null)),
+        ("counter", store_buffering("add", 1, 0.into())),
+    ] {
+        let analysis = checked(&history, sequential(model), &Options::default());
+        assert_eq!(
+            analysis.reason,
+            "The history is not sequentially consistent (no sequential order)."
+        );
+        let anomaly = &analysis.anomalies[0];
+        assert_eq!(
+            (&anomaly.operations[..], anomaly.edges.len()),
+            (&[0, 1, 2, 3][..], 2)
+        );
+        assert!(
+            anomaly.story.contains("Client 2: ") && anomaly.story.contains(", then read "),
+            "{}",
+            anomaly.story
+        );
+    }
+}
+
+#[test]
+fn what_can_not_be_decided_says_why_and_what_to_do() {
+    let history = store_buffering("add", 1, 0.into());
+    let mut options = Options {
+        memory_bytes_max: 1,
+        ..Options::default()
+    };
+    let analysis = checked(&history, sequential("counter"), &options);
+    assert!(
+        analysis.verdict == Verdict::Unknown && analysis.reason.contains("`--memory`"),
+        "{analysis}"
+    );
+    options = Options {
+        before: InitialState::Any,
+        ..Options::default()
+    };
+    let analysis = checked(&history, sequential("counter"), &options);
+    assert_ne!(analysis.verdict, Verdict::Invalid);
+}
+
+#[test]
+fn an_order_that_turns_a_client_around_proves_nothing() {
+    let history =
+        History::from_calls([Call::new(1, 0..1, "write", 1), Call::new(1, 2..3, "read", ())]).unwrap();
+    for order in [&[1, 0][..], &[0, 1], &[0], &[0, 0]] {
+        assert!(super::verify(&history, sequential("register"), &Options::default(), order).is_err());
+    }
+}
