@@ -112,6 +112,7 @@ function start() {
   const views = { logs: logsView(page.logs), history: historyView(page.history), time: page.timeline && timelineView(page.timeline) };
   root.append(headView(page));
   if (page.anomalies.length > 0) root.append(figure(anomaliesView(page.anomalies, page.anomalies_left_out, page.timeline && page.timeline.nodes)));
+  if (page.propagation) root.append(figure(propagationView(page.propagation, page.timeline ? page.timeline.faults : [])));
   if (page.isolation) root.append(ladderView(page.isolation));
   const orders = ordersView();
   if (orders) root.append(orders);

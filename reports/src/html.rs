@@ -12,7 +12,7 @@ const STYLE: &str = concat!(
     include_str!("../assets/sequence.css")
 );
 /// The parts of the script, in order of dependency.
-const SCRIPT: [&str; 18] = [
+const SCRIPT: &[&str] = &[
     include_str!("../assets/dom.js"),
     include_str!("../assets/selection.js"),
     include_str!("../assets/columns.js"),
@@ -30,6 +30,7 @@ const SCRIPT: [&str; 18] = [
     include_str!("../assets/messages.js"),
     include_str!("../assets/linearizations.js"),
     include_str!("../assets/tables.js"),
+    include_str!("../assets/propagation.js"),
     include_str!("../assets/report.js"),
 ];
 

@@ -11,6 +11,7 @@ mod logs;
 mod messages;
 mod node_roles;
 mod performance;
+mod propagation;
 mod severity;
 mod timeline;
 
@@ -63,6 +64,9 @@ pub(crate) struct Page<'a> {
     /// Which isolation levels hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     isolation: Option<isolation::Ladder>,
+    /// How far behind the nodes were, for systems that may be late.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    propagation: Option<propagation::Propagation>,
     /// How many anomalies are not drawn.
     anomalies_left_out: usize,
     /// For a simulated run: the invariants that were violated.
@@ -119,6 +123,7 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
         survived: survived(run),
         anomalies: anomaly::drawings(run, &bands),
         isolation: isolation::ladder(&summary.checks),
+        propagation: propagation::propagation(run, &bands, timeline::end_ns(run)),
         anomalies_left_out: run.anomalies().skip(anomaly::ANOMALIES_MAX).count(),
         violated: violated(run),
         timeline: timeline::timeline(run, bands),
