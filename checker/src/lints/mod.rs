@@ -3,7 +3,7 @@
 //! What can't be read as a history at all, such as a completion without an invocation, is not a finding. The reader rejects it.
 
 mod client_mistakes;
-mod read_values;
+mod written_vs_read_values;
 mod weak_tests;
 
 use std::fmt;
@@ -108,23 +108,23 @@ pub(crate) fn findings(
         applicable.contains(&kind).then(|| lint(&test))?
     };
     let mut findings: Vec<Finding> = [
-        only(FindingKind::FailedButSeen, read_values::failed_but_seen),
+        only(FindingKind::FailedButSeen, written_vs_read_values::failed_but_seen),
         client_mistakes::indeterminate_fail(&test),
         client_mistakes::goes_on_after_info(&test),
         client_mistakes::time_backwards(&test),
         only(
             FindingKind::OtherValueCompleted,
-            read_values::other_value_completed,
+            written_vs_read_values::other_value_completed,
         ),
         weak_tests::only_null_reads(&test),
         only(FindingKind::NothingSeen, weak_tests::nothing_seen),
         weak_tests::no_concurrency(&test),
         weak_tests::mostly_unknown(&test),
         weak_tests::hardly_used_keys(&test),
-        only(FindingKind::RepeatedValues, read_values::repeated_values),
+        only(FindingKind::RepeatedValues, written_vs_read_values::repeated_values),
         only(
             FindingKind::RefusedWithoutObserved,
-            read_values::refused_without_observed,
+            written_vs_read_values::refused_without_observed,
         ),
     ]
     .into_iter()

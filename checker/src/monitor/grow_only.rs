@@ -9,7 +9,7 @@ use partita_history::Value;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::list_with_duplicates::{self, Sequence};
-use super::rising_levels::{self, Inversion, Leveled};
+use super::order_by_level::{self, Inversion, Leveled};
 use super::sweep::{self, Operation};
 use super::{Monitor, MonitorResult, online_sweep};
 use crate::models::{grow_only_set, list};
@@ -207,7 +207,7 @@ impl GrowOnly {
                 except: None,
             });
         }
-        rising_levels::check(&leveled).map_err(|Inversion(first, second)| {
+        order_by_level::check(&leveled).map_err(|Inversion(first, second)| {
             let mut violation = Violation {
                 operations: vec![first, second],
                 reads: Vec::new(),

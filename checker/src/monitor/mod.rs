@@ -13,10 +13,10 @@ mod list_with_duplicates;
 pub(crate) mod lock;
 pub(crate) mod online_sweep;
 pub(crate) mod register;
-mod rising_levels;
+mod order_by_level;
 pub(crate) mod set;
 pub(crate) mod sweep;
-mod two_state;
+mod two_state_sweep;
 pub(crate) mod versioned;
 
 use crate::specification::Specification;

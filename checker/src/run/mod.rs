@@ -10,13 +10,13 @@
 mod fault_counts;
 mod outage_tracker;
 mod outages;
-mod role_logs;
+mod roles_from_logs;
 mod test_strength;
-mod write_ops;
+mod mutating_functions;
 
 pub use fault_counts::{FaultEffects, FaultTally, count_faults};
 pub use outage_tracker::OutageTracker;
 pub use outages::{OUTAGE_NS_MIN, Outages, all_and_write_outages, is_answer, outages};
-pub use role_logs::{RoleChange, is_leader};
+pub use roles_from_logs::{RoleChange, is_leader};
 pub use test_strength::{Effort, Strength};
-pub use write_ops::Writes;
+pub use mutating_functions::Writes;

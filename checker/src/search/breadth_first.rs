@@ -2,7 +2,7 @@
 
 use super::bitset::Mask;
 use super::configuration_graph::{Choice, Configuration, Graph};
-use super::crashed_counts::{Antichain, Antichains, Usages};
+use super::crashed_operations_used::{Antichain, Antichains, Usages};
 use super::hash_table::GrowingMap;
 use super::{Budget, SEEN_AGAIN, SearchResult};
 

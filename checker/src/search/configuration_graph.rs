@@ -13,7 +13,7 @@
 //! - R5: a crashed operation is forgotten as soon as no return to come can make use of it.
 
 use super::bitset::Mask;
-use super::crashed_counts::Usages;
+use super::crashed_operations_used::Usages;
 use super::history_layout::Layout;
 use super::register_pruning::Lookahead;
 use super::transition_cache::Transitions;

@@ -3,7 +3,7 @@
 mod bitset;
 mod breadth_first;
 mod configuration_graph;
-mod crashed_counts;
+mod crashed_operations_used;
 mod depth_first;
 pub(crate) mod fifo_queue;
 mod hash_table;

@@ -11,7 +11,7 @@ use rustc_hash::FxHashMap;
 
 use super::bitset::Mask;
 use super::configuration_graph::Configuration;
-use super::crashed_counts::Usages;
+use super::crashed_operations_used::Usages;
 use super::history_layout::Layout;
 use super::transition_cache::Transitions;
 use crate::subhistory::Subhistory;

@@ -6,7 +6,7 @@ use crate::cycle::{self, Link};
 use crate::display::name_and_client;
 use crate::found_anomalies::Findings;
 use crate::graph::Graph;
-use crate::graph_view::{Shape, View, components};
+use crate::level_subgraph::{Shape, View, components};
 use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
 use crate::version_order::{self, Decision};
 use crate::visibility::{self, Miss, VisibilityRule};

@@ -1,6 +1,6 @@
 //! Finds a short cycle in a strongly connected component, and classifies it.
 
-use crate::graph_view::{Shape, View};
+use crate::level_subgraph::{Shape, View};
 use crate::version_index::{Dependency, Txn};
 use crate::{AnomalyKind, Cycle, EdgeKind, ExtraOrder};
 

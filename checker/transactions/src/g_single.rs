@@ -6,7 +6,7 @@
 use rustc_hash::FxHashMap;
 
 use crate::cycle::Link;
-use crate::graph_view::{Shape, View, components};
+use crate::level_subgraph::{Shape, View, components};
 use crate::version_index::{Dependency, Txn};
 
 /// What counts as a dependency here.

@@ -25,7 +25,7 @@
 //! ```
 //!
 //! How it works: `lists` and `registers` turn a history into a `version_index`, which says who read and wrote each version of
-//! each key. That gives one dependency `graph`. A level forbids cycles in its own `graph_view`, so most checks take linear time
+//! each key. That gives one dependency `graph`. A level forbids cycles in its own `level_subgraph`, so most checks take linear time
 //! and need no budget. `version_order` searches where the order of some writes is unknown. `visibility` and `g_single` decide
 //! the levels below snapshot isolation. `check_levels` drives them all. `cycle` finds a short cycle, and `explain_cycle` and
 //! `explain_edge` put it into words. `verify_serial_order` independently replays a serial order.
@@ -46,7 +46,7 @@ mod explain_edge;
 mod found_anomalies;
 mod g_single;
 mod graph;
-mod graph_view;
+mod level_subgraph;
 mod input_error;
 mod isolation_level;
 mod lists;

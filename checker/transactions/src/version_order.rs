@@ -12,7 +12,7 @@ use rustc_hash::FxHashSet;
 use crate::cycle::Link;
 use crate::g_single;
 use crate::graph::Graph;
-use crate::graph_view::{View, components};
+use crate::level_subgraph::{View, components};
 use crate::version_index::{NONE, Txn, VersionIndex};
 
 /// The most pairs of writes that a search orders.
@@ -85,7 +85,7 @@ fn txns_in_cycles(view: View<'_>, only_skew: bool, stop: &dyn Fn() -> bool) -> R
     if only_skew {
         let dependencies = View {
             kinds: g_single::DEPENDENCIES,
-            shape: crate::graph_view::Shape::Whole,
+            shape: crate::level_subgraph::Shape::Whole,
             ..view
         };
         let cycles = components(&dependencies, false).cyclic;

@@ -1,18 +1,18 @@
 //! Searches for a violation in real processes with a series of episodes: short runs under overlapping random faults.
 //!
 //! - [`Hunt`]: what all episodes have in common. [`search_space`]: how they may differ.
-//! - [`schedule`]: draws an episode, with [`fault_timing`]. [`first_schedule`] is fixed.
+//! - [`schedule`]: draws an episode, with [`fault_timing`]. [`fixed_first_schedule`] is fixed.
 //! - [`episodes`]: runs them until one finds a violation. [`reproduce`] repeats and shrinks that.
-//! - [`coverage`], [`coverage_estimate`]: what the system did, and how much more a longer hunt would see. This is only
+//! - [`coverage`], [`estimate_unseen_coverage`]: what the system did, and how much more a longer hunt would see. This is only
 //!   reported: steering by it found bugs no sooner.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 
 pub(crate) mod coverage;
-pub(crate) mod coverage_estimate;
+pub(crate) mod estimate_unseen_coverage;
 pub(crate) mod directory;
 pub(crate) mod episodes;
 mod fault_timing;
-mod first_schedule;
+mod fixed_first_schedule;
 pub(crate) mod reproduce;
 pub(crate) mod saved_state;
 mod schedule;

@@ -13,7 +13,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::fault_timing::{self, Track};
-use super::first_schedule::first_faults;
+use super::fixed_first_schedule::first_faults;
 use super::saved_state::{Corpus, Schedule, named};
 use super::search_space::{PossibleFault, SearchSpace};
 

@@ -17,7 +17,7 @@ use rand::seq::SliceRandom;
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::error_lines::Source;
+use super::toml_line_numbers::Source;
 use crate::names::unknown;
 use crate::night::cell::{Cell, Expected, Kind};
 use crate::plan::{Options, Plan};

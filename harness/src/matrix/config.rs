@@ -30,7 +30,7 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::canary::{self, Canaries};
-use super::error_lines::{CheckSimulation, Source};
+use super::toml_line_numbers::{CheckSimulation, Source};
 use crate::files;
 use crate::names::{self, unknown};
 use crate::night::cell::{Cell, Kind};

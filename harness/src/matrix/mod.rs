@@ -1,6 +1,6 @@
 //! Runs a matrix of targets, workloads, faults and seeds. The results are stored as a [night](crate::night).
 //!
-//! - [`config`]: the TOML file that lists what to run. [`error_lines`]: errors with its line numbers.
+//! - [`config`]: the TOML file that lists what to run. [`toml_line_numbers`]: errors with its line numbers.
 //! - [`canary`]: runs with a deliberate bug that must be found.
 //! - [`scheduler`]: runs all cells: in which order, how many at a time, and until when.
 //! - [`run_cell`]: runs one cell as a child process. [`cell_verdict`]: judges its attempts.
@@ -8,7 +8,7 @@
 mod canary;
 mod cell_verdict;
 mod config;
-mod error_lines;
+mod toml_line_numbers;
 mod run_cell;
 pub(crate) mod scheduler;
 
@@ -24,7 +24,7 @@ use crate::registry;
 use crate::run::directory;
 use crate::units;
 use config::Shard;
-use error_lines::CheckSimulation;
+use toml_line_numbers::CheckSimulation;
 
 /// The plan that runs on any machine.
 const BUILT_IN: &str = include_str!("../../nightly.toml");

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use nix::errno::Errno;
 
-use super::distortion::Distortion;
+use super::skew_over_time::Distortion;
 use super::{ClockError, ClockKind, Epoch, Wanted, arch, faketime, shows};
 use crate::namespaces::{CONTAINER, Unsupported};
 

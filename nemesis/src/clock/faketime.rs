@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use nix::mount::{MsFlags, mount};
 use parking_lot::{Condvar, Mutex};
 
-use super::distortion::Distortion;
+use super::skew_over_time::Distortion;
 use super::{ClockError, ClockKind, Epoch, shows};
 use crate::procfs;
 

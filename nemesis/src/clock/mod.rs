@@ -4,7 +4,7 @@
 //! system call and then add an offset, one for the wall clock and one for the monotonic clock. Healing writes the original
 //! bytes back.
 //!
-//! - [`distortion`]: how far a clock is off, and how it comes back.
+//! - [`skew_over_time`]: how far a clock is off, and how it comes back.
 //! - [`vdso_patch`]: the machine code of the patch.
 //! - [`vdso`]: where they go.
 //! - [`ptrace_stop`]: stopping a process for as long as that takes.
@@ -23,7 +23,7 @@ mod arch;
 #[path = "unsupported_arch.rs"]
 mod arch;
 mod detect_support;
-mod distortion;
+mod skew_over_time;
 mod faketime;
 #[cfg(target_arch = "x86_64")]
 mod ptrace_stop;
@@ -47,12 +47,12 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use detect_support::{Mechanism, mechanism};
-pub(crate) use distortion::{ClockFault, UNIT};
+pub(crate) use skew_over_time::{ClockFault, UNIT};
 pub(crate) use faketime::own_shared_memory;
 pub(crate) use time_namespace::{boot_ahead, shift_boot_time, try_boot};
 
 use crate::procfs;
-use distortion::{ClockFaults, Distortion};
+use skew_over_time::{ClockFaults, Distortion};
 use faketime::Preload;
 
 /// Which clock.

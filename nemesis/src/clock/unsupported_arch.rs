@@ -1,6 +1,6 @@
 //! Stands in for `x86_64.rs` on processors for which there is no vDSO patch.
 
-use super::distortion::Distortion;
+use super::skew_over_time::Distortion;
 use super::{ClockError, Patched, Wanted};
 
 fn not_here<T>() -> Result<T, ClockError> {

@@ -9,7 +9,7 @@ use std::os::unix::fs::FileExt as _;
 use std::sync::OnceLock;
 
 use super::CLOCKS;
-use super::distortion::Distortion;
+use super::skew_over_time::Distortion;
 use super::vdso_patch::{self, ENTRIES, LENGTH};
 use crate::procfs;
 

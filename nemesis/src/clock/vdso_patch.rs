@@ -1,7 +1,7 @@
 //! The machine code that replaces a process's vDSO clock functions (x86-64).
 //!
 //! Three functions, plain ones of the System V ABI: they make the real system call and then add what
-//! [`Distortion`](super::distortion::Distortion) says. They change only registers that belong to the callee, and no vector
+//! [`Distortion`](super::skew_over_time::Distortion) says. They change only registers that belong to the callee, and no vector
 //! registers. What they reckon with lies right behind them. In the syntax of the GNU assembler:
 //!
 //! ```text
@@ -110,7 +110,7 @@
 //! base:                                   # the epoch of clocks 0 to 11, the two bends, which clock has which
 //! ```
 
-use super::distortion::Distortion;
+use super::skew_over_time::Distortion;
 use super::{CLOCKS, ClockKind};
 
 /// Where the three functions begin: `clock_gettime`, `gettimeofday`, `time`.

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::distortion::Distortion;
+use super::skew_over_time::Distortion;
 use super::ptrace_stop::StoppedThreads;
 use super::vdso::{Image, VdsoState};
 use super::{ClockError, Patched, Wanted, read_clock};
@@ -90,7 +90,7 @@ mod tests {
     use std::process::{Child, Command};
 
     use super::super::detect_support::obstacle;
-    use super::super::distortion::UNIT;
+    use super::super::skew_over_time::UNIT;
     use super::super::{CLOCKS, ClockKind, Epoch, shows};
     use super::*;
 

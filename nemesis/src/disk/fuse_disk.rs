@@ -18,7 +18,7 @@ use super::file_operations::Volume;
 use super::fuse::Session;
 use super::inode_table::InodeTable;
 use super::io_faults::IoFaults;
-use super::passthrough::Passthrough;
+use super::fuse_request_handler::Passthrough;
 use super::power_state::{Power, PowerSwitch};
 use super::rollback::{self, Extent, Loss};
 use crate::fd_limit;

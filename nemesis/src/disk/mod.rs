@@ -33,7 +33,7 @@ mod fuse_disk;
 mod inode;
 mod inode_table;
 mod io_faults;
-mod passthrough;
+mod fuse_request_handler;
 mod power_state;
 mod rollback;
 mod seccomp;

@@ -7,7 +7,7 @@ mod message_switch;
 mod netns;
 mod proxy;
 pub(crate) mod switch;
-pub(crate) mod tcp_recovery;
+pub(crate) mod shorten_tcp_backoff;
 mod traffic_probe;
 mod udp_prober;
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::{NetworkKind, SandboxOptions, SearchPath, decide, kind, preflight};
 use crate::namespaces::{self, Unsupported};
-use crate::network::tcp_recovery::BACK_OFF;
+use crate::network::shorten_tcp_backoff::BACK_OFF;
 use crate::{clock, disk};
 
 /// The finding that says which network runs have here.

@@ -22,7 +22,7 @@ pub use search_path::SearchPath;
 pub use crate::deprecated::{Lab, Wishes};
 use crate::mark::Mark;
 use crate::namespaces::{self, Isolation, Refused, Side, Unsupported};
-pub use crate::network::tcp_recovery::TcpChoice;
+pub use crate::network::shorten_tcp_backoff::TcpChoice;
 use crate::network::{NetnsBackend, NetnsSetup};
 use crate::{clean, disk, netlink};
 

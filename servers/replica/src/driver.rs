@@ -18,7 +18,7 @@ use tracing::info;
 use crate::applied_checksums::AppliedChecksums;
 use crate::event::{ClientRequest, Event, Outcome, Request, RoleChange, SharedView, StatusView};
 use crate::input_log;
-use crate::leader_silence::LeaderSilence;
+use crate::longest_heartbeat_gap::LeaderSilence;
 use crate::ticks::Ticks;
 use crate::transport::Link;
 use crate::wal::{Wal, Write};

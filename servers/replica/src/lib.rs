@@ -7,7 +7,7 @@
 //! - `wal`: the write-ahead log and the snapshot, with checksums, group commit and recovery.
 //! - `recovery`: starts a core from the disk. [`offline`]: reads and writes the disk without a running node.
 //! - [`input_log`]: an optional recording of all inputs of the core, for checking invariants.
-//! - `applied_checksums`, `leader_silence`: measurements that the API reports. [`fuzzing`]: entry points for fuzzers.
+//! - `applied_checksums`, `longest_heartbeat_gap`: measurements that the API reports. [`fuzzing`]: entry points for fuzzers.
 //! - `transport`: framed TCP between peers.
 //! - `api`: HTTP and JSON for clients.
 //!
@@ -22,7 +22,7 @@ mod driver;
 mod event;
 pub mod fuzzing;
 pub mod input_log;
-mod leader_silence;
+mod longest_heartbeat_gap;
 pub mod offline;
 mod options;
 mod recovery;

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use super::DefinedTarget;
 use super::http_client::{ResponseMatcher, describe};
-use super::spec::{self, Query};
+use super::validated::{self, Query};
 use crate::http;
 use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node};
 
@@ -79,7 +79,7 @@ impl DefinedAdministrator {
     }
 
     /// Asks the node `at` for a change that concerns the node `about`.
-    async fn ask(&self, at: usize, about: usize, how: &spec::ChangeSpec) -> Changed {
+    async fn ask(&self, at: usize, about: usize, how: &validated::ChangeSpec) -> Changed {
         let says = |matcher: &[ResponseMatcher], status, body: &[u8]| {
             matcher.iter().any(|matcher| matcher.is_in(status, body))
         };

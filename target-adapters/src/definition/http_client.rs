@@ -15,7 +15,7 @@ use reqwest::{Method, RequestBuilder};
 use tokio::time::{Instant, sleep};
 
 use super::request_log::RequestLog;
-use super::response::{Condition, Pointer};
+use super::extract_from_response::{Condition, Pointer};
 use super::template::{Encoding, Template};
 use crate::client_skeleton::{Driver, OpError, to_json};
 use crate::http;
@@ -183,7 +183,7 @@ pub(super) fn only_reads(f: &str) -> bool {
 
 /// A response, as one line.
 pub(super) fn describe(status: u16, body: &[u8]) -> String {
-    format!("HTTP {status} {}", super::response::shown(body))
+    format!("HTTP {status} {}", super::extract_from_response::shown(body))
         .trim_end()
         .to_owned()
 }

@@ -13,7 +13,7 @@ use serde_json::Value as Json;
 
 use super::error_heuristics;
 use super::http_client::{Attempt, Call, ResponseMatcher, describe, only_reads};
-use super::response::{self, Pointer};
+use super::extract_from_response::{self, Pointer};
 use crate::http::HttpResponse;
 use crate::{Completion, Request};
 
@@ -46,7 +46,7 @@ impl Call {
         if says(&self.elsewhere) {
             return Attempt::Redirect(Completion::refused(request, describe(status, body)));
         }
-        let json = response::json(body);
+        let json = extract_from_response::json(body);
         let is_done = says(&self.done);
         let is_success = is_done || ((200..300).contains(&status) && status != ACCEPTED);
         if may_find_nothing(request.f) {
@@ -60,7 +60,7 @@ impl Call {
                 ResponseMatcher::Text(null) => error_heuristics::words(&json).any(|words| words == null),
             };
             if self.null.iter().any(is_null) {
-                return Attempt::Done(response::done(object, request, Some(&Json::Null), body));
+                return Attempt::Done(extract_from_response::done(object, request, Some(&Json::Null), body));
             }
             if !is_success && self.null.is_empty() && (status == NOT_FOUND || is_absence) {
                 return Attempt::Done(no_result(request, answer));
@@ -94,7 +94,7 @@ impl Call {
                         let why = format!("refused, in {}: it lacks `observed`", Completion::UNCLEAR);
                         return Completion::refused(request, why);
                     }
-                    return response::refused(request, observed.as_deref(), &self.has_found);
+                    return extract_from_response::refused(request, observed.as_deref(), &self.has_found);
                 }
             }
         }
@@ -107,18 +107,18 @@ impl Call {
             }
             self.is_written.store(true, Relaxed);
             let Some(pointer) = self.value.as_ref().filter(|_| is_count) else {
-                return response::done(object, request, None, &answer.body);
+                return extract_from_response::done(object, request, None, &answer.body);
             };
             return match self.result(Some(pointer), json) {
-                Some(count) if response::is_count(&count) => {
-                    response::done(object, request, Some(&count), &answer.body)
+                Some(count) if extract_from_response::is_count(&count) => {
+                    extract_from_response::done(object, request, Some(&count), &answer.body)
                 }
                 _ => unclear(),
             };
         }
 
         let result = self.result(self.value.as_ref(), json);
-        let completion = response::done(object, request, result.as_deref(), &answer.body);
+        let completion = extract_from_response::done(object, request, result.as_deref(), &answer.body);
         let is_understood = completion.error.is_none() && completion.value.as_unreadable().is_none();
         let found = result.as_deref().unwrap_or(json);
         let is_nothing = is_understood && found.is_null();
@@ -199,7 +199,7 @@ impl Call {
 }
 
 fn no_result(request: Request<'_>, answer: &HttpResponse) -> Completion {
-    response::no_result(request, &describe(answer.status, &answer.body))
+    extract_from_response::no_result(request, &describe(answer.status, &answer.body))
 }
 
 /// If the body ends with the connection, a server that is killed leaves a truncated one.

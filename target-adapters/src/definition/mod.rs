@@ -1,9 +1,9 @@
 //! Targets that are described by a TOML definition file (`docs/definitions.md`).
 //!
-//! - [`toml_schema`]: the file's syntax. [`parse`]: validates it, and builds a [`spec`].
+//! - [`toml_schema`]: the file's syntax. [`parse`]: validates it, and builds a [`validated`].
 //! - [`template`]: strings with placeholders. [`placeholders`]: the values for a node.
 //! - [`http_client`], [`program_client`]: the two kinds of client. [`request_log`]: what they sent and received.
-//! - [`response`], [`http_outcome`], [`error_heuristics`]: from a response to an outcome.
+//! - [`extract_from_response`], [`http_outcome`], [`error_heuristics`]: from a response to an outcome.
 //! - [`status_observer`]: status and checksums. [`administrator`]: changes. [`subprocess`]: runs the definition's commands.
 
 mod administrator;
@@ -14,8 +14,8 @@ mod parse;
 mod placeholders;
 mod program_client;
 mod request_log;
-mod response;
-mod spec;
+mod extract_from_response;
+mod validated;
 mod status_observer;
 mod subprocess;
 mod template;
@@ -35,7 +35,7 @@ use self::http_client::{HttpClient, HttpRequest};
 use self::placeholders::NodeContext;
 use self::program_client::{Launch, ProgramClient, ReadBehavior};
 use self::request_log::RequestLog;
-use self::spec::{Clients, Definition, NodeSpec};
+use self::validated::{Clients, Definition, NodeSpec};
 use self::status_observer::DefinedObserver;
 use self::subprocess::CommandSpec;
 use self::template::Template;
@@ -148,7 +148,7 @@ impl Target for DefinedTarget {
     facts! { self;
         name: self.definition.name,
         summary: self.definition.summary,
-        has_leader: self.definition.status.as_ref().is_some_and(spec::StatusSpec::reports_leader),
+        has_leader: self.definition.status.as_ref().is_some_and(validated::StatusSpec::reports_leader),
         has_one_leader_a_term: self.definition.status.as_ref().is_some_and(|status| status.one_leader_a_term),
         reads_locally: self.definition.reads_locally,
         needs_own_addresses: self.definition.needs_own_addresses,

@@ -17,7 +17,7 @@ use toml::Spanned;
 
 use super::placeholders::{OF_NODE, OF_PEER, Placeholders};
 
-use super::spec::{Clients, Definition, NodeSpec, Ready};
+use super::validated::{Clients, Definition, NodeSpec, Ready};
 use super::template::Template;
 use super::toml_schema::{self, Command, Text};
 

@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::http_client::contains;
 use super::placeholders;
 use super::request_log::RequestLog;
-use super::response;
+use super::extract_from_response;
 use super::subprocess::{self, CommandSpec};
 use crate::client_skeleton::OpError;
 use crate::{BoxFuture, Client, Completion, Node, Request};
@@ -206,7 +206,7 @@ impl ProgramClient {
 
     /// What an answer says of the operation with this number.
     fn interpret(&self, id: u64, request: Request<'_>, line: &[u8]) -> Result<Completion, OpError> {
-        let shown = || response::shown(line);
+        let shown = || extract_from_response::shown(line);
         let answered: ProgramResponse = serde_json::from_slice(line).map_err(|error| {
             // A program that copies a corrupt value into its response verbatim breaks the JSON.
             let has_read = object::signature(request.f).returns_written
@@ -223,17 +223,17 @@ impl ProgramClient {
             let told = format!("the client answered `{}`, and was asked {id}", shown());
             return Err(OpError::Indefinite(told));
         }
-        let error = answered.error.as_ref().map(response::text);
+        let error = answered.error.as_ref().map(extract_from_response::text);
         let error = error.unwrap_or_else(|| "the client does not say why".into());
         let node = answered.node.as_ref().and_then(Json::as_str);
         let node = node.and_then(|node| placeholders::named(&self.cluster, node));
         let node = node.map(|node| self.cluster[node].name.clone());
         let completion = match (answered.outcome, answered.observed) {
             (Outcome::Ok, _) => {
-                response::done(self.object, request, answered.value.as_ref(), line.trim_ascii())
+                extract_from_response::done(self.object, request, answered.value.as_ref(), line.trim_ascii())
             }
             (Outcome::Fail, Some(observed)) => {
-                response::refused(request, Some(&observed), &self.start.behavior.has_observed)
+                extract_from_response::refused(request, Some(&observed), &self.start.behavior.has_observed)
             }
             (Outcome::Fail, None) => Completion::refused(request, error),
             (Outcome::Info, _) => Completion::unknown(request, error),

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use super::response::{self, Pointer};
-use super::spec::{Query, Ready, StatusSpec};
+use super::extract_from_response::{self, Pointer};
+use super::validated::{Query, Ready, StatusSpec};
 use super::{DefinedTarget, http_client, placeholders};
 use crate::http;
 use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Status, lock, tcp};
@@ -56,7 +56,7 @@ impl DefinedObserver {
                     .await?
             }
         };
-        Ok(response::status(&bytes))
+        Ok(extract_from_response::status(&bytes))
     }
 
     async fn is_ready(&self, node: usize, ready: &Ready) -> Result<(), String> {
@@ -98,11 +98,11 @@ impl DefinedObserver {
     fn to_status(&self, node: usize, spec: &StatusSpec, answer: &Json) -> Status {
         let number = |pointer: &Option<Pointer>| {
             let found = pointer.as_ref().and_then(|pointer| pointer.find(answer));
-            found.and_then(|found| response::number(&found)).unwrap_or(0)
+            found.and_then(|found| extract_from_response::number(&found)).unwrap_or(0)
         };
         let term = number(&spec.term);
         let named = spec.leader.as_ref().and_then(|leader| leader.find(answer));
-        let named = named.and_then(|leader| self.named(&response::text(&leader)));
+        let named = named.and_then(|leader| self.named(&extract_from_response::text(&leader)));
         let leads = match &spec.leads {
             Some(leads) => leads.holds(answer),
             None => named == Some(node),
@@ -137,7 +137,7 @@ impl DefinedObserver {
     fn members(&self, pointer: &Pointer, answer: &Json) -> Vec<String> {
         let listed = pointer.find(answer);
         let listed = listed.as_deref().and_then(Json::as_array).into_iter().flatten();
-        let nodes = listed.filter_map(|member| self.named(&response::text(member)));
+        let nodes = listed.filter_map(|member| self.named(&extract_from_response::text(member)));
         nodes.map(|node| self.cluster[node].name.clone()).collect()
     }
 
@@ -168,9 +168,9 @@ impl Observer for DefinedObserver {
             let position = sum
                 .position
                 .find(&answer)
-                .and_then(|found| response::number(&found));
+                .and_then(|found| extract_from_response::number(&found));
             let text = match &sum.sum {
-                Some(pointer) => pointer.find(&answer).map(|found| response::text(&found)),
+                Some(pointer) => pointer.find(&answer).map(|found| extract_from_response::text(&found)),
                 None => Some(answer.to_string()),
             };
             match (position, text) {

@@ -5,7 +5,7 @@ use std::io::BufRead;
 use super::byte_reader::ByteReader;
 use super::history_builder::Builder;
 use super::json::Reader;
-use super::json_objects::{JsonObjects, without_comments};
+use super::json_splitter::{JsonObjects, without_comments};
 use super::{Format, Options, ReadError, records};
 use crate::History;
 

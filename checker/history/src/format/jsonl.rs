@@ -16,7 +16,7 @@ use serde::Serialize;
 use super::byte_reader::{Location, read_line};
 use super::history_builder::Builder;
 use super::json::Reader;
-use super::json_objects::{is_comment, without_comments};
+use super::json_splitter::{is_comment, without_comments};
 use super::{Format, Options, jepsen_json, records};
 use crate::{Event, FaultValue, History};
 

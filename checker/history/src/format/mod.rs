@@ -11,17 +11,17 @@ mod byte_reader;
 mod date;
 pub mod edn;
 mod error;
-mod function_map;
+mod function_renames;
 mod history_builder;
 mod jepsen_json;
 mod jepsen_log;
 mod jepsen_text;
 mod json;
-mod json_objects;
+mod json_splitter;
 mod json_wrapper;
 pub mod jsonl;
 mod kafka_fields;
-mod line_prefixes;
+mod strip_line_prefixes;
 mod missing_key_errors;
 mod porcupine_kv;
 mod records;
@@ -33,7 +33,7 @@ use std::io::{BufRead, BufReader, Cursor, Read};
 
 pub use error::ReadError;
 use flate2::bufread::MultiGzDecoder;
-pub use function_map::Functions;
+pub use function_renames::Functions;
 pub use missing_key_errors::is_no_such_key;
 pub use records::columns::Columns;
 
@@ -274,14 +274,14 @@ fn text_of<'a>(input: impl BufRead + 'a, format: Option<&Format>) -> Result<Text
         None => detect(text).is_some(),
     };
     // A code fence is never part of a history, though a table may have lines above it.
-    let may_be = |prefix: &line_prefixes::Prefix| {
-        *prefix == line_prefixes::Prefix::Fences || !is_known(&text.first_bytes)
+    let may_be = |prefix: &strip_line_prefixes::Prefix| {
+        *prefix == strip_line_prefixes::Prefix::Fences || !is_known(&text.first_bytes)
     };
-    let prefix = line_prefixes::find(&text.first_bytes)
+    let prefix = strip_line_prefixes::find(&text.first_bytes)
         .into_iter()
         .filter(may_be)
         .find(|prefix| {
-            let bare = std::io::read_to_string(prefix.blanked(line_prefixes::whole_lines(&text.first_bytes)));
+            let bare = std::io::read_to_string(prefix.blanked(strip_line_prefixes::whole_lines(&text.first_bytes)));
             bare.is_ok_and(|bare| is_known(bare.as_bytes()))
         });
     if let Some(prefix) = prefix {

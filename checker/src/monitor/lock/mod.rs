@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 use self::owned_mutex::Owned;
 use self::semaphore::Permits;
 use super::online_sweep::{OnlineSweep, Translated};
-use super::two_state::{self, Switch};
+use super::two_state_sweep::{self, Switch};
 use super::{Monitor, MonitorResult};
 use crate::models::lock_common::{ACQUIRE, HELD, NOT_HELD, RELEASE};
 use crate::specification::{OpClass, Specification};
@@ -41,12 +41,12 @@ fn mutex(specification: &dyn Specification) -> Translated<Switch> {
     Translated::new(Switch::new(is_held), |class| Ok(turn(class)))
 }
 
-fn turn(class: &OpClass) -> two_state::Step {
+fn turn(class: &OpClass) -> two_state_sweep::Step {
     match class.action {
-        ACQUIRE => two_state::Step::Turn(true),
-        RELEASE => two_state::Step::Turn(false),
-        HELD => two_state::Step::Saw(true),
-        _ => two_state::Step::Saw(false),
+        ACQUIRE => two_state_sweep::Step::Turn(true),
+        RELEASE => two_state_sweep::Step::Turn(false),
+        HELD => two_state_sweep::Step::Saw(true),
+        _ => two_state_sweep::Step::Saw(false),
     }
 }
 

@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap;
 
 use super::online_sweep::OnlineSweep;
 use super::sweep::{self, NEVER, Operation, Order, Sweep, Violation};
-use super::two_state::{Step, Switch};
+use super::two_state_sweep::{Step, Switch};
 use super::{Monitor, MonitorResult, grow_only};
 use crate::models::set::{ABSENT, ADD, ADDED, FOUND, READ, REMOVE, REMOVED};
 use crate::specification::{OpClass, Specification, items_of};

@@ -2,7 +2,7 @@
 
 use crate::monitor::MonitorResult;
 use crate::monitor::sweep::{self, NEVER, Operation};
-use crate::monitor::two_state::{Step, Switch};
+use crate::monitor::two_state_sweep::{Step, Switch};
 
 /// How many operations are swept at most, all trials together.
 const SWEPT_MAX: usize = 1 << 22;

@@ -5,12 +5,12 @@
 //! states it ran. Changes without a known number are pending. They may fill the gaps, each before the end of the first
 //! operation that needs it; gaps are filled from the left with the change that began first.
 
-mod model_steps;
+mod operations_to_steps;
 mod version_gaps;
 
-pub(super) use self::model_steps::counting;
-pub(crate) use self::model_steps::{append_log, versioned_register};
-use super::rising_levels::{self, Inversion, Leveled};
+pub(super) use self::operations_to_steps::counting;
+pub(crate) use self::operations_to_steps::{append_log, versioned_register};
+use super::order_by_level::{self, Inversion, Leveled};
 use super::sweep::{NEVER, Operation};
 use super::{Failure, Monitor, MonitorResult, online_sweep};
 use crate::subhistory::Entry;
@@ -101,12 +101,12 @@ fn order(operations: &[Operation<Step>]) -> Result<Vec<u32>, Failure> {
     let filled = version_gaps::fill(operations)?;
     // Those that fill gaps did so in time.
     let violation = |Inversion(first, second)| Failure::Violation(vec![first, second]);
-    let found = rising_levels::check(&leveled(operations, &filled, false)).map_err(violation)?;
+    let found = order_by_level::check(&leveled(operations, &filled, false)).map_err(violation)?;
     let differs = |operation: &Operation<Step>| matches!(operation.step, Step::Differ(_));
     if !operations.iter().any(differs) {
         return Ok(found);
     }
-    rising_levels::check(&leveled(operations, &filled, true))
+    order_by_level::check(&leveled(operations, &filled, true))
         .map_err(|_| Failure::NotApplicable("a refusal depends on when a version was made"))
 }
 

@@ -5,7 +5,7 @@ use rustc_hash::FxHashMap;
 use super::topological_order::{Added, Path, TopologicalOrder};
 use crate::EdgeKind;
 use crate::cycle::{self, Link};
-use crate::graph_view::{Shape, Vertex, View};
+use crate::level_subgraph::{Shape, Vertex, View};
 use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
 
 /// Which of two writes comes first. A decision is twice the index of a choice, plus one for the second alternative.

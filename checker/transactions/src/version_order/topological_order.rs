@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::graph_view::{View, components};
+use crate::level_subgraph::{View, components};
 use crate::version_index::Dependency;
 
 /// An added edge: its target, and the decision that added it.

@@ -11,7 +11,7 @@ use super::units::counted;
 use crate::console::json_result;
 use crate::hunt::Hunt;
 use crate::hunt::coverage::ObservationKind;
-use crate::hunt::coverage_estimate::Estimate;
+use crate::hunt::estimate_unseen_coverage::Estimate;
 use crate::hunt::episodes::Episode;
 use crate::hunt::saved_state::{Corpus, named};
 use crate::hunt::summary::{HuntSummary, minutes};

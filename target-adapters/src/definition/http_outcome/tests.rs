@@ -4,7 +4,7 @@ use partita_history::{Outcome, Value};
 use proptest::prelude::*;
 
 use super::super::parse;
-use super::super::spec::Clients;
+use super::super::validated::Clients;
 use super::*;
 
 /// What an operation came to, as far as a verdict depends on it.
@@ -394,7 +394,7 @@ proptest! {
             // It goes to the checker, and nothing in it was made up.
             Came::Ok(value) => prop_assert!(!value.is_null() || keys.contains("null = \"\""), "{value}"),
             // The summary counts it.
-            Came::Unclear => prop_assert!(error_heuristics::is_error(&response::json(&body))),
+            Came::Unclear => prop_assert!(error_heuristics::is_error(&extract_from_response::json(&body))),
             other => prop_assert!(false, "{other:?}"),
         }
     }
@@ -404,7 +404,7 @@ proptest! {
     fn a_harmed_acknowledgement_is_no_refusal(at: prop::sample::Index, drop in 0..20_usize, insert in insertion()) {
         let body = harmed(r#"{"stored":true,"index":7}"#, at, drop, &insert);
         let came = came(&call("register", "write", "ok = \"/stored\""), WRITE, &framed(200, &body));
-        let says_no = response::json(&body).get("stored").is_some_and(|stored| response::text(stored) == "0");
+        let says_no = extract_from_response::json(&body).get("stored").is_some_and(|stored| extract_from_response::text(stored) == "0");
         prop_assert!(matches!(came, Came::Ok(_) | Came::Unclear) || says_no, "{came:?}");
     }
 }

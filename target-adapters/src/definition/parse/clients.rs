@@ -10,8 +10,8 @@ use toml::Spanned;
 
 use super::Source;
 use crate::definition::http_client::{self, Call, Calls, HttpRequest};
-use crate::definition::response::{Condition, Pointer};
-use crate::definition::spec::{Clients, Functions};
+use crate::definition::extract_from_response::{Condition, Pointer};
+use crate::definition::validated::{Clients, Functions};
 use crate::definition::template::Template;
 use crate::definition::toml_schema;
 

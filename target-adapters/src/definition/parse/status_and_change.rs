@@ -8,8 +8,8 @@ use toml::Spanned;
 use super::Source;
 use crate::Capability;
 use crate::definition::http_client::HttpRequest;
-use crate::definition::response::{Condition, Pointer};
-use crate::definition::spec::{ChangeSpec, Changes, ChecksumSpec, Query, Ready, StatusSpec};
+use crate::definition::extract_from_response::{Condition, Pointer};
+use crate::definition::validated::{ChangeSpec, Changes, ChecksumSpec, Query, Ready, StatusSpec};
 use crate::definition::toml_schema::{self, Command, Text};
 
 impl Source<'_> {

@@ -124,7 +124,7 @@ impl Rows {
     pub(super) fn finish(mut self, options: &Options) -> Result<History, ReadError> {
         let mut functions = self.name_functions(options)?;
         self.take_words_for_values(&functions);
-        super::ok_flag::settle(&mut self, &functions)?;
+        super::ambiguous_ok_false::settle(&mut self, &functions)?;
         for row in &mut self.rows {
             settle(row, &functions[row.f])?;
         }

@@ -11,7 +11,7 @@ use super::columns::{Assignment, Column, Columns, Name, Rows};
 use super::{Records, etcd_robustness};
 use crate::format::byte_reader::ByteReader;
 use crate::format::json::mistake;
-use crate::format::json_objects::{JsonObjects, without_comments};
+use crate::format::json_splitter::{JsonObjects, without_comments};
 use crate::format::{Format, Options, ReadError};
 
 pub(in crate::format) const FORMAT: Format = Format {

@@ -19,7 +19,7 @@ pub(super) mod csv;
 mod etcd_robustness;
 mod event_order;
 pub(super) mod json;
-mod ok_flag;
+mod ambiguous_ok_false;
 mod operation_fields;
 pub(super) mod outcome_words;
 mod time;

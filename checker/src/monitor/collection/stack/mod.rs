@@ -7,7 +7,7 @@
 //! put in and taken within one gap.
 
 mod counterexample;
-mod cover_counts;
+mod cover_count_tree;
 mod interval_tree;
 mod linearize;
 mod peel;

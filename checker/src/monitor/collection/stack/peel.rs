@@ -1,7 +1,7 @@
 //! Peels items off (docs/algorithms.md, Stacks), in time O(n log n): each gap is looked at once, and so is each
 //! operation.
 
-use super::cover_counts::CoverCounts;
+use super::cover_count_tree::CoverCounts;
 use super::interval_tree::IntervalTree;
 use crate::monitor::collection::NONE;
 use crate::monitor::collection::item_table::{ItemTable, Moment, Span};

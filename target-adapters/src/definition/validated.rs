@@ -8,7 +8,7 @@ use reqwest::header::HeaderMap;
 
 use super::http_client::{Calls, HttpRequest, ResponseMatcher};
 use super::placeholders::Placeholders;
-use super::response::{Condition, Pointer};
+use super::extract_from_response::{Condition, Pointer};
 use super::template::Template;
 
 use crate::{Capability, CommandFault, RunDefaults};
