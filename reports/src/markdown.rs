@@ -38,16 +38,11 @@ pub fn markdown(run: &Run) -> String {
     for note in no_failover(run).iter().chain(&run.notes) {
         paragraph(&mut out, note);
     }
-    let anomalies: Vec<_> = run.anomalies().collect();
-    for (check, anomaly) in anomalies.iter().take(ANOMALIES_MAX) {
+    for (check, anomaly) in run.anomalies().take(ANOMALIES_MAX) {
         describe(&mut out, run, check, anomaly);
     }
-    if anomalies.len() > ANOMALIES_MAX {
-        let more = (anomalies.len() - ANOMALIES_MAX) as u64;
-        paragraph(
-            &mut out,
-            &format!("{} in the report.", display::counted(more, "more violation")),
-        );
+    if let Some(more) = run.more_violations(ANOMALIES_MAX) {
+        paragraph(&mut out, &more);
     }
     if !summary.command.is_empty() {
         let command = display::printable(&summary.command);

@@ -157,8 +157,7 @@ fn head(page: &mut Sheet, run: &Run) {
 }
 
 fn story(page: &mut Sheet, run: &Run) {
-    let anomalies: Vec<_> = run.anomalies().collect();
-    if let Some((check, anomaly)) = anomalies.first() {
+    if let Some((check, anomaly)) = run.anomalies().next() {
         let title = headline::title(anomaly);
         let title = page.painted(&title, "1");
         let _ = writeln!(page.out, "  {title}");
@@ -176,12 +175,8 @@ fn story(page: &mut Sheet, run: &Run) {
                 page.paragraph(&format!("Also {}.", ledger.more), 4);
             }
         }
-        if anomalies.len() > 1 {
-            let more = anomalies.len() as u64 - 1;
-            page.paragraph(
-                &format!("{} in the report.", display::counted(more, "more violation")),
-                2,
-            );
+        if let Some(more) = run.more_violations(1) {
+            page.paragraph(&more, 2);
         }
         page.gap();
     }

@@ -3,8 +3,8 @@
 //! What can't be read as a history at all, such as a completion without an invocation, is not a finding. The reader rejects it.
 
 mod client_mistakes;
-mod written_vs_read_values;
 mod weak_tests;
+mod written_vs_read_values;
 
 use std::fmt;
 
@@ -108,7 +108,10 @@ pub(crate) fn findings(
         applicable.contains(&kind).then(|| lint(&test))?
     };
     let mut findings: Vec<Finding> = [
-        only(FindingKind::FailedButSeen, written_vs_read_values::failed_but_seen),
+        only(
+            FindingKind::FailedButSeen,
+            written_vs_read_values::failed_but_seen,
+        ),
         client_mistakes::indeterminate_fail(&test),
         client_mistakes::goes_on_after_info(&test),
         client_mistakes::time_backwards(&test),
@@ -121,7 +124,10 @@ pub(crate) fn findings(
         weak_tests::no_concurrency(&test),
         weak_tests::mostly_unknown(&test),
         weak_tests::hardly_used_keys(&test),
-        only(FindingKind::RepeatedValues, written_vs_read_values::repeated_values),
+        only(
+            FindingKind::RepeatedValues,
+            written_vs_read_values::repeated_values,
+        ),
         only(
             FindingKind::RefusedWithoutObserved,
             written_vs_read_values::refused_without_observed,

@@ -8,15 +8,15 @@
 //! - [`RoleChange`]: who led which term, according to the nodes' logs.
 
 mod fault_counts;
+mod mutating_functions;
 mod outage_tracker;
 mod outages;
 mod roles_from_logs;
 mod test_strength;
-mod mutating_functions;
 
 pub use fault_counts::{FaultEffects, FaultTally, count_faults};
+pub use mutating_functions::Writes;
 pub use outage_tracker::OutageTracker;
 pub use outages::{OUTAGE_NS_MIN, Outages, all_and_write_outages, is_answer, outages};
 pub use roles_from_logs::{RoleChange, is_leader};
 pub use test_strength::{Effort, Strength};
-pub use mutating_functions::Writes;

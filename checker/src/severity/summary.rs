@@ -61,6 +61,8 @@ impl Severity {
 
     fn clocks(&self) -> Option<String> {
         match &self.clock_error {
+            // A history without times was ordered by no clock.
+            _ if self.unit == Unit::Events => None,
             Extent::Exactly(length) => Some(format!(
                 "Only client clocks {} or more apart could explain this.",
                 self.length(*length)

@@ -121,8 +121,8 @@ impl Interpretation {
     pub(crate) fn explain(&self, error: InputError) -> anyhow::Error {
         let fitting = interpret::fitting(&self.history, &self.options);
         let mut fitting: Vec<&str> = fitting.into_iter().map(|model| model.name).collect();
-        // The model fits, so suggest no other.
-        if fitting.contains(&self.model.name) {
+        // Suggest no other model if this one fits, or stands for a check that no model can replace.
+        if fitting.contains(&self.model.name) || !self.model.has_specification() {
             fitting.clear();
         }
         anyhow!("{error}{}", advice(&fitting))

@@ -11,7 +11,7 @@ mod run_settings;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use partita_checker::{Analysis, Engine, Finding, Verdict, Witness};
+use partita_checker::{Analysis, Engine, Finding, FindingKind, Verdict, Witness};
 
 use crate::failure::Failure;
 use crate::units;
@@ -67,7 +67,9 @@ pub(crate) fn check<'a>(
     let refused = |error| Failure::Usage(input.explain(error).context(format!("`{}`", file.display())));
     let (mut analysis, witnesses) =
         partita_checker::check_with_witness(history, model, options, &stop).map_err(refused)?;
-    let findings = partita_checker::lint(history, model, options);
+    let mut findings = partita_checker::lint(history, model, options);
+    // That a test could miss bugs is of no interest once it has found one.
+    findings.retain(|it| analysis.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
         let enough = Instant::now() + ALTERNATIVES_MAX;

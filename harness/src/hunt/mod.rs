@@ -8,9 +8,9 @@
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 
 pub(crate) mod coverage;
-pub(crate) mod estimate_unseen_coverage;
 pub(crate) mod directory;
 pub(crate) mod episodes;
+pub(crate) mod estimate_unseen_coverage;
 mod fault_timing;
 mod fixed_first_schedule;
 pub(crate) mod reproduce;

@@ -8,9 +8,9 @@
 mod canary;
 mod cell_verdict;
 mod config;
-mod toml_line_numbers;
 mod run_cell;
 pub(crate) mod scheduler;
+mod toml_line_numbers;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};

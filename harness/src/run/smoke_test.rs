@@ -62,7 +62,8 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &Cluster) -> anyhow::Result
         for (number, &(f, argument, expected)) in steps.enumerate() {
             // Rotate through the nodes, so that each is tried.
             let node = number % nodes.len();
-            tried.push(attempt_one(run, &prefix, &launcher, node, (object, f), argument, expected).await?);
+            let client = (node, tried.len());
+            tried.push(attempt_one(run, &prefix, &launcher, client, (object, f), argument, expected).await?);
         }
     }
     let answers = status.poll_all().await;
@@ -81,7 +82,7 @@ async fn attempt_one(
     run: &RunContext<'_>,
     prefix: &str,
     Launcher { target, nodes, .. }: &Launcher,
-    node: usize,
+    (node, number): (usize, usize),
     (object, f): (&'static str, &'static str),
     argument: &str,
     expected: Option<&str>,
@@ -92,7 +93,8 @@ async fn attempt_one(
         isolation: run.plan.isolation,
         timeout: Duration::from_millis(run.plan.operation_timeout_ms),
     };
-    let name = format!("{prefix}check-{object}-{f}-{node}");
+    // A system with sessions would take a second client of the same name for a retry of the first.
+    let name = format!("{prefix}check-{number}");
     let mut client = target
         .client(nodes, node, &name, options)
         .map_err(|error| anyhow::anyhow!("can't create a client: {error}"))?;
@@ -112,6 +114,8 @@ async fn attempt_one(
     let error = completion.error.as_deref().unwrap_or_default();
     let is_expected = match expected {
         _ if completion.value.as_unreadable().is_some() || error.starts_with(Completion::NO_RESULT) => false,
+        // The models read a list or set that doesn't exist as an empty one.
+        Some("[]") if completion.value == Value::Null => completion.outcome == Outcome::Ok,
         Some(expected) => completion.outcome == Outcome::Ok && (expected.is_empty() || expected == result),
         None => completion.outcome == Outcome::Fail,
     };

@@ -275,7 +275,11 @@ impl Search<'_> {
             let mut start = 0;
             while start < self.best.faults.len() {
                 let end = self.best.faults.len().min(start + size);
-                let what = format!("without {} of {} faults", end - start, self.best.faults.len());
+                let what = match (end - start, self.best.faults.len()) {
+                    (some, all) if some == all => "without any fault".to_owned(),
+                    (1, all) => format!("without fault {end} of {all}"),
+                    (_, all) => format!("without faults {} to {end} of {all}", start + 1),
+                };
                 let left_out = self.change(&what, |plan| {
                     plan.faults.drain(start..end);
                 })?;

@@ -60,6 +60,23 @@ fn verdicts_are_exit_codes_and_join_to_the_worst() {
 }
 
 #[test]
+fn a_violation_without_times_or_concurrency_gets_no_advice_about_either() {
+    let directory = tempfile::tempdir().unwrap();
+    let text = |last: &str| {
+        let lines = [&[WRITE[0], WRITE[1]].repeat(50)[..], &[READ[0], last]].concat();
+        let file = write(directory.path(), "history.jsonl", &lines);
+        printed(&partita(&["check", &file]).output().unwrap())
+    };
+    assert!(text(READ[1]).contains("nothing was concurrent"));
+    let invalid = text(STALE);
+    assert!(invalid.contains("stalest answer"), "{invalid}");
+    assert!(
+        !invalid.contains("nothing was concurrent") && !invalid.contains("clocks"),
+        "{invalid}"
+    );
+}
+
+#[test]
 fn json_is_one_object_and_nothing_else() {
     let directory = tempfile::tempdir().unwrap();
     let invalid = write(

@@ -51,6 +51,15 @@ fn test(runs: &Path, definition: &Path, more: &[&str]) -> (Option<i32>, serde_js
 }
 
 #[test]
+fn check_target_passes_our_own_server() {
+    let _turn = turn();
+    let output = partita(&["check-target", "raft", "--nodes", "1"])
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
+}
+
+#[test]
 fn a_run_can_be_repeated_without_its_definition() {
     let _turn = turn();
     if skip() {

@@ -23,12 +23,12 @@ mod arch;
 #[path = "unsupported_arch.rs"]
 mod arch;
 mod detect_support;
-mod skew_over_time;
 mod faketime;
 #[cfg(target_arch = "x86_64")]
 mod ptrace_stop;
 #[cfg(target_arch = "x86_64")]
 mod read_clock;
+mod skew_over_time;
 mod time_namespace;
 #[cfg(target_arch = "x86_64")]
 mod vdso;
@@ -47,13 +47,13 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use detect_support::{Mechanism, mechanism};
-pub(crate) use skew_over_time::{ClockFault, UNIT};
 pub(crate) use faketime::own_shared_memory;
+pub(crate) use skew_over_time::{ClockFault, UNIT};
 pub(crate) use time_namespace::{boot_ahead, shift_boot_time, try_boot};
 
 use crate::procfs;
-use skew_over_time::{ClockFaults, Distortion};
 use faketime::Preload;
+use skew_over_time::{ClockFaults, Distortion};
 
 /// Which clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::skew_over_time::Distortion;
 use super::ptrace_stop::StoppedThreads;
+use super::skew_over_time::Distortion;
 use super::vdso::{Image, VdsoState};
 use super::{ClockError, Patched, Wanted, read_clock};
 use crate::procfs;

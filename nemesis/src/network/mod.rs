@@ -6,8 +6,8 @@ mod link_probe;
 mod message_switch;
 mod netns;
 mod proxy;
-pub(crate) mod switch;
 pub(crate) mod shorten_tcp_backoff;
+pub(crate) mod switch;
 mod traffic_probe;
 mod udp_prober;
 

@@ -22,8 +22,8 @@ use tokio::sync::oneshot;
 
 use super::iptables::{self, Iptables};
 use super::link::{Endpoint, Lifted, Link, LinkFault, LinkFaults, all_links};
-use super::switch::{Counters, Switch};
 use super::shorten_tcp_backoff::{Recovery, TcpChoice, reset_connections, write_setting};
+use super::switch::{Counters, Switch};
 use super::udp_prober::{End, PORT, Prober, open_end};
 use crate::namespaces::NetnsThread;
 use crate::netlink;

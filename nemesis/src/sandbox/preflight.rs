@@ -11,8 +11,8 @@ use super::search_path::{self, SearchPath};
 use crate::clock::try_boot;
 use crate::namespaces::{self, Isolation, Unsupported};
 use crate::netlink;
-use crate::network::switch::Switch;
 use crate::network::shorten_tcp_backoff::try_reset;
+use crate::network::switch::Switch;
 use crate::network::{Endpoint, Interference, Iptables, Link, LinkFault};
 
 /// Finds the iptables that can cut a network inside the isolation.

@@ -91,6 +91,20 @@ fn a_target_that_would_not_start() {
 }
 
 #[test]
+fn invalid_keys_without_an_explanation_are_counted() {
+    let mut run = placed(&sample::invalid(&brief()));
+    let check = run
+        .summary
+        .checks
+        .iter_mut()
+        .find(|it| !it.anomalies.is_empty())
+        .unwrap();
+    let invalid = check.keys.iter().find(|it| it.verdict == check.verdict).unwrap();
+    check.keys = vec![invalid.clone(); check.anomalies.len() + 7];
+    assert!(markdown(&run).contains("on 7 more keys."));
+}
+
+#[test]
 fn color_changes_nothing_but_color() {
     let run = placed(&sample::invalid(&brief()));
     let colored = text(&run, 80, true);

@@ -14,8 +14,8 @@ use reqwest::header::{CONTENT_LENGTH, HeaderMap};
 use reqwest::{Method, RequestBuilder};
 use tokio::time::{Instant, sleep};
 
-use super::request_log::RequestLog;
 use super::extract_from_response::{Condition, Pointer};
+use super::request_log::RequestLog;
 use super::template::{Encoding, Template};
 use crate::client_skeleton::{Driver, OpError, to_json};
 use crate::http;

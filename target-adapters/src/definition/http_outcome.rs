@@ -12,8 +12,8 @@ use partita_history::object::signature;
 use serde_json::Value as Json;
 
 use super::error_heuristics;
-use super::http_client::{Attempt, Call, ResponseMatcher, describe, only_reads};
 use super::extract_from_response::{self, Pointer};
+use super::http_client::{Attempt, Call, ResponseMatcher, describe, only_reads};
 use crate::http::HttpResponse;
 use crate::{Completion, Request};
 
@@ -60,7 +60,12 @@ impl Call {
                 ResponseMatcher::Text(null) => error_heuristics::words(&json).any(|words| words == null),
             };
             if self.null.iter().any(is_null) {
-                return Attempt::Done(extract_from_response::done(object, request, Some(&Json::Null), body));
+                return Attempt::Done(extract_from_response::done(
+                    object,
+                    request,
+                    Some(&Json::Null),
+                    body,
+                ));
             }
             if !is_success && self.null.is_empty() && (status == NOT_FOUND || is_absence) {
                 return Attempt::Done(no_result(request, answer));

@@ -8,18 +8,18 @@
 
 mod administrator;
 mod error_heuristics;
+mod extract_from_response;
 mod http_client;
 mod http_outcome;
 mod parse;
 mod placeholders;
 mod program_client;
 mod request_log;
-mod extract_from_response;
-mod validated;
 mod status_observer;
 mod subprocess;
 mod template;
 mod toml_schema;
+mod validated;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -35,10 +35,10 @@ use self::http_client::{HttpClient, HttpRequest};
 use self::placeholders::NodeContext;
 use self::program_client::{Launch, ProgramClient, ReadBehavior};
 use self::request_log::RequestLog;
-use self::validated::{Clients, Definition, NodeSpec};
 use self::status_observer::DefinedObserver;
 use self::subprocess::CommandSpec;
 use self::template::Template;
+use self::validated::{Clients, Definition, NodeSpec};
 use crate::client_skeleton::Driver;
 use crate::helper_process::process;
 use crate::http;

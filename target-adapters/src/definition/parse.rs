@@ -17,9 +17,9 @@ use toml::Spanned;
 
 use super::placeholders::{OF_NODE, OF_PEER, Placeholders};
 
-use super::validated::{Clients, Definition, NodeSpec, Ready};
 use super::template::Template;
 use super::toml_schema::{self, Command, Text};
+use super::validated::{Clients, Definition, NodeSpec, Ready};
 
 /// The default separator between peers.
 const SEPARATOR: &str = ",";

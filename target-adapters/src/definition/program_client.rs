@@ -23,10 +23,10 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::extract_from_response;
 use super::http_client::contains;
 use super::placeholders;
 use super::request_log::RequestLog;
-use super::extract_from_response;
 use super::subprocess::{self, CommandSpec};
 use crate::client_skeleton::OpError;
 use crate::{BoxFuture, Client, Completion, Node, Request};

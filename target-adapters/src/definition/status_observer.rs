@@ -98,7 +98,9 @@ impl DefinedObserver {
     fn to_status(&self, node: usize, spec: &StatusSpec, answer: &Json) -> Status {
         let number = |pointer: &Option<Pointer>| {
             let found = pointer.as_ref().and_then(|pointer| pointer.find(answer));
-            found.and_then(|found| extract_from_response::number(&found)).unwrap_or(0)
+            found
+                .and_then(|found| extract_from_response::number(&found))
+                .unwrap_or(0)
         };
         let term = number(&spec.term);
         let named = spec.leader.as_ref().and_then(|leader| leader.find(answer));
@@ -170,7 +172,9 @@ impl Observer for DefinedObserver {
                 .find(&answer)
                 .and_then(|found| extract_from_response::number(&found));
             let text = match &sum.sum {
-                Some(pointer) => pointer.find(&answer).map(|found| extract_from_response::text(&found)),
+                Some(pointer) => pointer
+                    .find(&answer)
+                    .map(|found| extract_from_response::text(&found)),
                 None => Some(answer.to_string()),
             };
             match (position, text) {

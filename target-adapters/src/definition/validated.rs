@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use reqwest::header::HeaderMap;
 
+use super::extract_from_response::{Condition, Pointer};
 use super::http_client::{Calls, HttpRequest, ResponseMatcher};
 use super::placeholders::Placeholders;
-use super::extract_from_response::{Condition, Pointer};
 use super::template::Template;
 
 use crate::{Capability, CommandFault, RunDefaults};

@@ -21,10 +21,10 @@ mod json_splitter;
 mod json_wrapper;
 pub mod jsonl;
 mod kafka_fields;
-mod strip_line_prefixes;
 mod missing_key_errors;
 mod porcupine_kv;
 mod records;
+mod strip_line_prefixes;
 mod text_encoding;
 mod unknown_fields;
 mod zstd;
@@ -281,7 +281,8 @@ fn text_of<'a>(input: impl BufRead + 'a, format: Option<&Format>) -> Result<Text
         .into_iter()
         .filter(may_be)
         .find(|prefix| {
-            let bare = std::io::read_to_string(prefix.blanked(strip_line_prefixes::whole_lines(&text.first_bytes)));
+            let bare =
+                std::io::read_to_string(prefix.blanked(strip_line_prefixes::whole_lines(&text.first_bytes)));
             bare.is_ok_and(|bare| is_known(bare.as_bytes()))
         });
     if let Some(prefix) = prefix {

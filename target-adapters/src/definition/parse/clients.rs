@@ -9,11 +9,11 @@ use reqwest::Method;
 use toml::Spanned;
 
 use super::Source;
-use crate::definition::http_client::{self, Call, Calls, HttpRequest};
 use crate::definition::extract_from_response::{Condition, Pointer};
-use crate::definition::validated::{Clients, Functions};
+use crate::definition::http_client::{self, Call, Calls, HttpRequest};
 use crate::definition::template::Template;
 use crate::definition::toml_schema;
+use crate::definition::validated::{Clients, Functions};
 
 impl Source<'_> {
     pub(super) fn clients(

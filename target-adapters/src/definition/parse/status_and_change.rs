@@ -7,10 +7,10 @@ use toml::Spanned;
 
 use super::Source;
 use crate::Capability;
-use crate::definition::http_client::HttpRequest;
 use crate::definition::extract_from_response::{Condition, Pointer};
-use crate::definition::validated::{ChangeSpec, Changes, ChecksumSpec, Query, Ready, StatusSpec};
+use crate::definition::http_client::HttpRequest;
 use crate::definition::toml_schema::{self, Command, Text};
+use crate::definition::validated::{ChangeSpec, Changes, ChecksumSpec, Query, Ready, StatusSpec};
 
 impl Source<'_> {
     pub(super) fn ready(&self, table: &Spanned<toml_schema::Ready>, words: &[&str]) -> Result<Ready, String> {

@@ -21,8 +21,8 @@ use parser::{Form, to_text};
 
 use super::byte_reader::{ByteReader, Location};
 use super::history_builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
-use super::{Format, Options, ReadError, kafka_fields};
 use super::json_splitter::is_comment;
+use super::{Format, Options, ReadError, kafka_fields};
 use crate::history::Record;
 use crate::{Event, FaultEvent, FaultValue, History, OpEvent, Value};
 

@@ -12,6 +12,7 @@
 //! [`json`] parse files, [`etcd_robustness`] reads the reports of etcd's own tests, and [`event_order`] sorts the operations into
 //! events.
 
+mod ambiguous_ok_false;
 pub(super) mod canonical_functions;
 mod cell;
 pub(super) mod columns;
@@ -19,7 +20,6 @@ pub(super) mod csv;
 mod etcd_robustness;
 mod event_order;
 pub(super) mod json;
-mod ambiguous_ok_false;
 mod operation_fields;
 pub(super) mod outcome_words;
 mod time;
