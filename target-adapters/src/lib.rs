@@ -17,6 +17,7 @@ mod executable;
 mod helper_process;
 mod http;
 mod linux_syscalls;
+mod log_steps;
 mod maelstrom;
 mod mariadb;
 mod micro_ops;

@@ -8,6 +8,7 @@
 mod client;
 mod diagnostics;
 mod errors;
+mod kafka;
 mod latency;
 mod message;
 mod message_log;
@@ -90,6 +91,7 @@ impl Target for Maelstrom {
     fn functions(&self, object: &str) -> &'static [&'static str] {
         match object {
             "set" => &["add", "read"],
+            "log" => &["send", "poll", "assign"],
             "register" | "multi-register" | "multi-list" | "counter" | "broadcast" | "ids" | "echo" => {
                 object::find(object).map_or(&[], |object| object.functions)
             }
@@ -214,6 +216,7 @@ impl Target for Maelstrom {
             "broadcast" => rpc.into_client(translations::BROADCAST, timeout),
             "set" => rpc.into_client(translations::SET, timeout),
             "counter" => rpc.into_client(translations::COUNTER, timeout),
+            "log" => rpc.into_client(kafka::Kafka::default(), timeout),
             "ids" => rpc.into_client(translations::UniqueIds, timeout),
             "echo" => rpc.into_client(translations::Echo, timeout),
             other => return Err(format!("Maelstrom has no workload on a {other}").into()),

@@ -7,6 +7,7 @@ mod builtin_definition;
 mod convergent;
 mod counter;
 mod echo;
+mod kafka;
 mod key_groups;
 mod key_rotation;
 mod list_append;
@@ -27,7 +28,7 @@ mod write_skew;
 use std::collections::BTreeMap;
 
 use partita_generator::Generator;
-use partita_history::{History, Outcome};
+use partita_history::{History, Outcome, object};
 
 pub use settings::{
     KEY_COUNT, KEY_SKEW, MAX_WRITES_PER_KEY, Parameters, READ_PERCENT, Settings, TOPOLOGY, TXN_LENGTH,
@@ -108,6 +109,8 @@ pub const ALL: &[&dyn Workload] = &[
     &convergent::PN_COUNTER,
     &convergent::BROADCAST,
     &echo::ECHO,
+    &kafka::KAFKA,
+    &kafka::KAFKA_TXN,
 ];
 
 /// The workload of this name, which may also be Maelstrom's name for it.
@@ -131,13 +134,20 @@ pub fn shortfalls(workload: &dyn Workload, history: &History) -> Vec<String> {
 /// A message for each function that is `wanted` or was called, and has fewer ok operations than `least`.
 pub fn too_few(wanted: &[&str], history: &History, least: u64) -> Vec<String> {
     let mut ok: BTreeMap<&str, u64> = wanted.iter().map(|&f| (f, 0)).collect();
-    for operation in history.operations() {
+    for operation in history.operations().filter(|it| it.f != object::CRASH) {
         *ok.entry(operation.f).or_default() += u64::from(operation.outcome == Outcome::Ok);
     }
-    let are = if least == 1 { "is" } else { "are" };
     ok.into_iter()
-        .filter(|&(_, count)| count < least)
-        .map(|(f, count)| format!("only {count} `{f}` operations ended ok (at least {least} {are} wanted)"))
+        .filter_map(|(f, count)| {
+            let least = if object::signature(f).is_preparation {
+                least.min(1)
+            } else {
+                least
+            };
+            let are = if least == 1 { "is" } else { "are" };
+            (count < least)
+                .then(|| format!("only {count} `{f}` operations ended ok (at least {least} {are} wanted)"))
+        })
         .collect()
 }
 
@@ -244,7 +254,12 @@ mod tests {
                 "{name} is not the same twice"
             );
             let keys = |asked: &[Op]| asked.iter().flat_map(objects).collect::<BTreeSet<_>>();
-            let finally = run(&mut *generator.finally(), 100_000);
+            let mut finally = generator.finally();
+            // These need a clock, and are tested with one in their own files.
+            if finally.polls() {
+                continue;
+            }
+            let finally = run(&mut *finally, 100_000);
             assert!(finally.len() < 5_000, "{name} does not end");
             assert!(keys(&finally).is_superset(&keys(&asked)), "{name}");
         }

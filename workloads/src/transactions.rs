@@ -158,8 +158,12 @@ impl Skewed {
         self.shares.partition_point(|&share| share <= at).min(last)
     }
 
-    pub(crate) fn name(&self, slot: usize) -> Value {
-        name(self.in_use[slot].0)
+    pub(crate) fn number(&self, slot: usize) -> u64 {
+        self.in_use[slot].0
+    }
+
+    fn name(&self, slot: usize) -> Value {
+        name(self.number(slot))
     }
 
     /// One that is in use, or was.

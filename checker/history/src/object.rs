@@ -49,13 +49,19 @@ pub struct Signature {
     pub returns_written: bool,
     /// Its argument is one item to store or to look for.
     pub takes_item: bool,
+    /// It only prepares the client for other operations, so a run needs few of them.
+    pub is_preparation: bool,
 }
+
+/// A function of no object: a new client takes the place of the one that is asked. It ends `info`, and reaches no target.
+pub const CRASH: &str = "crash";
 
 const UPDATE: Signature = Signature {
     is_read_only: false,
     has_result: false,
     returns_written: false,
     takes_item: false,
+    is_preparation: false,
 };
 const STORE: Signature = Signature {
     takes_item: true,
@@ -175,6 +181,12 @@ object_types! {
     ECHO = "echo" of Item {
         "echo": Signature { takes_item: true, ..EXCHANGE };
         ("echo", "1", Some("1"))
+    }
+    /// Logs in Kafka's style. A client keeps the keys assigned to it, and its position in each.
+    LOG = "log" of Items {
+        "send": ALLOCATE, "poll": EXCHANGE, "assign": Signature { is_preparation: true, ..UPDATE }, "txn": EXCHANGE;
+        ("assign", r#"["0"]"#, ANY), ("send", r#"[["send","0",1]]"#, ANY), ("poll", r#"[["poll"]]"#, ANY),
+        ("txn", r#"[["poll"],["send","0",2]]"#, ANY)
     }
 }
 

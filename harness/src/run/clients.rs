@@ -9,8 +9,8 @@ use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
 use partita_checker::run::is_answer;
 use partita_generator::{Poll, Turn};
-use partita_history::{Outcome, Value};
-use partita_targets::{Client, ClientOptions, ClusterTarget, Node, Request};
+use partita_history::{Outcome, Value, object};
+use partita_targets::{Client, ClientOptions, ClusterTarget, Completion, Node, Request};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -152,7 +152,10 @@ async fn worker(
             value: &op.value,
         };
         // `stop` does not cut this short: an operation that was begun is awaited, to its end or its timeout.
-        let completion = client.perform(request).await;
+        let completion = match op.f {
+            object::CRASH => Completion::unknown(request, "the client is replaced on purpose"),
+            _ => client.perform(request).await,
+        };
         let unknown = completion.outcome == Outcome::Info;
         let answered = is_answer(
             completion.outcome,

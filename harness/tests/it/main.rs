@@ -24,6 +24,7 @@ mod invariants;
 mod json_output;
 mod known_bugs;
 mod library;
+mod logs;
 mod maelstrom;
 mod mariadb;
 mod new_samples;

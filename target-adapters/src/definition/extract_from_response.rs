@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 
 use super::error_heuristics;
 use crate::micro_ops::{self, with_reads};
-use crate::{Completion, Request};
+use crate::{Completion, Request, log_steps};
 
 /// A JSON pointer (RFC 6901) such as `/kvs/0/value`, optionally followed by `:base64`.
 #[derive(Clone, Debug, PartialEq)]
@@ -180,6 +180,14 @@ pub(super) fn no_result(request: Request<'_>, answer: &str) -> Completion {
 pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, raw: &[u8]) -> Completion {
     let argument = request.value.clone();
     let result = result.map(value);
+    if object == object::LOG.name {
+        let result = result.unwrap_or_default();
+        let result = match request.f {
+            "assign" => log_steps::with_committed(&argument, &result).or(Some(argument)),
+            _ => log_steps::with_results(&argument, &result, true),
+        };
+        return result.map_or_else(|| no_result(request, &shown(raw)), Completion::ok);
+    }
     if !object::signature(request.f).has_result {
         // `add` and `remove` may also report whether the item was new, or the count after it.
         return Completion::ok(match (request.f, result) {

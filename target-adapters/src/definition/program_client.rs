@@ -29,7 +29,7 @@ use super::placeholders;
 use super::request_log::RequestLog;
 use super::subprocess::{self, CommandSpec};
 use crate::client_skeleton::OpError;
-use crate::{BoxFuture, Client, Completion, Node, Request};
+use crate::{BoxFuture, Client, Completion, Node, Request, log_steps};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// A longer response is an error.
@@ -228,7 +228,7 @@ impl ProgramClient {
         let node = answered.node.as_ref().and_then(Json::as_str);
         let node = node.and_then(|node| placeholders::named(&self.cluster, node));
         let node = node.map(|node| self.cluster[node].name.clone());
-        let completion = match (answered.outcome, answered.observed) {
+        let mut completion = match (answered.outcome, answered.observed) {
             (Outcome::Ok, _) => {
                 extract_from_response::done(self.object, request, answered.value.as_ref(), line.trim_ascii())
             }
@@ -238,6 +238,14 @@ impl ProgramClient {
             (Outcome::Fail, None) => Completion::refused(request, error),
             (Outcome::Info, _) => Completion::unknown(request, error),
         };
+        // What a transaction on logs got before it was cut short is evidence, too.
+        if let Some(partial) = answered.value.filter(|_| answered.outcome != Outcome::Ok)
+            && self.object == object::LOG.name
+            && request.f != "assign"
+            && let Some(steps) = log_steps::with_results(request.value, &response::value(&partial), false)
+        {
+            completion.value = steps;
+        }
         Ok(Completion { node, ..completion })
     }
 }
