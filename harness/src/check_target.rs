@@ -13,6 +13,7 @@ use crate::program;
 use crate::progress::OnInterrupt;
 use crate::run::broken_clients;
 use crate::run::deployment;
+use crate::run::directory::Location;
 use crate::run::node_programs::Programs;
 use crate::run::setup::RunContext;
 use crate::run::smoke_test::{self, Attempt, SmokeTest};
@@ -81,7 +82,11 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     };
     let folder = std::env::temp_dir().join(format!("partita-check-target-{}", std::process::id()));
     let sandbox = sandbox::enter(plan.sandbox_options()).map_err(|error| Failure::Harness(error.into()))?;
-    let run = RunContext::new(&plan, programs, sandbox, &folder, began, true, |_| OnInterrupt {
+    let location = Location {
+        runs: &folder,
+        name: None,
+    };
+    let run = RunContext::new(&plan, programs, sandbox, location, began, true, |_| OnInterrupt {
         early: "ending early",
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     })?;

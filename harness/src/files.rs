@@ -15,6 +15,9 @@ pub(crate) const DYING: Duration = Duration::from_secs(2);
 /// The file that makes a directory a hunt. `serve` needs to know it where hunts can't run.
 pub(crate) const HUNT: &str = "corpus.json";
 
+/// The folder that marks a run of `maelstrom test`, for the same reason.
+pub(crate) const NODE_LOGS: &str = "node-logs";
+
 /// Reads a text file.
 pub(crate) fn read(path: &Path) -> anyhow::Result<String> {
     fs::read_to_string(path).with_context(|| format!("`{}`", path.display()))
@@ -56,14 +59,19 @@ pub(crate) fn create_unique(parent: &Path, name: &str) -> io::Result<PathBuf> {
     }
 }
 
-/// Points the link `latest` in `runs` to a directory there. The link is replaced atomically.
+/// Points the link `latest` in `runs` to a directory there.
 pub(crate) fn point_latest(runs: &Path, directory: &Path) -> io::Result<()> {
     let name = directory.file_name().ok_or(io::ErrorKind::InvalidInput)?;
+    point(runs, "latest", Path::new(name))
+}
+
+/// Points a link in `folder` to a path below it. The link is replaced atomically.
+pub(crate) fn point(folder: &Path, link: &str, target: &Path) -> io::Result<()> {
     // Several runs may do this at once, each in a PID namespace of its own, where all have the same pid.
-    let new = runs.join(format!(".latest-{}", name.to_string_lossy()));
+    let new = folder.join(format!(".{link}-{}", target.to_string_lossy().replace('/', "-")));
     let _ = fs::remove_file(&new);
-    std::os::unix::fs::symlink(name, &new)?;
-    fs::rename(&new, runs.join("latest"))
+    std::os::unix::fs::symlink(target, &new)?;
+    fs::rename(&new, folder.join(link))
 }
 
 /// Removes a file or a directory tree. Links are not followed.

@@ -88,6 +88,8 @@ mod shrink;
 mod simulate;
 mod statistics;
 #[cfg(target_os = "linux")]
+mod store;
+#[cfg(target_os = "linux")]
 mod testing;
 mod units;
 mod verdict;

@@ -2,24 +2,27 @@
 //!
 //! - [`options`]: what `partita run` was asked for, which is also what `plan.toml` holds.
 //! - [`target_defaults`]: the options whose defaults depend on the target.
-//! - [`checks`]: what judges the history.
 //! - [`nodes`]: their number, names, arguments and latency.
+//! - [`checks`]: what judges the history. [`thresholds`]: what judges its figures.
 //! - [`attach`]: a cluster that already runs.
 //! - [`command_line`]: from options back to a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, whose
 //!   values [`schedule_values`] reads.
+//! - [`flip_flop`]: the schedule of `--nemesis-flip-flop`.
 //! - [`file`]: plans that are read from files.
 
 mod attach;
 mod checks;
 mod command_line;
 mod file;
+mod flip_flop;
 mod nemesis;
 mod nodes;
 mod options;
 mod schedule_tables;
 mod schedule_values;
 mod target_defaults;
+mod thresholds;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -56,7 +59,7 @@ const KEY_SKEW_MAX: f64 = 100.0;
 /// More faults are surely a mistake. No set draws as many, even for the longest run.
 const FAULTS_MAX: usize = 100_000;
 /// The times of `--nemesis-interval`. Injecting and probing a fault takes longer than a shorter one.
-const INTERVALS_MS: std::ops::RangeInclusive<u64> = 100..=3_600_000;
+pub(crate) const INTERVALS_MS: std::ops::RangeInclusive<u64> = 100..=3_600_000;
 /// A longer run is surely a mistake: 24 hours.
 const TIME_LIMIT_MS_MAX: u64 = 24 * 3600 * 1000;
 
@@ -223,7 +226,7 @@ impl Plan {
             .map(|name| defect(name, target))
             .transpose()?;
         check_ranges(&options)?;
-        Ok(Plan {
+        let plan = Plan {
             target,
             workload,
             models,
@@ -237,7 +240,9 @@ impl Plan {
             is_paced: false,
             unset,
             options,
-        })
+        };
+        plan.check_thresholds()?;
+        Ok(plan)
     }
 
     /// How long the load may last if the system sets the pace, in milliseconds.
@@ -462,8 +467,8 @@ fn check_ranges(options: &Options) -> anyhow::Result<()> {
         bail!("--concurrency {concurrency} is out of range: 1 to {CONCURRENCY_MAX}");
     }
     let rate = options.rate;
-    if !(rate > 0.0 && rate <= RATE_MAX) {
-        bail!("--rate {rate} is out of range: more than 0, at most {RATE_MAX}");
+    if !(0.0..=RATE_MAX).contains(&rate) {
+        bail!("--rate {rate} is out of range: 0 to {RATE_MAX}");
     }
     if options
         .nemesis_interval_ms

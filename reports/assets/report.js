@@ -30,6 +30,7 @@ function headView(page) {
         more.length > 0 && make("ul", {}, more.map((text) => make("li", {}, text))))),
     make("p", { class: "brief" }, page.brief.map((text, i) => [i > 0 && make("span", { class: "dot", "aria-hidden": "true" }, "·"), make("span", {}, text)]),
       make("span", { class: "dot", "aria-hidden": "true" }, "·"), make("a", { href: "#facts" }, "all facts")),
+    page.figures && make("dl", { class: "facts" }, page.figures.map(([name, text]) => [make("dt", {}, name), make("dd", {}, text)])),
     page.command && repeatView(page.command));
 }
 

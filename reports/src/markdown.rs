@@ -50,6 +50,9 @@ pub fn markdown(run: &Run) -> String {
         let _ = write!(out, "Reproduce:\n\n{fence}sh\n{command}\n{fence}\n\n");
     }
     counts(&mut out, summary);
+    for (name, text) in summary.figures() {
+        paragraph(&mut out, &format!("{}: {text}.", display::capitalized(name)));
+    }
     if !summary.not_exercised.is_empty() {
         out.push_str("**Not tested:**\n\n");
         for missing in &summary.not_exercised {

@@ -29,6 +29,9 @@ pub use crate::deprecated::count_faults;
 /// meaning or goes away; members may be added at any time.
 pub const FORMAT: u32 = 1;
 
+/// The names of the [facts](Summary::facts) that reports show beside the verdict.
+pub const FIGURES: [&str; 3] = ["availability", "messages", "stable after"];
+
 /// `verdict.json`: the verdict of a run, and what it tested.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -135,6 +138,13 @@ impl Summary {
             Some(_) => format!("{}, weakly tested", self.verdict),
             None => self.verdict.to_string(),
         }
+    }
+
+    /// Those of the [`FIGURES`] that the run has, by name.
+    pub(crate) fn figures(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        FIGURES
+            .into_iter()
+            .filter_map(|name| Some((name, self.facts.get(name)?)))
     }
 
     /// Why a pass is weak, and what to change; none for a strong pass and for any other verdict.

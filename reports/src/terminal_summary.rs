@@ -200,6 +200,9 @@ fn operations(page: &mut Sheet, run: &Run) {
         let _ = writeln!(page.out, "  {f:<14}{ok:>10}{fail:>10}{info:>10}");
     }
     page.fact("rate", &display::rates(&summary.rate));
+    for (name, text) in summary.figures() {
+        page.fact(name, text);
+    }
     page.gap();
 }
 

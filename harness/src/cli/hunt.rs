@@ -2,11 +2,11 @@
 
 mod output;
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, bail};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
@@ -27,6 +27,7 @@ use crate::run::node_programs::Programs;
 #[command(mut_arg("time_limit_ms", |arg| arg.default_value(EPISODE).hide_default_value(false).help("How long clients work in each episode")))]
 #[command(mut_arg("invariants", |arg| arg.hide(true)))]
 #[command(mut_arg("nemesis_interval_ms", |arg| arg.hide(true)))]
+#[command(mut_arg("nemesis_flip_flop", |arg| arg.hide(true)))]
 #[command(mut_arg("schedule", |arg| arg.hide(true)))]
 #[command(mut_arg("on_violation", |arg| arg.hide(true)))]
 pub(super) struct Arguments {
@@ -48,6 +49,9 @@ pub(super) struct Arguments {
     /// Resume the hunt in this directory, with its options
     #[arg(long, value_name = "DIR", conflicts_with_all = ["planned", "dir"])]
     resume: Option<PathBuf>,
+    /// Hunt in the system of this plan (the `plan.toml` of a run), with its nodes, its load and its kinds of faults
+    #[arg(long, value_name = "FILE", conflicts_with = "resume")]
+    plan: Option<PathBuf>,
     #[command(flatten)]
     options: Options,
     /// Print one JSON object on standard output, and nothing else
@@ -85,12 +89,19 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let Arguments {
         options, time, json, ..
     } = arguments;
+    let options = match &arguments.plan {
+        Some(file) => like_run(file, options, &arguments.given).map_err(Failure::Usage)?,
+        None => options,
+    };
     let jobs = |plan: &Plan| hunt::jobs(arguments.jobs.map(usize::from), plan).map_err(Failure::Usage);
     let hunt = match &arguments.resume {
         Some(directory) => Hunt::resume(directory),
         None => {
-            if options.schedule_file.is_some() || options.nemesis_interval_ms.is_some() {
-                let why = "a hunt makes its own schedules: leave out --schedule and --nemesis-interval, or use `partita run`";
+            if options.schedule_file.is_some()
+                || options.nemesis_interval_ms.is_some()
+                || options.nemesis_flip_flop
+            {
+                let why = "a hunt makes its own schedules: leave out --schedule, --nemesis-interval and --nemesis-flip-flop, or use `partita run`";
                 return Err(Failure::usage(anyhow!(why)));
             }
             // Bad options are reported before anything is written.
@@ -145,6 +156,37 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         false => super::print_painted(&output::text(&summary)),
     }
     Ok(summary.verdict())
+}
+
+/// The options of the run with this plan. The faults, the length of an episode and the seed may be given beside it.
+fn like_run(file: &Path, typed: Options, given: &Given) -> anyhow::Result<Options> {
+    let options = <Options as clap::Args>::augment_args(Command::new("run"));
+    let mut ids = options.get_arguments().map(|arg| arg.get_id().as_str());
+    if ids.any(|id| given.0.contains(id) && !["nemesis", "time_limit_ms", "seed"].contains(&id)) {
+        bail!("--plan gives the options of `run`: beside it, give only --nemesis, --time-limit and --seed");
+    }
+    let run = Options::clone(&*Plan::read(file)?);
+    Ok(Options {
+        nemesis: match (given.0.contains("nemesis"), run.nemesis.is_empty()) {
+            (true, _) => typed.nemesis,
+            // Not a hunt's own default, which would kill nodes that never promised to keep files.
+            (false, true) => Options::default().nemesis,
+            (false, false) => run.nemesis.clone(),
+        },
+        time_limit_ms: typed.time_limit_ms,
+        seed: typed.seed,
+        // A hunt makes its own schedules, and the run's thresholds were not chosen for those.
+        faults: Vec::new(),
+        schedule: Vec::new(),
+        left_out: BTreeMap::new(),
+        nemesis_interval_ms: None,
+        nemesis_flip_flop: false,
+        availability: None,
+        max_msgs_per_op: None,
+        max_median_latency_ms: None,
+        max_stable_latency_ms: None,
+        ..run
+    })
 }
 
 /// What a second Ctrl-C does. The nodes of an episode end with this process.

@@ -19,6 +19,8 @@ mod hunt;
 mod last_run;
 #[cfg(target_os = "linux")]
 mod list;
+#[cfg(target_os = "linux")]
+mod maelstrom;
 mod man;
 #[cfg(target_os = "linux")]
 mod matrix;
@@ -62,8 +64,8 @@ use config_file::Defaults;
 #[cfg(not(target_os = "linux"))]
 use needs_linux::{
     self as calibrate, self as check_target, self as clean, self as compare, self as completions,
-    self as doctor, self as hunt, self as list, self as matrix, self as new, self as node, self as replay,
-    self as run, self as shrink, self as target_helper,
+    self as doctor, self as hunt, self as list, self as maelstrom, self as matrix, self as new, self as node,
+    self as replay, self as run, self as shrink, self as target_helper,
 };
 use terminal::BAD;
 
@@ -93,6 +95,8 @@ enum Verb {
     Run(run::Arguments),
     /// Check recorded histories
     Check(check::Arguments),
+    /// Test a node with the command line of Maelstrom; a link named `maelstrom` to this program does the same
+    Maelstrom(maelstrom::Arguments),
     /// Create a sample system of your own, or a node for Maelstrom, to start from
     New(new::Arguments),
     /// Try a system of your own: start it, call each function once, and show what can be tested
@@ -140,7 +144,7 @@ enum Verb {
 
 /// Parses the arguments and runs the command. Returns its exit code.
 pub(crate) fn main(arguments: Vec<OsString>) -> u8 {
-    let arguments = program::set_line(arguments);
+    let arguments = program::set_line(as_maelstrom(arguments));
     let wants_json = has(arguments, "--json");
     let done = std::panic::catch_unwind(|| execute(arguments));
     let broke = |panic: Box<dyn Any + Send>| {
@@ -157,6 +161,20 @@ pub(crate) fn main(arguments: Vec<OsString>) -> u8 {
         print_json(&failure.json());
     }
     failure.exit_code()
+}
+
+/// Makes a command line that begins with `maelstrom` one of `partita maelstrom`. Our own commands stay as they are: a copy or a hard
+/// link starts its helpers and further runs under that name too.
+fn as_maelstrom(mut words: Vec<OsString>) -> Vec<OsString> {
+    let name = words.first().and_then(|program| Path::new(program).file_name());
+    let is_ours = |word: &OsString| {
+        ["--with-parent", "--version"].iter().any(|option| word == option)
+            || word != "serve" && Arguments::command().find_subcommand(word).is_some()
+    };
+    if name.is_some_and(|name| name == "maelstrom") && !words.get(1).is_some_and(is_ours) {
+        words.splice(..1, ["partita".into(), "maelstrom".into()]);
+    }
+    words
 }
 
 /// Do these words start a process that a run needs, such as a node?
@@ -237,6 +255,7 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
     let done = match arguments.verb {
         Verb::Run(arguments) => run::main(arguments),
         Verb::Check(arguments) => check::main(arguments).map_err(Failure::on_one_line),
+        Verb::Maelstrom(arguments) => maelstrom::main(&arguments),
         Verb::New(arguments) => new::main(&arguments),
         Verb::CheckTarget(arguments) => check_target::main(&arguments),
         Verb::Verify(arguments) => verify::main(&arguments).map_err(Failure::on_one_line),

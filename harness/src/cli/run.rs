@@ -13,9 +13,12 @@ use partita_reports::run::Summary;
 use super::{Failure, config_file, last_run, say, terminal};
 use crate::files;
 use crate::plan::{Options, Plan};
+use crate::run::directory::Location;
+use crate::run::figures::Figures;
 use crate::run::node_programs::Programs;
 use crate::run::phases;
 use crate::run::setup::RunContext;
+use crate::store::Store;
 
 /// Arguments of `run`: the options that affect the run, and where and how its results appear.
 #[derive(clap::Args)]
@@ -40,8 +43,6 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
-    let began = Instant::now();
-    let quiet = arguments.quiet || arguments.json;
     if arguments.runs_dir.to_str().is_none() {
         return Err(Failure::usage(anyhow!(
             "--runs-dir must be valid UTF-8, as it is passed to the nodes"
@@ -52,7 +53,31 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         None => Plan::new(arguments.options),
     }
     .map_err(Failure::Usage)?;
-    let programs = Programs::locate(&plan)?;
+    let results = Results {
+        runs_dir: &arguments.runs_dir,
+        json: arguments.json,
+        quiet: arguments.quiet,
+        keep_data: arguments.keep_data,
+        store: None,
+    };
+    perform(&plan, &results)
+}
+
+/// Where and how the results of a run appear.
+pub(super) struct Results<'a> {
+    pub(super) runs_dir: &'a Path,
+    pub(super) json: bool,
+    pub(super) quiet: bool,
+    pub(super) keep_data: bool,
+    /// For `maelstrom test`.
+    pub(super) store: Option<&'a Store>,
+}
+
+/// Runs a plan and prints its results. Returns the verdict that gives the exit code.
+pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Failure> {
+    let began = Instant::now();
+    let quiet = results.quiet || results.json;
+    let programs = Programs::locate(plan)?;
     tracing_subscriber::fmt()
         .with_max_level(terminal::log_level())
         .with_writer(|| crate::console::Log)
@@ -64,29 +89,33 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         error => Failure::Harness(error.into()),
     })?;
     let on_interrupt = |directory: &Path| output::without_verdict(directory, quiet);
-    let run = RunContext::new(
-        &plan,
-        programs,
-        sandbox,
-        &arguments.runs_dir,
-        began,
-        quiet,
-        on_interrupt,
-    )?;
+    let location = Location {
+        runs: results.runs_dir,
+        name: results.store.map(|store| store.name.as_str()),
+    };
+    let run = RunContext::new(plan, programs, sandbox, location, began, quiet, on_interrupt)?;
+    if let Some(store) = results.store {
+        store.begin(&run.directory, &plan.nodes)?;
+    }
     last_run::remember(&run.directory);
     let mut summary = run.summary();
     if config_file::change_runs() {
         summary.command.push_str(" --no-config");
     }
     if !quiet {
-        announce(&plan, &summary, &run.directory);
+        announce(plan, &summary, &run.directory);
     }
-    let ran = run.runtime.block_on(phases::execute(&run, &mut summary));
+    let mut execute = || run.runtime.block_on(phases::execute(&run, &mut summary));
+    let ran = match results.store {
+        Some(store) => store.logs.during(&run, execute),
+        None => execute(),
+    };
     let output = output::Output {
         run: &run,
-        json: arguments.json,
-        quiet: arguments.quiet,
-        keep_data: arguments.keep_data,
+        json: results.json,
+        quiet: results.quiet,
+        keep_data: results.keep_data,
+        store: results.store,
     };
     output.finish(summary, ran).map_err(Failure::Harness)
 }
@@ -115,7 +144,7 @@ fn json(summary: &Summary, directory: &Path) -> serde_json::Value {
     let checks = summary.checks.iter().map(|check| {
         serde_json::json!({ "checker": check.checker, "verdict": check.verdict, "reason": check.reason })
     });
-    serde_json::json!({
+    let mut json = serde_json::json!({
         "format": partita_reports::run::FORMAT,
         "verdict": summary.verdict,
         "exit_code": summary.exit_code,
@@ -142,7 +171,11 @@ fn json(summary: &Summary, directory: &Path) -> serde_json::Value {
         "network": summary.network,
         "facts": summary.facts,
         "phases": summary.phases,
-    })
+    });
+    if let Some(figures) = Figures::read(directory) {
+        json["figures"] = serde_json::json!(figures);
+    }
+    json
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::Verdict;
@@ -23,12 +23,17 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let root = Some(&arguments.dir).filter(|dir| dir.is_dir());
+    serve(&arguments.dir, arguments.listen)
+}
+
+/// Serves a folder until Ctrl-C.
+pub(super) fn serve(dir: &Path, listen: SocketAddr) -> Result<Verdict, Failure> {
+    let root = Some(dir).filter(|dir| dir.is_dir());
     let root = root.and_then(|dir| File::open(dir).ok()).ok_or_else(|| {
-        let dir = arguments.dir.display();
+        let dir = dir.display();
         usage!("`{dir}` is not a readable directory")
     })?;
-    if arguments.dir.join("verdict.json").is_file() {
+    if dir.join("verdict.json").is_file() {
         say("this is one run: open its report.html, or serve its parent directory");
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -37,9 +42,9 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         .build()
         .context("can't start the server's threads")?;
     runtime.block_on(async {
-        let listener = tokio::net::TcpListener::bind(arguments.listen)
+        let listener = tokio::net::TcpListener::bind(listen)
             .await
-            .with_context(|| format!("can't listen on {}", arguments.listen))
+            .with_context(|| format!("can't listen on {listen}"))
             .map_err(Failure::Usage)?;
         let address = listener.local_addr().context("the server's address is unknown")?;
         if !address.ip().is_loopback() {

@@ -8,7 +8,7 @@ use partita_nemesis::fault::{self, Fault, SETS, Set};
 use partita_nemesis::sandbox::{NetworkChoice, NetworkKind};
 use partita_targets::{Capability, Target};
 
-use super::{Options, TIME_LIMIT_MS_MAX, unknown};
+use super::{FAULTS_MAX, Options, TIME_LIMIT_MS_MAX, flip_flop, unknown};
 
 /// The value of `--nemesis` for no faults.
 pub(super) const NONE: &str = "none";
@@ -16,6 +16,7 @@ pub(super) const NONE: &str = "none";
 pub(super) const DEFAULT: &str = "standard";
 /// Why the default has no kills for a target whose nodes need not be durable.
 const SPARED: &str = "these nodes need not keep files; if yours do, say --nemesis standard,kill";
+const TOO_MANY: &str = "that would be too many faults: raise --nemesis-interval, or lower --time-limit";
 
 /// The mean time from one fault to the next in a schedule as it is drawn, in milliseconds.
 pub(crate) const DRAWN_INTERVAL_MS: u64 = 2_000;
@@ -46,6 +47,15 @@ pub(super) struct Drawn {
 /// over these links, or a set of faults. With `--nemesis-interval` it has the same faults, closer together or further apart.
 pub(super) fn draw(options: &Options, constraints: &Constraints<'_>) -> anyhow::Result<Drawn> {
     let (mut kinds, left_out) = constraints.kinds(&options.nemesis)?;
+    if options.nemesis_flip_flop {
+        if options.time_limit_ms / options.nemesis_interval_ms.unwrap_or(1) * kinds.len() as u64
+            > FAULTS_MAX as u64
+        {
+            bail!(TOO_MANY);
+        }
+        let faults = flip_flop::draw(options, kinds);
+        return Ok(Drawn { faults, left_out });
+    }
     if options.nemesis_interval_ms.is_none() && !constraints.target.is_ours() {
         let has_shapes = |name: &str| {
             options
@@ -62,7 +72,7 @@ pub(super) fn draw(options: &Options, constraints: &Constraints<'_>) -> anyhow::
     let after_first = options.time_limit_ms.saturating_sub(FIRST_MS) * DRAWN_INTERVAL_MS / interval;
     let load_ms = options.time_limit_ms.min(FIRST_MS) + after_first;
     if load_ms > TIME_LIMIT_MS_MAX {
-        bail!("that would be too many faults: raise --nemesis-interval, or lower --time-limit");
+        bail!(TOO_MANY);
     }
     let mut faults = faults::draw(options.seed, &kinds, load_ms, &fault::hits_leader);
     for fault in &mut faults {

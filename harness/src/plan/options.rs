@@ -136,6 +136,11 @@ pub(crate) struct Options {
     /// Network faults also accept links, as in 'partition:n1>n2+n3'
     #[arg(long, default_value = nemesis::DEFAULT, value_delimiter = ',')]
     pub(crate) nemesis: Vec<String>,
+    /// Time faults as Jepsen does: each is in force and healed in turn, for up to twice --nemesis-interval (default: 10s).
+    /// Partitions have Jepsen's shapes
+    #[arg(long, conflicts_with = "schedule")]
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) nemesis_flip_flop: bool,
     /// Mean time from one fault to the next; their lengths are in proportion. 2s suits a system that elects within a second
     /// [default: the system sets the pace]
     #[arg(long = "nemesis-interval", value_name = "TIME", conflicts_with = "schedule", value_parser = units::milliseconds)]
@@ -182,6 +187,18 @@ pub(crate) struct Options {
     /// The program that the fault `upgrade` changes nodes to: another release
     #[arg(long, value_name = "BINARY", value_parser = program())]
     pub(crate) binary_b: Option<PathBuf>,
+    /// The share of operations that must succeed: `total`, or from 0 to 1
+    #[arg(long, value_name = "SHARE", value_parser = super::thresholds::share)]
+    pub(crate) availability: Option<f64>,
+    /// For Maelstrom's nodes: the most messages between servers per operation
+    #[arg(long, value_name = "NUMBER")]
+    pub(crate) max_msgs_per_op: Option<f64>,
+    /// For eventually consistent sets: the limit of the median time until an element is in every read
+    #[arg(long = "max-median-latency", value_name = "TIME", value_parser = units::milliseconds)]
+    pub(crate) max_median_latency_ms: Option<u64>,
+    /// The limit of the greatest such time
+    #[arg(long = "max-stable-latency", value_name = "TIME", value_parser = units::milliseconds)]
+    pub(crate) max_stable_latency_ms: Option<u64>,
     /// How long the checker may take
     #[arg(long = "checker-time", value_name = "TIME", default_value = "60s", value_parser = units::milliseconds)]
     pub(crate) checker_time_ms: u64,

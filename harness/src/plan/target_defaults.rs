@@ -81,6 +81,11 @@ pub(super) fn settle(options: &mut Options, defaults: RunDefaults) -> Unset {
     {
         options.nemesis_interval_ms = defaults.nemesis_interval.map(milliseconds);
     }
+    if options.nemesis_flip_flop {
+        options
+            .nemesis_interval_ms
+            .get_or_insert(super::flip_flop::INTERVAL_MS);
+    }
     if options.time_limit_ms == UNSET_TIME {
         // As many faults as at the usual interval.
         let interval = options.nemesis_interval_ms.unwrap_or(0).max(DRAWN_INTERVAL_MS);

@@ -218,7 +218,7 @@ fn bounds_are_kept() {
         "--nodes 10",
         "--concurrency 0",
         "--rate nan",
-        "--rate 0",
+        "--rate=-1",
         "--time-limit 0s",
         "--time-limit 25h",
         "--nemesis-interval 0s",

@@ -14,28 +14,38 @@ use crate::units::stamp;
 /// The definition of the target, if it has one.
 const DEFINITION: &str = "definition.toml";
 
+/// Where a run directory is to be created.
+#[derive(Clone, Copy)]
+pub(crate) struct Location<'a> {
+    pub(crate) runs: &'a Path,
+    /// Its name, if that is not the usual one.
+    pub(crate) name: Option<&'a str>,
+}
+
 /// Creates a run directory with its plan in it. The plan stays locked while the controller lives, which is how `clean` tells a
 /// running run from a killed one.
 ///
 /// # Errors
 /// When it can't be written.
-pub(crate) fn create(runs: &Path, plan: &Plan, started: SystemTime) -> anyhow::Result<(PathBuf, File)> {
-    let time = stamp(started);
-    let name = format!(
+pub(crate) fn create(
+    location: Location<'_>,
+    plan: &Plan,
+    started: SystemTime,
+) -> anyhow::Result<(PathBuf, File)> {
+    let (runs, time) = (location.runs, stamp(started));
+    let usual = format!(
         "{time}-{}-{}-{}",
         plan.target.name(),
         plan.workload.name(),
         plan.seed
     );
     let cannot = || {
-        format!(
-            "can't create a run directory in `{}`; name another with --runs-dir",
-            runs.display()
-        )
+        let remedy = location.name.map_or("; name another with --runs-dir", |_| "");
+        format!("can't create a run directory in `{}`{remedy}", runs.display())
     };
     fs::create_dir_all(runs).with_context(cannot)?;
     let runs = runs.canonicalize().with_context(cannot)?;
-    let directory = create_unique(&runs, &name).with_context(cannot)?;
+    let directory = create_unique(&runs, location.name.unwrap_or(&usual)).with_context(cannot)?;
     for node in &plan.nodes {
         fs::create_dir_all(node_directory(&directory, node).join("data")).with_context(cannot)?;
     }

@@ -1,5 +1,6 @@
-//! Builds the sequence diagram of the messages before a violation, or at the end of a run, if the target recorded them.
+//! Builds the sequence diagram of the messages before a violation, or at the start or end of a run, if the target recorded them.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
@@ -16,6 +17,35 @@ use super::directory;
 const ARROWS_MAX: usize = 60;
 /// How far back the drawing may begin: longer than it takes to send that many.
 const WINDOW_US: u64 = 2_000_000;
+
+/// How many sendings and arrivals the diagram of a run's start has. A browser still opens that at once.
+const START_EVENTS: usize = 4_000;
+
+/// Draws the first messages of a run.
+///
+/// # Errors
+/// When the records can't be read.
+pub(crate) fn of_the_start(run: &Path, nodes: &[String]) -> io::Result<Option<Diagram>> {
+    let times = RefCell::new(Vec::new());
+    read_nodes(run, nodes, &|at| {
+        times.borrow_mut().push(at);
+        false
+    })?;
+    let mut times = times.into_inner();
+    times.sort_unstable();
+    times.truncate(START_EVENTS);
+    let (Some(&zero), Some(&end)) = (times.first(), times.last()) else {
+        return Ok(None);
+    };
+    let mut records = read_nodes(run, nodes, &|at| at <= end + WINDOW_US)?.concat();
+    records.retain(|record| record.arrived || record.at_us <= end);
+    Ok(
+        draw(records, zero, nodes, None, START_EVENTS).map(|diagram| Diagram {
+            title: format!("the first {} messages", diagram.arrows.len()),
+            ..diagram
+        }),
+    )
+}
 
 /// Draws the last messages before the first violation became certain, or before the last operation ended.
 ///
@@ -44,7 +74,13 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
             others: anomaly.operations.iter().filter_map(client).collect(),
         })
     });
-    Ok(draw(records, zero, &summary.nodes, violation.as_ref()))
+    Ok(draw(
+        records,
+        zero,
+        &summary.nodes,
+        violation.as_ref(),
+        ARROWS_MAX,
+    ))
 }
 
 /// A violation, with clients by the names under which nodes know them.
@@ -119,6 +155,7 @@ fn draw(
     zero: u64,
     nodes: &[String],
     violation: Option<&MarkedViolation<'_>>,
+    arrows_max: usize,
 ) -> Option<Diagram> {
     records.sort_by_key(|record| record.at_us);
     let key = |record: &RecordedMessage| (record.src.clone(), record.dest.clone(), record.id);
@@ -133,7 +170,7 @@ fn draw(
             answer = Some(sent[at]);
         }
     }
-    sent.drain(..sent.len().saturating_sub(ARROWS_MAX));
+    sent.drain(..sent.len().saturating_sub(arrows_max));
     let (from, to) = (sent.first()?.at_us, sent.last()?.at_us);
     // A page shows the first few lanes: the wrong answer goes between the first two. Other clients and services stand to the
     // right of the nodes.
@@ -200,7 +237,7 @@ mod tests {
         let mut records = Vec::new();
         read(text.as_bytes(), |at| at >= 5_000, &mut records).unwrap();
         let nodes = ["n1", "n2"].map(str::to_owned);
-        let diagram = draw(records, 4_000, &nodes, None).unwrap();
+        let diagram = draw(records, 4_000, &nodes, None, ARROWS_MAX).unwrap();
         assert_eq!(diagram.lanes, ["n1", "n2", "c7"]);
         let arrow = |arrow: &Arrow| {
             (
@@ -220,7 +257,7 @@ mod tests {
             ]
         );
         assert_eq!((diagram.from_us, diagram.to_us), (1_000, 1_500));
-        assert_eq!(draw(Vec::new(), 0, &nodes, None), None);
+        assert_eq!(draw(Vec::new(), 0, &nodes, None, ARROWS_MAX), None);
     }
 
     #[test]
@@ -243,7 +280,14 @@ mod tests {
             others: vec!["c1".into()],
         };
         let nodes = ["n1", "n2", "n3"].map(str::to_owned);
-        let diagram = draw((0..).zip(ways).map(sent).collect(), 0, &nodes, Some(&violation)).unwrap();
+        let diagram = draw(
+            (0..).zip(ways).map(sent).collect(),
+            0,
+            &nodes,
+            Some(&violation),
+            ARROWS_MAX,
+        )
+        .unwrap();
         assert_eq!(diagram.lanes, ["c9", "n3", "n1", "n2", "c1"]);
         let arrows: Vec<_> = diagram
             .arrows

@@ -7,7 +7,7 @@
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
 //! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`run_facts`] |
 //! | the cluster recovers | [`recovery`], [`convergence`], [`failed_final_reads`], [`teardown`] |
-//! | the verdict | [`offline_checker`] and [`checks`], joined by [`crate::verdict`] |
+//! | the verdict | [`offline_checker`], [`figures`] and [`checks`], joined by [`crate::verdict`] |
 //! | after the verdict | [`explanation`], [`broken_clients`], [`node_remarks`]; [`after_verdict`], [`message_diagram`], [`sparse_files`] |
 //!
 //! Beside runs: [`smoke_test`] tries each function once without faults, and [`retention`] removes old runs.
@@ -23,6 +23,7 @@ pub(crate) mod deployment;
 pub(crate) mod directory;
 pub(crate) mod explanation;
 mod failed_final_reads;
+pub(crate) mod figures;
 mod load_phase;
 pub(crate) mod message_diagram;
 pub(crate) mod node_programs;

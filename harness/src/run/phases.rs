@@ -12,6 +12,7 @@ use partita_reports::run::Summary;
 use super::checks::protocol_invariants::InvariantChecker;
 use super::checks::{self, replica_agreement};
 use super::explanation::PendingExplanation;
+use super::figures::Figures;
 use super::offline_checker::{CHECK, OfflineChecker, checker_options};
 use super::online_checker::{self, OnlineChecker, Tap};
 use super::run_facts::Observations;
@@ -55,7 +56,7 @@ pub(crate) async fn execute(
     };
 
     // 6. The checkers judge the history, and all results join to the worst.
-    judge(run, offline, online, tap, &observed, summary)
+    judge(run, offline, online, tap, &mut observed, summary)
         .await
         .map(Some)
 }
@@ -117,7 +118,7 @@ async fn judge(
     offline: OfflineChecker,
     online: OnlineChecker,
     tap: Option<Tap>,
-    observed: &Observations,
+    observed: &mut Observations,
     summary: &mut Summary,
 ) -> anyhow::Result<PendingExplanation> {
     run.progress.phase("checking");
@@ -130,6 +131,11 @@ async fn judge(
     }
     summary.facts.insert("online checker".into(), online.describe());
     let agreed = online.agree(&offline.analyses[0]);
+    observed.figures = Figures::of(run.plan, &offline.history, observed);
+    if let Some(figures) = &observed.figures {
+        figures.write(&run.directory)?;
+        summary.facts.extend(figures.facts());
+    }
     checks::judge(summary, run.plan, &offline.history, observed, offline.analyses);
     broken_clients::diagnose(summary, run.plan, &offline.history, observed, &run.directory);
     agreed?;

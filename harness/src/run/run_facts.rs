@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use partita_targets::{MessageStats, Remark};
 
 use super::failed_final_reads::FailedReads;
+use super::figures::Figures;
 use crate::progress::Counts;
 use crate::verdict::{CheckOutcome, EndReason};
 
@@ -40,6 +41,8 @@ pub(super) struct Observations {
     pub(super) replicas: Option<CheckOutcome>,
     pub(super) invariants: Option<CheckOutcome>,
     pub(super) leaders: Option<CheckOutcome>,
+    /// Computed from the history and the above, once that is complete.
+    pub(super) figures: Option<Figures>,
     /// For the report only: the verdict does not depend on these.
     pub(super) facts: BTreeMap<String, String>,
 }

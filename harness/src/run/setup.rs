@@ -14,7 +14,7 @@ use partita_workloads::Workload;
 use tokio::runtime::Runtime;
 
 use super::deployment::{self, Deployment};
-use super::directory;
+use super::directory::{self, Location};
 use super::node_programs::Programs;
 use super::phase_timings::Timings;
 use crate::failure::Failure;
@@ -41,7 +41,7 @@ pub(crate) struct RunContext<'a> {
 }
 
 impl<'a> RunContext<'a> {
-    /// Creates the run directory in `runs`, and starts the controller's threads. `began` is when the command was given.
+    /// Creates the run directory, and starts the controller's threads. `began` is when the command was given.
     ///
     /// # Errors
     /// When this machine can't carry out the plan, or the directory can't be created.
@@ -49,14 +49,14 @@ impl<'a> RunContext<'a> {
         plan: &'a Plan,
         programs: Programs,
         sandbox: Sandbox,
-        runs: &Path,
+        location: Location<'_>,
         began: Instant,
         quiet: bool,
         on_interrupt: impl FnOnce(&Path) -> OnInterrupt,
     ) -> Result<Self, Failure> {
         check_possible(plan, &sandbox).map_err(Failure::Usage)?;
         let times = Timings::new(began);
-        let (directory, lock) = directory::create(runs, plan, times.started()).map_err(Failure::Usage)?;
+        let (directory, lock) = directory::create(location, plan, times.started()).map_err(Failure::Usage)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(CONTROLLER_THREADS)
             .enable_all()

@@ -87,7 +87,7 @@ impl RunRow {
     }
 }
 
-/// All runs below a directory: those in it, and those of the nights and hunts in it.
+/// All runs below a directory: those in it, and those of the nights, hunts and workloads in it.
 pub(super) struct RunIndex {
     /// The directory, open.
     pub(super) root: File,
@@ -114,6 +114,13 @@ impl RunIndex {
                 for run in directories(&self.root, &within) {
                     rows.push(self.row(format!("{within}/{run}")));
                 }
+            } else {
+                let runs = directories(&self.root, &name).into_iter();
+                let runs = runs.map(|run| format!("{name}/{run}"));
+                rows.extend(
+                    runs.filter(|run| is_in_store(&self.root, run))
+                        .map(|run| self.row(run)),
+                );
             }
         }
         rows.sort_by(|a, b| (&b.started, &b.path).cmp(&(&a.started, &a.path)));
@@ -193,6 +200,13 @@ fn started(name: &str) -> Option<String> {
 /// Whether a path is a run directory. A real run has a plan, a simulated one has messages.
 pub(super) fn is_run(root: &File, path: &str) -> bool {
     has(root, path, "plan.toml") || has(root, path, "messages.json")
+}
+
+/// Whether a path is `WORKLOAD/TIME`, a run of `maelstrom test`, and not something inside another run.
+pub(super) fn is_in_store(root: &File, path: &str) -> bool {
+    let workload = path.split('/').next().unwrap_or_default();
+    let has_logs = open_directory(root, &format!("{path}/{}", files::NODE_LOGS)).is_some();
+    has_logs && is_run(root, path) && !is_run(root, workload) && !is_run(root, "")
 }
 
 /// Whether a path is the directory of a night.

@@ -21,7 +21,7 @@ use rustix::fs::FileType;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 
-use super::find_runs::{RunIndex, has_runs, is_night, is_run};
+use super::find_runs::{RunIndex, has_runs, is_in_store, is_night, is_run};
 use super::safe_open::{Entry, entries, open_beneath, open_directory};
 use super::url::{decode, encode, form};
 use super::{index_page, side_by_side, tar_download};
@@ -162,7 +162,9 @@ fn find(runs: &RunIndex, path: &str, query: &str) -> Response {
 
 /// The content type. Only our own reports are HTML; a file that a node wrote is text, whatever its name.
 fn kind(root: &File, path: &str) -> &'static str {
-    if is_page(root, path) {
+    if is_page(root, path) && path.ends_with(".svg") {
+        "image/svg+xml"
+    } else if is_page(root, path) {
         "text/html; charset=utf-8"
     } else if path.ends_with(".gz") {
         "application/gzip"
@@ -182,6 +184,7 @@ fn is_page(root: &File, path: &str) -> bool {
         [_] => None,
         ["runs", _] => Some(""),
         [night, "runs", _] => Some(*night),
+        [_, _] => return ["report.html", "messages.svg"].contains(&name) && is_in_store(root, home),
         _ => return false,
     };
     match name {
@@ -308,16 +311,27 @@ mod tests {
         make("a", "plan.toml");
         make("night", "night.json");
         make("night/runs/a", "plan.toml");
+        make("echo/b", "plan.toml");
+        make("echo/b/node-logs", "n1.log");
         // Whatever a node makes.
-        for hostile in ["a/nodes/n1/data", "a/nodes/n1/data/runs/b"] {
+        make("a/nodes/node-logs", "n1.log");
+        for hostile in ["a/nodes", "a/nodes/n1/data", "a/nodes/n1/data/runs/b"] {
             make(hostile, "plan.toml");
             make(hostile, "night.json");
         }
         let root = File::open(home.path()).unwrap();
-        for page in ["a/report.html", "night/index.html", "night/runs/a/report.html"] {
+        for page in [
+            "a/report.html",
+            "night/index.html",
+            "night/runs/a/report.html",
+            "echo/b/report.html",
+        ] {
             assert_eq!(kind(&root, page), "text/html; charset=utf-8", "{page}");
         }
+        assert_eq!(kind(&root, "echo/b/messages.svg"), "image/svg+xml");
         for text in [
+            "a/nodes/report.html",
+            "a/nodes/messages.svg",
             "a/nodes/n1/node.log",
             "a/nodes/n1/data/report.html",
             "a/nodes/n1/data/index.html",

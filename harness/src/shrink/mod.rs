@@ -10,7 +10,7 @@
 
 pub(crate) mod history;
 mod plan_reductions;
-mod subhistory;
+pub(crate) mod subhistory;
 mod transactions;
 
 use std::fmt;

@@ -1,6 +1,6 @@
 //! Builds a history from some operations of another.
 
-use partita_history::{Event, EventType, History, OpEvent, OpId, Operation, Outcome, PairingError, Value};
+use partita_history::{Event, EventType, History, Moment, OpEvent, OpId, Operation, PairingError, Value};
 
 /// A history of these operations only, with their original order and times.
 ///
@@ -21,12 +21,25 @@ pub(crate) fn only_parts(
     operations: &[OpId],
     values: impl Fn(&Operation<'_>) -> (Value, Value),
 ) -> Result<(History, Vec<Event>), PairingError> {
+    let events = events(operations.iter().filter_map(|&id| history.get(id)), values);
+    let events: Vec<Event> = (0..)
+        .zip(events)
+        .map(|(index, event)| Event::Op(OpEvent { index, ..event }))
+        .collect();
+    Ok((History::from_events(events.iter().cloned())?, events))
+}
+
+/// The events of these operations in their order, with these inputs and outputs. The index of each is its position in the history.
+pub(crate) fn events<'a>(
+    operations: impl Iterator<Item = Operation<'a>>,
+    values: impl Fn(&Operation<'_>) -> (Value, Value),
+) -> Vec<OpEvent> {
     let mut events = Vec::new();
-    for operation in operations.iter().filter_map(|&id| history.get(id)) {
+    for operation in operations {
         let (input, output) = values(&operation);
-        let event = |kind, time, value: &Value| OpEvent {
-            index: 0,
-            time,
+        let event = |kind, moment: Moment, value: &Value| OpEvent {
+            index: moment.position.into(),
+            time: moment.time,
             process: operation.process,
             kind,
             f: operation.f.to_owned(),
@@ -36,24 +49,14 @@ pub(crate) fn only_parts(
             node: operation.node.map(str::to_owned),
             error: None,
         };
-        let invoked = operation.invoked;
-        events.push((invoked.position, event(EventType::Invoke, invoked.time, &input)));
+        events.push(event(EventType::Invoke, operation.invoked, &input));
         if let Some(completed) = operation.completed {
-            let kind = match operation.outcome {
-                Outcome::Ok => EventType::Ok,
-                Outcome::Fail => EventType::Fail,
-                Outcome::Info => EventType::Info,
-            };
-            let mut event = event(kind, completed.time, &output);
+            let mut event = event(operation.outcome.into(), completed, &output);
             event.observed = operation.observed.cloned();
             event.error = operation.error.map(str::to_owned);
-            events.push((completed.position, event));
+            events.push(event);
         }
     }
-    events.sort_by_key(|(position, _)| *position);
-    let events: Vec<Event> = (0..)
-        .zip(events)
-        .map(|(index, (_, event))| Event::Op(OpEvent { index, ..event }))
-        .collect();
-    Ok((History::from_events(events.iter().cloned())?, events))
+    events.sort_by_key(|event| event.index);
+    events
 }

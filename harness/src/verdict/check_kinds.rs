@@ -66,12 +66,17 @@ pub(crate) enum CheckKind {
     Replicas,
     /// No term had two leaders.
     Leaders,
+    /// The thresholds of `--availability`, `--max-msgs-per-op`, `--max-median-latency` and `--max-stable-latency`.
+    Availability,
+    Messages,
+    MedianLatency,
+    StableLatency,
     /// The run did all that was planned.
     Exercised,
 }
 
 impl CheckKind {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 12] = [
         Self::Linearizability,
         Self::Answers,
         Self::Invariants,
@@ -79,6 +84,10 @@ impl CheckKind {
         Self::Recovery,
         Self::Replicas,
         Self::Leaders,
+        Self::Availability,
+        Self::Messages,
+        Self::MedianLatency,
+        Self::StableLatency,
         Self::Exercised,
     ];
 
@@ -92,6 +101,10 @@ impl CheckKind {
             Self::Recovery => "recovery",
             Self::Replicas => "replicas",
             Self::Leaders => "leaders",
+            Self::Availability => "availability",
+            Self::Messages => "max-msgs-per-op",
+            Self::MedianLatency => "max-median-latency",
+            Self::StableLatency => "max-stable-latency",
             Self::Exercised => "exercised",
         }
     }
@@ -171,7 +184,8 @@ mod tests {
     fn the_stored_names_stay_and_are_read_back() {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
-        let checks = "linearizability answers invariants processes recovery replicas leaders exercised";
+        let checks = "linearizability answers invariants processes recovery replicas leaders availability \
+                      max-msgs-per-op max-median-latency max-stable-latency exercised";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();
         assert_eq!(checks, CheckKind::ALL);
         let (ended, check): (EndReason, CheckKind) = serde_json::from_str(r#"["cut short","bank"]"#).unwrap();

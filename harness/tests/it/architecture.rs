@@ -252,7 +252,7 @@ const FLOORS: &[(&str, &[&str])] = &[
             "registry verdict plan progress night",
             "child check run simulate",
             "replay check_target shrink",
-            "hunt",
+            "hunt store",
             "calibrate serve compare",
             "matrix",
             "cli",

@@ -26,6 +26,7 @@ mod known_bugs;
 mod library;
 mod logs;
 mod maelstrom;
+mod maelstrom_command;
 mod mariadb;
 mod new_samples;
 mod nightly;

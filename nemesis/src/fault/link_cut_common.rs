@@ -18,6 +18,7 @@ use crate::shape::{Course, Draw, links};
 pub(super) const CUT: Builtin = Builtin {
     category: Category::Partition,
     shapes: links::CUT,
+    shapes_on_request: links::CUT_ON_REQUEST,
     by_hand: ByHand::Links,
     isolates: true,
     ..Builtin::PLAIN

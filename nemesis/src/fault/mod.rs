@@ -366,7 +366,8 @@ pub fn why_no_shape(fault: &dyn Fault, nodes: usize, has_leader: bool) -> Option
 /// Whether the fault accepts the name of a node to hit: `kill:n3`.
 pub fn takes_names(fault: &dyn Fault) -> bool {
     let hits_previous = |shape: &Shape| fault.shape_facts(shape.name).hits_previous;
-    fault.shapes().iter().any(hits_previous) || !fault.shapes_on_request().is_empty()
+    fault.shapes().iter().any(hits_previous)
+        || !fault.shapes_on_request().is_empty() && !fault.takes_grudges()
 }
 
 /// Whether this shape of the fault with this name hits the leader. Schedules are drawn with it.

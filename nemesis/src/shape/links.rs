@@ -122,6 +122,16 @@ pub(crate) const CUT: Shapes = shapes![
     .links_text("clients | HIT"),
 ];
 
+/// More cuts. They are not among [`CUT`], so that a seed draws the schedule that it always drew.
+pub(crate) const CUT_ON_REQUEST: Shapes = shapes![
+    shape(
+        "minority-third",
+        "under a third of the nodes from the rest; only on request",
+        |draw| Ok(apart(&draw.order[..(draw.nodes - 1) / 3], draw.nodes))
+    )
+    .min_nodes(4),
+];
+
 /// A shape of nodes as a shape of their links. A single node has no links.
 const fn links_of(nodes: ShapeDef, pick: Pick) -> ShapeDef {
     ShapeDef { pick, ..nodes }.min_nodes(2)

@@ -60,6 +60,9 @@ pub(crate) struct Page<'a> {
     brief: Vec<String>,
     /// What was done and survived, in sentences.
     survived: Vec<String>,
+    /// Availability, messages and latencies, by name.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    figures: Vec<(&'static str, &'a String)>,
     anomalies: Vec<anomaly::Drawing>,
     /// Which isolation levels hold.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -121,6 +124,7 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
         command: &summary.command,
         brief: brief(run),
         survived: survived(run),
+        figures: summary.figures().collect(),
         anomalies: anomaly::drawings(run, &bands),
         isolation: isolation::ladder(&summary.checks),
         propagation: propagation::propagation(run, &bands, timeline::end_ns(run)),

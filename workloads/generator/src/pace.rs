@@ -17,11 +17,11 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// `rate` operations a second, which must be positive.
+    /// `rate` operations a second; at 0 none ever begins.
     pub fn new(seed: u64, rate: f64) -> Self {
         Pace {
             mean_gap_ns: 1e9 / rate,
-            next_ns: 0,
+            next_ns: if rate > 0.0 { 0 } else { u64::MAX },
             rng: random(seed, "pace"),
         }
     }

@@ -14,6 +14,7 @@ use crate::progress::OnInterrupt;
 use crate::run::explanation::PendingExplanation;
 use crate::run::setup::RunContext;
 use crate::run::{after_verdict, broken_clients, directory, node_remarks};
+use crate::store::{self, Store};
 use crate::{files, verdict};
 
 /// The progress message while only the report is missing.
@@ -46,6 +47,7 @@ pub(super) struct Output<'a> {
     pub(super) json: bool,
     pub(super) quiet: bool,
     pub(super) keep_data: bool,
+    pub(super) store: Option<&'a Store>,
 }
 
 impl Output<'_> {
@@ -83,7 +85,7 @@ impl Output<'_> {
             Part::Verdict,
         );
         verdict::write(&self.run.directory, summary)?;
-        self.run.progress.on_interrupt(self.interruption(summary.verdict));
+        self.run.progress.on_interrupt(self.interruption(summary));
         self.run.progress.for_now(match summary.verdict {
             Verdict::Invalid => "still to come: the explanation, the report",
             _ => STILL_TO_COME,
@@ -91,8 +93,15 @@ impl Output<'_> {
         Ok(())
     }
 
+    /// The verdict that gives the exit code.
+    fn exit_verdict(&self, summary: &Summary) -> Verdict {
+        self.store
+            .map_or(summary.verdict, |_| store::exit_verdict(summary))
+    }
+
     /// What Ctrl-C does after the verdict: it stands, and everything else can be rebuilt from the files.
-    fn interruption(&self, verdict: Verdict) -> OnInterrupt {
+    fn interruption(&self, summary: &Summary) -> OnInterrupt {
+        let (verdict, exit_code) = (summary.verdict, self.exit_verdict(summary).exit_code());
         let (directory, quiet) = (self.run.directory.clone(), self.json || self.quiet);
         let at_once = move || {
             // Files that can't be removed stay, as at the end of any run.
@@ -104,7 +113,7 @@ impl Output<'_> {
                     "\nended; the verdict stands, and `partita report {run}` writes the report"
                 ));
             }
-            verdict.exit_code()
+            exit_code
         };
         OnInterrupt {
             early: match verdict {
@@ -134,6 +143,11 @@ impl Output<'_> {
                 run
             }
         };
+        let stored = self.store.map(|store| store.write(&run, &warn));
+        if let Some(results) = stored.filter(|_| !self.json) {
+            self.run.progress.make_room();
+            print(&format!("{results}\n"));
+        }
         for (name, text) in node_remarks::shown(&run.summary).filter(|_| !self.json) {
             self.run.progress.make_room();
             print(&terminal::fitted(&format!("  {name}: {text}\n\n")));
@@ -153,8 +167,11 @@ impl Output<'_> {
         after_verdict::write(self.run, &run, lap, self.keep_data, &warn);
         run.summary.phases = self.run.times.phases();
         warn(verdict::write(&self.run.directory, &run.summary));
+        let verdict = self.exit_verdict(&run.summary);
         if self.json {
-            print(&format!("{}\n", super::json(&run.summary, &self.run.directory)));
+            let mut json = super::json(&run.summary, &self.run.directory);
+            json["exit_code"] = verdict.exit_code().into();
+            print(&format!("{json}\n"));
         } else {
             let size = files::size(&self.run.directory).map_or_else(|_| "?".into(), units::size);
             self.run.progress.make_room();
@@ -168,7 +185,7 @@ impl Output<'_> {
             let added = terminal::add_to_step_summary(|| partita_reports::markdown(&run));
             warn(added.context("can't write the step's summary"));
         }
-        Ok(run.summary.verdict)
+        Ok(verdict)
     }
 
     /// Prints a part of the summary for people.

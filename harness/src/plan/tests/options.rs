@@ -11,6 +11,7 @@ use crate::plan::options::RunCommand;
 const VALUES: &[&str] = &[
     "3",
     "7s",
+    "total",
     "64MiB",
     "kill:leader",
     "stale-reads",
@@ -40,8 +41,12 @@ fn changed(argument: &Arg, schedule: &Path) -> Plan {
         .chain([schedule.display().to_string()])
         .chain(targets);
     let default = stored(&Plan::new(Options::parse(["run"]).unwrap()).unwrap(), argument);
-    // Some options are for workloads of transactions only.
-    let workloads: [&[&str]; 2] = [&[], &["--workload", "txn-append"]];
+    // Some options are for some workloads only.
+    let workloads: [&[&str]; 3] = [
+        &[],
+        &["--workload", "txn-append"],
+        &["--workload", "set", "--consistency", "eventual"],
+    ];
     let lines = values.flat_map(|value| {
         let line = match argument.get_long() {
             Some(name) if argument.get_action().takes_values() => vec![format!("--{name}"), value],

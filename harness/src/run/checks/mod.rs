@@ -9,6 +9,7 @@ mod ran_as_planned;
 mod reads_without_result;
 mod recovery;
 pub(super) mod replica_agreement;
+mod thresholds;
 pub(super) mod unexpected_exits;
 
 use partita_checker::Analysis;
@@ -24,13 +25,17 @@ use crate::verdict::{self, CheckKind, CheckOutcome, Findings};
 type Check = fn(&Evidence<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
-const CHECKS: [(CheckKind, Check); 7] = [
+const CHECKS: [(CheckKind, Check); 11] = [
     (CheckKind::Answers, reads_without_result::check),
     (CheckKind::Invariants, |run| run.observed.invariants.clone()),
     (CheckKind::Processes, unexpected_exits::check),
     (CheckKind::Recovery, recovery::check),
     (CheckKind::Replicas, |run| run.observed.replicas.clone()),
     (CheckKind::Leaders, |run| run.observed.leaders.clone()),
+    (CheckKind::Availability, thresholds::availability),
+    (CheckKind::Messages, thresholds::messages),
+    (CheckKind::MedianLatency, thresholds::median_latency),
+    (CheckKind::StableLatency, thresholds::stable_latency),
     (CheckKind::Exercised, ran_as_planned::check),
 ];
 

@@ -241,3 +241,56 @@ fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
         assert!(why.contains("HTTP 404"), "{why}");
     }
 }
+
+#[test]
+fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
+    use crate::run::figures::{Availability, Figures, StableLatency};
+    let judged = |option: &str, ended, late_ms: Option<u64>| {
+        let line =
+            format!("maelstrom --workload broadcast --nemesis none --latency 100ms --min-ok 0 {option}");
+        let mut figures = Figures::default();
+        figures.availability = Some(Availability {
+            invoked: 100,
+            ok: 99,
+            ok_fraction: 0.99,
+        });
+        figures.stable_latency = Some(StableLatency {
+            median_ms: 400,
+            p95_ms: 500,
+            p99_ms: 500,
+            max_ms: 620,
+        });
+        let mut messages = partita_targets::MessageStats::default();
+        messages.lateness = late_ms
+            .map(std::time::Duration::from_millis)
+            .map(|late| (late, late));
+        let observed = Observations {
+            ended,
+            messages: Some(messages),
+            figures: Some(figures),
+            ..Observations::default()
+        };
+        let plan = crate::plan::tests::asked(&line).unwrap();
+        verdict(&plan, &rich_history(), &observed, Verdict::Valid).0
+    };
+    for (option, late_ms, expected) in [
+        ("--availability 0.99", None, Verdict::Valid),
+        ("--availability total", None, Verdict::Invalid),
+        ("--max-median-latency 400ms", None, Verdict::Valid),
+        ("--max-median-latency 399ms", None, Verdict::Invalid),
+        ("--max-stable-latency 600ms", Some(9), Verdict::Invalid),
+        ("--max-stable-latency 600ms", Some(20), Verdict::NotExercised),
+        ("--max-stable-latency 300ms", Some(20), Verdict::Invalid),
+        ("--max-msgs-per-op 30", None, Verdict::NotExercised),
+    ] {
+        assert_eq!(
+            judged(option, EndReason::TimeLimit, late_ms),
+            expected,
+            "{option}"
+        );
+        assert_eq!(
+            judged(option, EndReason::Interrupted, late_ms),
+            Verdict::NotExercised
+        );
+    }
+}

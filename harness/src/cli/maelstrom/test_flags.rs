@@ -1,0 +1,288 @@
+//! The flags of `maelstrom test`, and their translation into the options of `partita run`.
+
+use std::ffi::OsString;
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+
+use super::consistency_models;
+use crate::plan::{self, Options, Plan};
+use crate::store::Logs;
+use crate::{files, units};
+
+const WORKLOADS: [&str; 10] = [
+    "broadcast",
+    "echo",
+    "g-counter",
+    "g-set",
+    "kafka",
+    "lin-kv",
+    "pn-counter",
+    "txn-list-append",
+    "txn-rw-register",
+    "unique-ids",
+];
+
+const OURS: &str = "Options that Maelstrom lacks";
+
+/// Flags of `maelstrom test`, with Maelstrom's defaults.
+#[derive(clap::Args)]
+#[command(args_override_self = true)]
+pub(super) struct TestFlags {
+    /// The program of a node
+    #[arg(long, value_name = "FILE")]
+    bin: PathBuf,
+    /// Arguments for that program; put `--` before them if one begins with a dash
+    arguments: Vec<String>,
+    /// What clients do
+    #[arg(long, short, value_name = "NAME", default_value = "lin-kv", value_parser = WORKLOADS)]
+    pub(super) workload: String,
+    /// The number of nodes, which are named n0, n1, ... Overrides the names
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    node_count: Option<u16>,
+    /// The names of the nodes, separated by commas [default: n1,n2,n3,n4,n5]
+    #[arg(long, value_name = "NAMES")]
+    nodes: Option<String>,
+    /// The name of one node; can be repeated
+    #[arg(long, short, value_name = "NAME")]
+    node: Vec<String>,
+    /// A file with the name of a node on each line
+    #[arg(long, value_name = "FILE")]
+    nodes_file: Option<PathBuf>,
+    /// The number of clients; 3n is three for each node
+    #[arg(long, value_name = "COUNT", default_value = "1n")]
+    concurrency: String,
+    /// How long clients work
+    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
+    time_limit: u64,
+    /// Requests per second, over all clients; 0 sends none
+    #[arg(long, default_value_t = 5.0)]
+    rate: f64,
+    /// The mean delay of messages between servers
+    #[arg(long, value_name = "MS", default_value = "0", value_parser = milliseconds)]
+    latency: u64,
+    /// The distribution of that delay
+    #[arg(long, value_name = "NAME", default_value = "constant", value_parser = ["constant", "uniform", "exponential"])]
+    latency_dist: String,
+    /// Faults, separated by commas: partition, kill, pause, or any other of `partita list faults` [default: none]
+    #[arg(long, value_name = "FAULTS")]
+    nemesis: Option<String>,
+    /// The mean time for which a fault is in force, and between faults
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
+    nemesis_interval: u64,
+    /// For broadcast: the neighbours that nodes are told of
+    #[arg(long, default_value = "grid", value_parser = ["grid", "line", "total", "tree", "tree2", "tree3", "tree4"])]
+    topology: String,
+    /// The share of operations that must succeed: `total`, or from 0 to 1
+    #[arg(long, value_name = "SHARE")]
+    availability: Option<String>,
+    /// For transactions: the isolation levels that must hold, separated by commas [default: strict-serializable]
+    #[arg(long, value_name = "MODELS")]
+    consistency_models: Option<String>,
+    /// For transactions and kafka: the number of keys in use at a time
+    #[arg(long, value_name = "COUNT", default_value_t = 10)]
+    key_count: u32,
+    /// The most reads and writes in a transaction
+    #[arg(long, value_name = "COUNT", default_value_t = 4)]
+    max_txn_length: u32,
+    /// For transactions and kafka: the number of writes after which a key is replaced
+    #[arg(long, value_name = "COUNT", default_value_t = 16)]
+    max_writes_per_key: u32,
+    /// How often to run the test; the first run that is not valid is the last
+    #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(super) test_count: u32,
+    #[command(flatten)]
+    pub(super) logs: Logs,
+    /// The most messages between servers per operation
+    #[arg(long, help_heading = OURS, value_name = "NUMBER")]
+    max_msgs_per_op: Option<f64>,
+    /// For broadcast and g-set: the limit of the median stable latency
+    #[arg(long, help_heading = OURS, value_name = "MS", value_parser = milliseconds)]
+    max_median_latency: Option<u64>,
+    /// For broadcast and g-set: the limit of the greatest stable latency
+    #[arg(long, help_heading = OURS, value_name = "MS", value_parser = milliseconds)]
+    max_stable_latency: Option<u64>,
+    /// The seed of everything random; each further test takes the next
+    #[arg(long, help_heading = OURS, default_value = "random", value_parser = plan::seed)]
+    seed: u64,
+    /// Print the equal `partita run` command, and run nothing
+    #[arg(long, help_heading = OURS)]
+    pub(super) print_command: bool,
+    /// Print one JSON object for each test on standard output, and nothing else
+    #[arg(long, help_heading = OURS)]
+    pub(super) json: bool,
+    /// Show no progress
+    #[arg(long, short, help_heading = OURS)]
+    pub(super) quiet: bool,
+    /// (internal) Run only this one of the tests, counted from 0
+    #[arg(long, hide = true)]
+    pub(super) repetition: Option<u32>,
+    #[command(flatten)]
+    _ignored: Ignored,
+}
+
+/// Jepsen's flags for remote machines and for its own log.
+#[derive(clap::Args)]
+#[group(id = "jepsen")]
+struct Ignored {
+    #[arg(long, hide = true)]
+    username: Option<String>,
+    #[arg(long, hide = true)]
+    password: Option<String>,
+    #[arg(long, hide = true)]
+    ssh_private_key: Option<OsString>,
+    #[arg(long, hide = true)]
+    strict_host_key_checking: bool,
+    #[arg(long, hide = true)]
+    no_ssh: bool,
+    #[arg(long, hide = true)]
+    leave_db_running: bool,
+    #[arg(long, hide = true)]
+    logging_json: bool,
+}
+
+/// A command line of `partita run`.
+struct Words(Vec<OsString>);
+
+impl Words {
+    fn add(&mut self, option: &str, value: impl Display) {
+        self.0.push(format!("--{option}={value}").into());
+    }
+
+    fn add_time(&mut self, option: &str, milliseconds: u64) {
+        self.add(option, format!("{milliseconds}ms"));
+    }
+}
+
+impl TestFlags {
+    /// The options of `partita run` that mean the same, and notes on what has no effect.
+    ///
+    /// # Errors
+    /// When there are none.
+    pub(super) fn translate(&self) -> anyhow::Result<(Options, Vec<String>)> {
+        let mut words = Words(vec!["run".into(), "maelstrom".into()]);
+        let mut notes = Vec::new();
+        words.add("workload", &self.workload);
+        let workload = Plan::settled(Options::parse(&words.0)?)?.workload;
+        let nodes = self.node_names()?;
+
+        // For Maelstrom a bare name is a file here, and for `run` a program on the search path.
+        let here = Path::new(".").join(&self.bin);
+        let program = if here.exists() { &here } else { &self.bin };
+        words.0.extend(["--binary".into(), program.into()]);
+        for argument in &self.arguments {
+            words.add("node-arg", argument);
+        }
+        words.add("node-names", nodes.join(","));
+        words.add("concurrency", self.clients(nodes.len())?);
+        words.add("rate", self.rate);
+        words.add_time("time-limit", self.time_limit);
+        let timeout = match self.workload.as_str() {
+            "lin-kv" => self.latency.saturating_mul(10).max(1_000),
+            _ => 5_000,
+        };
+        words.add_time("operation-timeout", timeout);
+        if self.latency > 0 {
+            words.add_time("latency", self.latency);
+            words.add("latency-dist", &self.latency_dist);
+        }
+
+        let listed = self.nemesis.iter().flat_map(|list| list.split(','));
+        let mut faults: Vec<_> = listed.map(str::trim).filter(|name| !name.is_empty()).collect();
+        if nodes.len() == 1 && faults.contains(&"partition") {
+            faults.retain(|&name| name != "partition");
+            notes.push("left out: partition: a single node has no links to cut".to_owned());
+        }
+        if faults.is_empty() {
+            words.add("nemesis", "none");
+        } else {
+            words.add("nemesis", faults.join(","));
+            words.0.push("--nemesis-flip-flop".into());
+            let (least, most) = plan::INTERVALS_MS.into_inner();
+            words.add_time("nemesis-interval", self.nemesis_interval.clamp(least, most));
+        }
+
+        // `run` refuses the settings that a workload would ignore.
+        for (setting, value) in [
+            ("topology", self.topology.clone()),
+            ("key-count", self.key_count.to_string()),
+            ("txn-length", self.max_txn_length.to_string()),
+            ("max-writes-per-key", self.max_writes_per_key.to_string()),
+        ] {
+            if workload.settings().contains(&setting) {
+                words.add(setting, value);
+            }
+        }
+        match &self.consistency_models {
+            Some(list) if self.workload.starts_with("txn-") => {
+                words.add("consistency", consistency_models::level(list)?);
+            }
+            Some(_) => notes.push(format!(
+                "--consistency-models has no effect: `{}` has no transactions",
+                self.workload
+            )),
+            None => {}
+        }
+
+        // Maelstrom's default rate is too low for more, and one success is all that it asks for.
+        words.add("min-ok", 1);
+        // Its echo check fails every request that was not echoed, and ours only wrong answers.
+        let is_echo = self.workload == "echo" && self.rate > 0.0;
+        let availability = is_echo.then_some("total").or(self.availability.as_deref());
+        availability.inspect(|share| words.add("availability", share));
+        self.max_msgs_per_op
+            .inspect(|limit| words.add("max-msgs-per-op", limit));
+        self.max_median_latency
+            .inspect(|&limit| words.add_time("max-median-latency", limit));
+        self.max_stable_latency
+            .inspect(|&limit| words.add_time("max-stable-latency", limit));
+        words.add("seed", self.seed + u64::from(self.repetition.unwrap_or(0)));
+        Ok((Options::parse(&words.0)?, notes))
+    }
+
+    fn node_names(&self) -> anyhow::Result<Vec<String>> {
+        if let Some(count) = self.node_count {
+            return Ok((0..count).map(|node| format!("n{node}")).collect());
+        }
+        if self.nodes_file.is_none() && self.nodes.is_none() && self.node.is_empty() {
+            return Ok(plan::node_names(5));
+        }
+        let file = self.nodes_file.as_deref().map(files::read).transpose()?;
+        let names = file.iter().flat_map(|text| text.lines());
+        let names = names.chain(self.nodes.iter().flat_map(|list| list.split(',')));
+        let names = names.chain(self.node.iter().map(String::as_str)).map(str::trim);
+        let names: Vec<_> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
+        anyhow::ensure!(!names.is_empty(), "no node is named: give --node-count, or names");
+        Ok(names)
+    }
+
+    fn clients(&self, nodes: usize) -> anyhow::Result<usize> {
+        let text = &self.concurrency;
+        let (number, factor) = text.strip_suffix('n').map_or((&**text, 1), |each| (each, nodes));
+        let clients = number
+            .parse::<usize>()
+            .ok()
+            .and_then(|number| number.checked_mul(factor));
+        clients.with_context(|| {
+            format!("--concurrency {text}: expected a number, such as 10, or 2n for two a node")
+        })
+    }
+}
+
+/// A time in milliseconds, from a number of seconds or a time with a unit.
+fn seconds(text: &str) -> Result<u64, String> {
+    with_unit(text, "s")
+}
+
+/// The same, from a number of milliseconds.
+fn milliseconds(text: &str) -> Result<u64, String> {
+    with_unit(text, "ms")
+}
+
+fn with_unit(text: &str, unit: &str) -> Result<u64, String> {
+    match text.parse::<f64>() {
+        Ok(_) => units::milliseconds(&format!("{text}{unit}")),
+        Err(_) => units::milliseconds(text),
+    }
+}
