@@ -141,8 +141,18 @@ const BUILT_IN: &[Registration] = &[
     },
     with_own_rules!(write_once_register),
     with_own_rules!(multi_register),
-    whole_history(models::list_append::MODEL, &IsolationChecker(Objects::Lists)),
-    whole_history(models::rw_register::MODEL, &IsolationChecker(Objects::Registers)),
+    whole_history(models::list_append::MODEL, &IsolationChecker::of(Objects::Lists)),
+    whole_history(
+        models::rw_register::MODEL,
+        &IsolationChecker::of(Objects::Registers),
+    ),
+    whole_history(
+        models::rw_register::WRITES_FOLLOW_READS,
+        &IsolationChecker {
+            writes_follow_reads: true,
+            ..IsolationChecker::of(Objects::Registers)
+        },
+    ),
     with_own_rules!(kv),
     Registration {
         monitor: Some(monitor::counter::monitor),

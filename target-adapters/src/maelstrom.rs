@@ -16,7 +16,10 @@ mod node_process;
 mod relay;
 mod router;
 mod services;
+mod stack_traces;
+mod topology;
 mod translations;
+mod workload_guess;
 
 use std::io;
 use std::net::IpAddr;
@@ -44,6 +47,8 @@ pub(crate) struct Maelstrom {
     options: Option<ClusterOptions>,
     keys: Option<KeyNumbers>,
     relay: OnceLock<Arc<MaelstromRelay>>,
+    /// What started the first node.
+    command: OnceLock<Vec<String>>,
 }
 
 pub(crate) static TARGET: Maelstrom = Maelstrom {
@@ -51,6 +56,7 @@ pub(crate) static TARGET: Maelstrom = Maelstrom {
     options: None,
     keys: None,
     relay: OnceLock::new(),
+    command: OnceLock::new(),
 };
 
 const NAME: &str = "maelstrom";
@@ -67,8 +73,16 @@ const RATE: f64 = 100.0;
 
 impl Maelstrom {
     /// The body of a request that each node gets after `init`, and must answer before it is up.
-    fn setup(&self, _cluster: &[Node]) -> Option<serde_json::Value> {
-        None
+    fn setup(&self, cluster: &[Node]) -> Option<serde_json::Value> {
+        let options = self
+            .options
+            .as_ref()
+            .filter(|options| options.object == object::BROADCAST.name)?;
+        let names: Vec<&str> = cluster.iter().map(|node| node.name.as_str()).collect();
+        Some(topology::request(
+            options.topology.as_deref().unwrap_or("grid"),
+            &names,
+        ))
     }
 
     fn started_relay(&self) -> Result<Arc<MaelstromRelay>, ClientError> {
@@ -128,6 +142,7 @@ impl Target for Maelstrom {
             options,
             keys: Some(KeyNumbers::default()),
             relay: OnceLock::new(),
+            command: OnceLock::new(),
         }))
     }
 
@@ -144,10 +159,19 @@ impl Target for Maelstrom {
     }
 
     fn remarks(&self) -> Vec<Remark> {
+        if let (Some(remarks), Some(options)) = (&self.remarks, &self.options) {
+            remarks.search_logs(&options.directory);
+        }
         let failed = self.relay.get().filter(|relay| relay.has_failed());
         let failed = failed.map(|_| Remark::Breach("Partita has stopped carrying messages.".into()));
         let of_nodes = self.remarks.iter().flat_map(|remarks| remarks.remarks());
         failed.into_iter().chain(of_nodes).collect()
+    }
+
+    fn advice(&self) -> Option<String> {
+        let options = self.options.as_ref()?;
+        self.remarks.as_ref().filter(|remarks| !remarks.has_served())?;
+        workload_guess::advice(self.command.get()?, options.object)
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {
@@ -180,10 +204,9 @@ impl Target for Maelstrom {
             .options
             .iter()
             .flat_map(|options| options.node_arguments.clone());
-        [program.path.display().to_string()]
-            .into_iter()
-            .chain(arguments)
-            .collect()
+        let command = Vec::from_iter([program.path.display().to_string()].into_iter().chain(arguments));
+        self.command.get_or_init(|| command.clone());
+        command
     }
 
     fn surroundings(&self, _: &[Node], _: &Node, data: &Path) -> ProcessEnv {
@@ -210,9 +233,22 @@ impl Target for Maelstrom {
             remarks,
         );
         let (keys, timeout) = (self.keys.clone().unwrap_or_default(), options.timeout);
+        let workload = self.options.as_ref().map_or("", |options| options.workload);
         Ok(match options.object {
-            "register" => rpc.into_client(translations::Registers(keys), timeout),
-            "multi-register" | "multi-list" => rpc.into_client(translations::Transactions(keys), timeout),
+            "register" => {
+                let checks_refusals = workload == "lin-kv";
+                rpc.into_client(
+                    translations::Registers {
+                        keys,
+                        checks_refusals,
+                    },
+                    timeout,
+                )
+            }
+            "multi-register" | "multi-list" => {
+                let zero_is_null = matches!(workload, "txn-register" | "txn-rw-register");
+                rpc.into_client(translations::Transactions { keys, zero_is_null }, timeout)
+            }
             "broadcast" => rpc.into_client(translations::BROADCAST, timeout),
             "set" => rpc.into_client(translations::SET, timeout),
             "counter" => rpc.into_client(translations::COUNTER, timeout),

@@ -104,6 +104,7 @@ pub const ALL: &[&dyn Workload] = &[
     &monotonic::MONOTONIC,
     &unique_ids::UNIQUE_IDS,
     &register::LIN_KV,
+    &txn_register::TXN_RW_REGISTER,
     &convergent::G_SET,
     &convergent::G_COUNTER,
     &convergent::PN_COUNTER,
@@ -116,7 +117,6 @@ pub const ALL: &[&dyn Workload] = &[
 /// The workload of this name, which may also be Maelstrom's name for it.
 pub fn find(name: &str) -> Option<&'static dyn Workload> {
     let name = match name {
-        "txn-rw-register" => txn_register::TXN_REGISTER.name,
         "txn-list-append" => txn_append::TXN_APPEND.name,
         name => name,
     };

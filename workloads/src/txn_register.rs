@@ -1,4 +1,4 @@
-//! The `txn-register` workload: transactions that read and write registers, checked for isolation anomalies.
+//! The `txn-register` and `txn-rw-register` workloads: transactions that read and write registers, checked for isolation anomalies.
 
 use partita_history::object;
 
@@ -15,4 +15,12 @@ pub(crate) const TXN_REGISTER: Builtin = Builtin {
     remembers: false,
     settings: Mixed::SETTINGS,
     generator: |settings| Box::new(Mixed::new("w", true, settings)),
+};
+
+/// Maelstrom's form, which assumes more of the order of writes.
+pub(crate) const TXN_RW_REGISTER: Builtin = Builtin {
+    name: "txn-rw-register",
+    summary: "the same as txn-register, but as in Maelstrom a write must follow what its transaction read",
+    model: "rw-register-wfr",
+    ..TXN_REGISTER
 };

@@ -80,6 +80,9 @@ const QUERY: Signature = Signature {
     ..EXCHANGE
 };
 
+/// The start of the error of a `cas` that was refused because the register had another value, without saying which.
+pub const OTHER_VALUE: &str = "found another value";
+
 /// The type with this name.
 pub fn find(name: &str) -> Option<&'static ObjectType> {
     ALL.iter().find(|object| object.name == name)

@@ -5,6 +5,7 @@ use rustc_hash::FxHashSet;
 
 use super::transactions;
 use crate::input_error::InputError;
+use crate::models::rw_register::WRITES_FOLLOW_READS;
 use crate::models::transaction::TXN;
 use crate::registry::{ALL, DEFAULT};
 use crate::specification::{Function, Model, Options};
@@ -56,8 +57,10 @@ fn knows(functions: &[Function], f: &str) -> bool {
 pub fn fitting(history: &History, options: &Options) -> Vec<&'static Model> {
     let names = history.functions();
     let mut found: Vec<(usize, bool, &Model)> = Vec::new();
-    // A weaker promise is for the user to choose.
-    for model in ALL.iter().filter(|model| !model.name.starts_with("eventual-")) {
+    // A weaker promise is for the user to choose, and so is an assumption.
+    let is_plain =
+        |model: &&Model| !model.name.starts_with("eventual-") && model.name != WRITES_FOLLOW_READS.name;
+    for model in ALL.iter().filter(is_plain) {
         let functions = (model.specification)(options).functions();
         if names.iter().all(|f| knows(functions, f))
             && let Ok(unreadable) = unreadable(history, model, options)

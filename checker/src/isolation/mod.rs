@@ -23,13 +23,28 @@ use crate::witness::WitnessError;
 pub(crate) const CHECKER: &str = "isolation";
 
 /// Checks the isolation of transactions on lists or on registers.
-pub(crate) struct IsolationChecker(pub(crate) Objects);
+pub(crate) struct IsolationChecker {
+    pub(crate) objects: Objects,
+    /// See [`transactions::Sources`].
+    pub(crate) writes_follow_reads: bool,
+}
 
 impl IsolationChecker {
+    pub(crate) const fn of(objects: Objects) -> IsolationChecker {
+        IsolationChecker {
+            objects,
+            writes_follow_reads: false,
+        }
+    }
+
     fn options(&self, options: &Options) -> transactions::Options {
         transactions::Options {
-            objects: self.0,
-            initial: initial(self.0, options),
+            objects: self.objects,
+            initial: initial(self.objects, options),
+            sources: transactions::Sources {
+                writes_follow_reads: self.writes_follow_reads,
+                ..transactions::Sources::default()
+            },
             consistency: options.consistency,
             ..transactions::Options::default()
         }

@@ -166,6 +166,9 @@ pub(super) fn refused_without_observed(test: &LintContext<'_>) -> Option<Finding
         operation.f == "cas"
             && operation.outcome == Outcome::Fail
             && operation.observed.is_none()
+            && !operation
+                .error
+                .is_some_and(|error| error.starts_with(partita_history::object::OTHER_VALUE))
             && test.specification.classify(operation).is_ok()
     };
     let ids = test.ids(is_silent);

@@ -8,7 +8,8 @@
 //!
 //! Each key is a register of its own. Initially it holds null, or the value that `initial` gives. A `write` or `cas` of
 //! unknown outcome may have happened. A `fail` did nothing; a failed `cas` that recorded in `observed` the value that it
-//! saw counts as a read, and if `fail` means "observed", any failed `cas` found another value than `from`.
+//! saw counts as a read. One whose error begins with `found another value` did not find `from`; if `fail` means "observed",
+//! no failed `cas` did.
 
 use super::register_common::Cell;
 use crate::specification::function_names::{CAS, READ, WRITE};

@@ -1,5 +1,6 @@
 //! The shared specification of `register` and `cas-register`: a cell that holds one value at a time.
 
+use partita_history::object::OTHER_VALUE;
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{class, false_as_fail, function, last_need};
@@ -141,7 +142,13 @@ fn classify_cas(operation: &Operation, options: &Options) -> Result<Option<OpCla
         Outcome::Fail => match operation.observed {
             Some(seen) if seen == from => Some(class(NEVER, from.clone(), seen.clone())),
             Some(seen) => Some(class(READ, Value::Null, seen.clone())),
-            None if options.fail == FailMeaning::Observed => Some(class(DIFFERS, from.clone(), Value::Null)),
+            None if options.fail == FailMeaning::Observed
+                || operation
+                    .error
+                    .is_some_and(|error| error.starts_with(OTHER_VALUE)) =>
+            {
+                Some(class(DIFFERS, from.clone(), Value::Null))
+            }
             None => None,
         },
     })

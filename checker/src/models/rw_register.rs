@@ -18,6 +18,21 @@ pub(crate) const MODEL: Model = Model {
     specification: |options| Box::new(Transactions::new(&WRITES, options)),
 };
 
+/// Elle's `wfr-keys?`: a transaction's write of a key is taken to be newer than what it had read there. Without that, no
+/// history of registers shows a cycle of writes, so every one is read uncommitted.
+pub(crate) const WRITES_FOLLOW_READS: Model = Model {
+    name: "rw-register-wfr",
+    summary: "the same as rw-register, assuming that writes follow reads, which can show G0",
+    specification: |options| Box::new(Transactions::new(&FOLLOWING_WRITES, options)),
+};
+
+static FOLLOWING_WRITES: Writes = Writes {
+    facts: Facts {
+        model: WRITES_FOLLOW_READS.name,
+    },
+    ..WRITES
+};
+
 static WRITES: Writes = Writes {
     facts: Facts { model: MODEL.name },
     names: &["w", "write"],

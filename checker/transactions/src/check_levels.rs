@@ -21,6 +21,10 @@ const UPDATES: u8 = READS | Dependency::CursorWw.bit();
 const ALL: u8 = UPDATES | Dependency::Rw.bit() | Dependency::Helper.bit();
 const SESSIONS: u8 = ALL | Dependency::Process.bit();
 
+/// The limits of a search whose result can't change the verdict, because the level that was asked for needs none.
+const BRIEF_PAIRS: usize = 5_000;
+const BRIEF_STEPS: u64 = 200_000;
+
 /// The view of the graph in which a level forbids every cycle; `None` for levels that are not defined that way.
 fn view(graph: &Graph, level: Level) -> Option<View<'_>> {
     let (kinds, shape, real_time) = match level {
@@ -191,7 +195,11 @@ impl LevelChecker<'_, '_> {
             return Holds::Unknown;
         };
         let (steps_max, stop) = (self.options.configurations_max, self.stop);
-        match version_order::decide(self.index, view, only_skew, steps_max, &|| stop()) {
+        let limits = match self.options.consistency {
+            Level::ReadUncommitted | Level::ReadCommitted => (BRIEF_PAIRS, steps_max.min(BRIEF_STEPS)),
+            _ => (version_order::PAIRS_MAX, steps_max),
+        };
+        match version_order::decide(self.index, view, only_skew, limits, &|| stop()) {
             Decision::Yes(decided) => {
                 if self.options.order && level.implies(Level::Serializable) {
                     self.decided.push((level, decided));

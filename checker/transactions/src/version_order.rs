@@ -16,7 +16,7 @@ use crate::level_subgraph::{View, components};
 use crate::version_index::{NONE, Txn, VersionIndex};
 
 /// The most pairs of writes that a search orders.
-const PAIRS_MAX: usize = 3_000_000;
+pub(crate) const PAIRS_MAX: usize = 3_000_000;
 
 /// Whether there is an order.
 pub(crate) enum Decision<'a> {
@@ -39,7 +39,7 @@ pub(crate) fn decide<'a>(
     index: &VersionIndex<'a>,
     view: View<'_>,
     only_skew: bool,
-    steps_max: u64,
+    (pairs_max, steps_max): (usize, u64),
     stop: &dyn Fn() -> bool,
 ) -> Decision<'a> {
     let likely = likely(index);
@@ -66,7 +66,7 @@ pub(crate) fn decide<'a>(
         }
         let mut chosen: Vec<u32> = keys.iter().copied().collect();
         chosen.sort_unstable();
-        let Some(choices) = search::choices(index, view.kinds, &chosen, PAIRS_MAX) else {
+        let Some(choices) = search::choices(index, view.kinds, &chosen, pairs_max) else {
             return Decision::Unknown;
         };
         match search::solve(view, only_skew, &choices, &likely, steps_max, stop) {

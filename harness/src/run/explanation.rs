@@ -49,6 +49,9 @@ fn lint(summary: &mut Summary, history: &History, model: &str) {
     // Our own clients know from each system's source which errors are definite. The linter guesses from their text.
     let is_built_in = partita_targets::find(&summary.target).is_some();
     findings.retain(|finding| !is_built_in || finding.kind != FindingKind::IndeterminateFail);
+    // Our own workloads repeat values on purpose or not at all.
+    let is_ours = partita_workloads::find(&summary.workload).is_some();
+    findings.retain(|finding| !is_ours || finding.kind != FindingKind::RepeatedValues);
     if !findings.is_empty() {
         let texts = findings.iter().map(|it| format!("{}: {}", it.kind, it.text));
         summary

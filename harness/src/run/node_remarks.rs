@@ -1,28 +1,74 @@
 //! Remarks for the user that no check covers: what the target noticed about its nodes, and which calls their disks refused.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
 
 use partita_checker::Verdict;
 use partita_nemesis::Cluster;
 use partita_reports::run::Summary;
-use partita_targets::Remark;
+use partita_targets::{ClusterTarget, Remark, Target};
 
+use super::checks::unexpected_exits::unexpected_exits;
 use super::explanation::DOUBT;
+use crate::progress::Progress;
 use crate::verdict::BREACH;
 
 /// The names of the facts that hold remarks.
 const NOTE: &str = "note";
 const HINT: &str = "hint";
 
+/// How often a run looks for trouble to show.
+const WATCH_EVERY: Duration = Duration::from_millis(250);
+
 /// The target's remarks, and those about the cluster's disks.
-pub(super) fn of(cluster: &Cluster, mut remarks: Vec<Remark>) -> Vec<Remark> {
+pub(super) fn of(cluster: &Cluster, target: &dyn Target) -> Vec<Remark> {
+    let mut remarks = target.remarks();
+    if !troubles(cluster, &remarks).is_empty() {
+        remarks.extend(target.advice().map(Remark::Note));
+    }
     remarks.extend(refusals(cluster).map(Remark::Note));
     remarks
 }
 
+/// What has gone wrong with the nodes so far. Of those that ended, only the first is named: all run the same program.
+fn troubles(cluster: &Cluster, remarks: &[Remark]) -> Vec<String> {
+    let texts = remarks.iter().filter_map(|remark| match remark {
+        Remark::Note(text) | Remark::Breach(text) => Some(text.clone()),
+        _ => None,
+    });
+    let exit = unexpected_exits(cluster).into_iter().next();
+    texts
+        .chain(exit.map(|exit| format!("a node ended by itself: {exit}")))
+        .collect()
+}
+
+/// Shows each trouble as soon as it is known, so that nobody waits for the end of a run that can't pass. It never returns.
+pub(super) async fn watch(cluster: Arc<Cluster>, target: ClusterTarget, progress: Progress) {
+    let mut shown = BTreeSet::new();
+    loop {
+        tokio::time::sleep(WATCH_EVERY).await;
+        let is_first = shown.is_empty();
+        for trouble in troubles(&cluster, &target.remarks()) {
+            if shown.insert(trouble.clone()) {
+                progress.line(&trouble);
+            }
+        }
+        if is_first
+            && !shown.is_empty()
+            && let Some(advice) = target.advice()
+        {
+            progress.line(&advice);
+        }
+    }
+}
+
 /// Possible reasons why a cluster did not start, one a line.
-pub(super) fn of_failed_start(cluster: &Cluster, remarks: &[Remark]) -> String {
-    let lines = breach(remarks).into_iter().chain(refusals(cluster));
+pub(super) fn of_failed_start(cluster: &Cluster, target: &dyn Target) -> String {
+    let lines = breach(&target.remarks())
+        .into_iter()
+        .chain(target.advice())
+        .chain(refusals(cluster));
     lines.map(|line| line + "\n").collect()
 }
 

@@ -8,6 +8,7 @@ use futures_util::future::OptionFuture;
 use partita_history::History;
 use partita_nemesis::Cluster;
 use partita_reports::run::Summary;
+use tokio::task::JoinSet;
 
 use super::checks::protocol_invariants::InvariantChecker;
 use super::checks::{self, replica_agreement};
@@ -78,13 +79,16 @@ async fn test(
     };
     let metrics = live.status.start_recording(&run.directory, &live.recorder);
     let (alarm, progress) = (online.alarm(), run.progress.clone());
-    let announcing = tokio::spawn(async move { progress.line(&alarm.await.describe()) });
+    let mut announcing = JoinSet::new();
+    let target = live.clients.factory.target.clone();
+    announcing.spawn(node_remarks::watch(Arc::clone(cluster), target, progress.clone()));
+    announcing.spawn(async move { progress.line(&alarm.await.describe()) });
 
     // 3. and 4. Clients work while the nemesis injects faults. All events go to the history and to the online checker.
     let next_process = load_phase::apply(run, &live, online, invariants, observed).await?;
 
     // 5. All faults are healed, and everything that was used is read once more.
-    let remarks = || node_remarks::of(cluster, live.clients.factory.target.remarks());
+    let remarks = || node_remarks::of(cluster, &*live.clients.factory.target);
     if observed.ended == EndReason::Violation || node_remarks::breach(&remarks()).is_some() {
         cluster.final_heal()?;
     } else {
@@ -104,7 +108,7 @@ async fn test(
         observed.replicas = replica_agreement::compare(&live.status, &run.plan.nodes).await;
     }
     metrics.stop().await?;
-    announcing.abort();
+    announcing.shutdown().await;
     observed.snapshots_installed = live.status.snapshots_installed();
     observed.leaders = live
         .status

@@ -27,6 +27,7 @@ mod library;
 mod logs;
 mod maelstrom;
 mod maelstrom_command;
+mod maelstrom_workloads;
 mod mariadb;
 mod new_samples;
 mod nightly;

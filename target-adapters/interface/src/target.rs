@@ -225,6 +225,11 @@ pub trait Target: Send + Sync {
         Vec::new()
     }
 
+    /// A guess at why the nodes don't work, as a sentence. It is asked for only after there was a remark, or a node ended.
+    fn advice(&self) -> Option<String> {
+        None
+    }
+
     /// Runs a node's helper process, and returns its exit code. A [`command`](Target::command) that begins with
     /// [`Options::helper`] ends up here.
     ///

@@ -188,7 +188,8 @@ impl Rpc {
         CallError::Malformed(wrong.into())
     }
 
-    fn report(&self, kind: DiagnosticKind, text: String) {
+    /// Tells the user something about its node.
+    pub(super) fn report(&self, kind: DiagnosticKind, text: String) {
         let node = self.cluster[self.at].name.clone();
         self.remarks.add(Diagnostic { kind, node, text });
     }

@@ -1,8 +1,10 @@
 //! Diagnostics about Maelstrom nodes that break the protocol, collected from the router and the clients.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Mutex;
 
+use super::stack_traces::Logs;
 use crate::Remark;
 use crate::lock;
 
@@ -23,8 +25,11 @@ pub(super) enum DiagnosticKind {
     MalformedReply,
     /// A reply has a member that the protocol does not know.
     ExtraMember,
+    /// A transaction read 0 where it should have read null.
+    ZeroForNull,
     /// A node answered with the error `crash`.
     CrashReply,
+    StackTrace,
     /// A request timed out, which only counts while nothing else explains it and none was ever answered.
     Silent,
     /// A line on standard output that was not meant as a message.
@@ -42,12 +47,13 @@ pub(super) struct Diagnostic {
     pub(super) text: String,
 }
 
-/// The first report of each kind by each node.
+/// The first report of each kind.
 #[derive(Debug, Default)]
 pub(super) struct Diagnostics {
     reports: Mutex<BTreeMap<DiagnosticKind, BTreeMap<String, String>>>,
     /// The types of requests that have had a reply.
     replies: Mutex<BTreeMap<&'static str, Replies>>,
+    logs: Mutex<Logs>,
 }
 
 /// What nodes answered to one type of request.
@@ -61,6 +67,25 @@ struct Replies {
 impl Diagnostics {
     pub(super) fn replied(&self, request: &'static str, is_ok: bool) {
         lock(&self.replies).entry(request).or_default().has_ok |= is_ok;
+    }
+
+    /// Whether a node has done anything for a client but read. Several workloads have that request.
+    pub(super) fn has_served(&self) -> bool {
+        lock(&self.replies)
+            .iter()
+            .any(|(request, replies)| replies.has_ok && *request != "read")
+    }
+
+    /// Reports the first stack trace in the logs of a run.
+    pub(super) fn search_logs(&self, run: &Path) {
+        let kind = DiagnosticKind::StackTrace;
+        if lock(&self.reports).contains_key(&kind) {
+            return;
+        }
+        if let Some((node, trace)) = lock(&self.logs).new_trace(run) {
+            let text = format!("printed a stack trace to its log: {}.", quoted(&trace));
+            self.add(Diagnostic { kind, node, text });
+        }
     }
 
     pub(super) fn not_supported(&self, node: &str, request: &'static str, error: &str) {
@@ -81,7 +106,11 @@ impl Diagnostics {
                 all.entry(over).or_default().remove(&node);
             }
         }
-        all.entry(kind).or_default().entry(node).or_insert(text);
+        // The user has been shown the first, so it stays, unless it can be withdrawn.
+        let reports = all.entry(kind).or_default();
+        if reports.is_empty() || matches!(kind, DiagnosticKind::Late | DiagnosticKind::Unanswered) {
+            reports.entry(node).or_insert(text);
+        }
     }
 
     /// One of each kind: all nodes run the same program.
@@ -99,7 +128,9 @@ impl Diagnostics {
                 DiagnosticKind::Late
                 | DiagnosticKind::StrayOutput
                 | DiagnosticKind::ExtraMember
-                | DiagnosticKind::CrashReply => Remark::Note(text),
+                | DiagnosticKind::ZeroForNull
+                | DiagnosticKind::CrashReply
+                | DiagnosticKind::StackTrace => Remark::Note(text),
                 DiagnosticKind::Unanswered => Remark::NoStart(text),
                 DiagnosticKind::MalformedMessage
                 | DiagnosticKind::UnknownReceiver

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use partita_history::Value;
+use partita_history::object::OTHER_VALUE;
 
 use super::client::{CallError, Rpc, Translation};
+use super::diagnostics::DiagnosticKind;
 use super::errors;
 use crate::client_skeleton::to_json;
 use crate::{Completion, Request, lock, micro_ops};
@@ -94,11 +96,15 @@ impl Translation for AddAndRead {
 }
 
 /// `lin-kv`.
-pub(super) struct Registers(pub(super) KeyNumbers);
+pub(super) struct Registers {
+    pub(super) keys: KeyNumbers,
+    /// Whether to check that a `cas` which was refused for its value did find another. That takes a search.
+    pub(super) checks_refusals: bool,
+}
 
 impl Translation for Registers {
     async fn perform(&mut self, rpc: &mut Rpc, request: Request<'_>) -> Result<Completion, CallError> {
-        let key = ("key", self.0.of(request.key.unwrap_or(&Value::Null)));
+        let key = ("key", self.keys.of(request.key.unwrap_or(&Value::Null)));
         let done = |_| Completion::ok(request.value.clone());
         match (request.f, request.value.as_pair()) {
             // Nodes expect a number here, as nobody can know the value of a key without having seen it.
@@ -113,6 +119,9 @@ impl Translation for Registers {
                 {
                     Err(CallError::Refused(errors::NO_SUCH_KEY, _)) => {
                         Ok(Completion::not_applied(request, Value::Null))
+                    }
+                    Err(CallError::Refused(errors::PRECONDITION_FAILED, why)) if self.checks_refusals => {
+                        Ok(Completion::refused(request, format!("{OTHER_VALUE}: {why}")))
                     }
                     swapped => swapped.map(done),
                 }
@@ -132,12 +141,16 @@ impl Translation for Registers {
 }
 
 /// `txn-rw-register` and `txn-list-append`.
-pub(super) struct Transactions(pub(super) KeyNumbers);
+pub(super) struct Transactions {
+    pub(super) keys: KeyNumbers,
+    /// Whether the workload never writes 0, so that a read of it can only mean a register without a value.
+    pub(super) zero_is_null: bool,
+}
 
 impl Translation for Transactions {
     async fn perform(&mut self, rpc: &mut Rpc, request: Request<'_>) -> Result<Completion, CallError> {
         let numbered = |step: &[Value]| match step {
-            [f, key, value] => Value::from([f.clone(), self.0.of(key), value.clone()]),
+            [f, key, value] => Value::from([f.clone(), self.keys.of(key), value.clone()]),
             other => Value::List(other.to_vec()),
         };
         let sent = Value::List(
@@ -145,7 +158,10 @@ impl Translation for Transactions {
                 .map(numbered)
                 .collect(),
         );
-        let reply = rpc.call("txn", vec![("txn", sent.clone())], Some("txn")).await?;
+        let mut reply = rpc.call("txn", vec![("txn", sent.clone())], Some("txn")).await?;
+        if self.zero_is_null && replace_zero_reads(&mut reply) {
+            rpc.report(DiagnosticKind::ZeroForNull, ZERO_FOR_NULL.into());
+        }
         let result = micro_ops::with_reads(request, &reply).filter(|_| has_same_steps(&sent, &reply));
         result.map(Completion::ok).ok_or_else(|| {
             let sent = to_json(&sent);
@@ -154,6 +170,26 @@ impl Translation for Transactions {
             ))
         })
     }
+}
+
+const ZERO_FOR_NULL: &str =
+    "read 0, which no client writes. It is checked as null, the answer for a key without a value.";
+
+/// Maps in Go give 0 for a missing key, and Maelstrom lets that pass. Returns whether there was such a read.
+fn replace_zero_reads(transaction: &mut Value) -> bool {
+    let Value::List(steps) = transaction else {
+        return false;
+    };
+    let mut has_any = false;
+    for step in steps {
+        if let Value::List(step) = step
+            && let [Value::Str(f), _, read @ Value::Int(0)] = &mut step[..]
+            && f == "r"
+        {
+            (*read, has_any) = (Value::Null, true);
+        }
+    }
+    has_any
 }
 
 fn has_same_steps(sent: &Value, reply: &Value) -> bool {

@@ -51,7 +51,7 @@ impl Deployment for Started {
             format!("--- the end of {name}'s log\n{tail}")
         };
         let tails = Vec::from_iter((0..cluster.len()).map(tail)).join("\n");
-        let remarks = node_remarks::of_failed_start(cluster, &target.remarks());
+        let remarks = node_remarks::of_failed_start(cluster, target);
         format!("{} did not start: {why}\n{remarks}{tails}", target.name())
     }
 

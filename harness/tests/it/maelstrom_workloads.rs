@@ -1,0 +1,121 @@
+//! Maelstrom's workloads: what nodes are sent, which of their answers are wrong, and what the console says about a node that
+//! is for another workload.
+
+use std::process::Command;
+
+use crate::support::{partita, printed, root, skip_without, turn};
+
+/// Runs one node. Returns the exit code, and what was printed as one line.
+fn run(node: &str, workload: &str, more: &[&str]) -> Option<(i32, String)> {
+    let _turn = turn();
+    if skip_without(
+        "python3",
+        Command::new("python3").arg("--version").output().is_ok(),
+    ) {
+        return None;
+    }
+    let runs = tempfile::tempdir().unwrap();
+    let mut command = partita(&[
+        "run",
+        "maelstrom",
+        "--workload",
+        workload,
+        "--nodes",
+        "1",
+        "--nemesis",
+        "none",
+    ]);
+    command.args([
+        "--time-limit",
+        "2s",
+        "--operation-timeout",
+        "10s",
+        "--min-ok",
+        "1",
+        "--seed",
+        "1",
+    ]);
+    if workload.starts_with("txn") {
+        command.args(["--max-writes-per-key", "16"]);
+    }
+    command
+        .arg("--binary")
+        .arg(root().join("harness").join(node))
+        .args(more);
+    let output = command.arg("--runs-dir").arg(runs.path()).output().unwrap();
+    let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    Some((output.status.code().unwrap(), text))
+}
+
+fn strict(workload: &str, serves: &str, mistake: &str) -> Option<(i32, String)> {
+    run(
+        "tests/nodes/strict.py",
+        workload,
+        &["--node-arg", serves, "--node-arg", mistake],
+    )
+}
+
+#[test]
+#[ignore = "tier 2: nine runs"]
+fn nodes_get_only_what_maelstrom_would_send() {
+    let all = "echo unique-ids broadcast g-set g-counter pn-counter lin-kv txn-rw-register txn-list-append";
+    for workload in all.split(' ') {
+        let Some((code, text)) = strict(workload, workload, "none") else {
+            return;
+        };
+        assert!(code == 0 && !text.contains("note:"), "{workload}: {text}");
+    }
+}
+
+#[test]
+#[ignore = "tier 2: five runs"]
+fn wrong_answers_are_named() {
+    for (workload, mistake, expected, named) in [
+        ("echo", "changed", 1, "came back changed"),
+        ("unique-ids", "null", 1, "had been given before"),
+        ("lin-kv", "no-such-key", 1, "was refused"),
+        (
+            "txn-list-append",
+            "other-steps",
+            3,
+            "`txn` must be the steps of the request",
+        ),
+        ("txn-rw-register", "zero", 0, "read 0, which no client writes"),
+    ] {
+        let Some((code, text)) = strict(workload, workload, mistake) else {
+            return;
+        };
+        assert!(code == expected && text.contains(named), "{mistake}: {text}");
+    }
+}
+
+#[test]
+fn a_cas_that_is_refused_although_the_value_was_right_is_a_violation() {
+    let Some((code, text)) = strict("lin-kv", "lin-kv", "other-value") else {
+        return;
+    };
+    assert!(code == 1 && text.contains("was refused"), "{text}");
+}
+
+#[test]
+fn an_unsupported_request_and_its_stack_trace_are_shown() {
+    let Some((code, text)) = strict("unique-ids", "echo", "none") else {
+        return;
+    };
+    assert!(
+        code == 3 && text.contains("does not support `generate`"),
+        "{text}"
+    );
+    assert!(
+        text.contains("NotImplementedError: generate (strict.py, line "),
+        "{text}"
+    );
+}
+
+#[test]
+fn the_workload_of_a_node_is_guessed_when_it_fails() {
+    let Some((code, text)) = run("examples/maelstrom/unique_ids.py", "register", &[]) else {
+        return;
+    };
+    assert!(code == 3 && text.contains("try --workload unique-ids."), "{text}");
+}
