@@ -140,7 +140,8 @@ impl NodeProcess {
         let (Stage::Asked(asked), Some(input)) = (&self.stage, &self.input) else {
             return;
         };
-        if self.waited > Duration::ZERO || rustix::io::ioctl_fionread(input) == Ok(0) {
+        let has_read = self.unwritten.is_empty() && rustix::io::ioctl_fionread(input) == Ok(0);
+        if self.waited > Duration::ZERO || has_read {
             self.waited += step;
         }
         if self.waited < INIT_LATE {
