@@ -82,6 +82,10 @@ impl<'a> RunContext<'a> {
     pub(crate) fn summary(&self) -> Summary {
         let (plan, sandbox) = (self.plan, &self.sandbox);
         let name = self.directory.file_name().unwrap_or_default();
+        let why = match plan.target.relays_messages() {
+            true => "Partita carries the nodes' messages, and faults act on each",
+            false => sandbox.why(),
+        };
         Summary {
             format: partita_reports::run::FORMAT,
             run: name.to_string_lossy().into_owned(),
@@ -91,7 +95,7 @@ impl<'a> RunContext<'a> {
             workload: plan.workload.name().to_owned(),
             defect: plan.defect.map(|defect| defect.name.to_owned()),
             nodes: plan.nodes.clone(),
-            network: format!("{}: {}", sandbox.kind(), sandbox.why()),
+            network: format!("{}: {why}", sandbox.kind()),
             started: format_rfc3339_seconds(self.times.started()).to_string(),
             facts: sandbox.facts(),
             ..Summary::default()

@@ -28,6 +28,7 @@ mod logs;
 mod maelstrom;
 mod maelstrom_command;
 mod maelstrom_workloads;
+mod maelstrom_network;
 mod mariadb;
 mod new_samples;
 mod nightly;

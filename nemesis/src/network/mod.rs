@@ -84,8 +84,8 @@ impl Network {
                 "the forwarder keeps connections open: held bytes are delivered when a link is healed".into(),
             )]),
             Network::Messages(_) => BTreeMap::from([(
-                "switch".into(),
-                "our own, in the controller, on any network: a frame is one message of the nodes".into(),
+                "network".into(),
+                "pipes to the controller, whose switch takes each message as a frame".into(),
             )]),
             Network::Attached(_) => BTreeMap::new(),
         }
