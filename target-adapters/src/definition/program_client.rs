@@ -242,7 +242,8 @@ impl ProgramClient {
         if let Some(partial) = answered.value.filter(|_| answered.outcome != Outcome::Ok)
             && self.object == object::LOG.name
             && request.f != "assign"
-            && let Some(steps) = log_steps::with_results(request.value, &response::value(&partial), false)
+            && let Some(steps) =
+                log_steps::with_results(request.value, &extract_from_response::value(&partial), false)
         {
             completion.value = steps;
         }
