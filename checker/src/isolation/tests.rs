@@ -226,3 +226,22 @@ fn events_that_no_client_can_have_done_are_refused_online() {
     assert!(online.push(0, &event).is_err());
     assert!(History::from_events([Event::Op(event)]).is_err());
 }
+
+#[test]
+fn registers_show_a_cycle_of_writes_if_writes_follow_reads_of_last_writes() {
+    let verdict = |model: &str, transactions: [&str; 2]| {
+        let call = |(process, steps)| Call::new(process, 0..10, "txn", value(steps)).returned(value(steps));
+        let history = History::from_calls((1..).zip(transactions).map(call)).unwrap();
+        let model = Model::by_name(model).unwrap();
+        check(&history, model, &at(Level::ReadUncommitted), &|| false)
+            .unwrap()
+            .verdict
+    };
+    let second = r#"[["w","y",1],["r","x",1],["w","x",2]]"#;
+    let crossed = [r#"[["w","x",1],["r","y",1],["w","y",2]]"#, second];
+    assert_eq!(verdict("rw-register", crossed), Verdict::Valid);
+    assert_eq!(verdict("rw-register-wfr", crossed), Verdict::Invalid);
+    // Here the first may be the last to write both keys.
+    let overwritten = [r#"[["w","x",1],["r","y",1],["w","y",2],["w","x",3]]"#, second];
+    assert_eq!(verdict("rw-register-wfr", overwritten), Verdict::Valid);
+}

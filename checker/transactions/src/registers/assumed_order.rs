@@ -2,8 +2,9 @@
 
 use rustc_hash::FxHashMap;
 
+use crate::micro_ops::{MicroOp, micros};
 use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
-use crate::{AnomalyKind, Sources, display};
+use crate::{AnomalyKind, Objects, Sources, display};
 
 /// What a transaction shows of a key: the first state that it found or made, and the last one. As in
 /// [`crate::version_index::Access`], 0 is the state before all writes.
@@ -33,7 +34,10 @@ pub(super) fn add(index: &mut VersionIndex<'_>, sources: &Sources) {
     for (key, visits) in visits(index).into_iter().enumerate() {
         let mut order = Vec::new();
         if sources.writes_follow_reads {
-            order.extend(visits.iter().map(|visit| (visit.first, visit.last)));
+            let following = visits
+                .iter()
+                .filter(|visit| begins_at_a_version(index, key, visit));
+            order.extend(following.map(|visit| (visit.first, visit.last)));
         }
         if sources.process {
             order.extend(by_process(index, &visits));
@@ -74,6 +78,24 @@ pub(super) fn add(index: &mut VersionIndex<'_>, sources: &Sources) {
             }
         }
     }
+}
+
+/// False if the transaction's first read of the key came after a write of its own, or found a value that its writer overwrote.
+/// Either says nothing about the order of the two transactions' last writes, which are the versions.
+fn begins_at_a_version(index: &VersionIndex<'_>, key: usize, visit: &Visit) -> bool {
+    if visit.first == 0 || visit.first == visit.last {
+        return true;
+    }
+    let steps = |txn: Txn| {
+        let steps = micros(&index.history.operation(txn as usize), Objects::Registers);
+        steps.filter(|step| step.key() == index.keys[key])
+    };
+    let Some(MicroOp::Read(name, value)) = steps(visit.txn).next() else {
+        return false;
+    };
+    let writer = index.writers_of(key as u32)[visit.first as usize - 1];
+    writer != NONE
+        && steps(writer).rfind(|step| matches!(step, MicroOp::Write(..))) == Some(MicroOp::Write(name, value))
 }
 
 /// By key, in the order in which the transactions began.
