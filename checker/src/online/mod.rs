@@ -452,6 +452,6 @@ fn operation<'a>(
         invoked: moment(open.position),
         completed: completion.map(|(position, _)| moment(position)),
         node: None,
-        error: None,
+        error: completion.and_then(|(_, event)| event.error.as_deref()),
     }
 }
