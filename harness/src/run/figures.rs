@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use partita_checker::eventual::{self, Fate};
-use partita_history::{History, Outcome, counted};
+use partita_history::{History, Outcome, counted, object};
 use partita_reports::run::{FIGURES, FORMAT};
 use partita_targets::MessageCounts;
 use serde::{Deserialize, Serialize};
@@ -135,7 +135,7 @@ impl Availability {
 fn availability(history: &History, load: u64) -> Option<Availability> {
     let operations = history.operations().take(usize::try_from(load).ok()?);
     // A client of a log crashes on purpose, and asks no node.
-    let requests = operations.filter(|operation| operation.f != "crash");
+    let requests = operations.filter(|operation| operation.f != object::CRASH);
     let invoked = requests.clone().count() as u64;
     let ok = requests.filter(|it| it.outcome == Outcome::Ok).count() as u64;
     (invoked > 0).then(|| Availability {

@@ -1,6 +1,7 @@
 //! `results.edn`: the verdict and the figures of a run, with the structure and the names that Maelstrom gives them.
 
 use partita_checker::{Analysis, Verdict};
+use partita_history::object;
 use partita_reports::Run;
 use partita_reports::run::{Outcomes, Summary};
 
@@ -64,7 +65,7 @@ fn stats(summary: &Summary, workload: &str) -> Edn {
     let (mut all, mut worst, mut by_f) = (Outcomes::default(), Verdict::Valid, Vec::new());
     for (f, outcomes) in &summary.operations {
         // A client of a log crashes on purpose.
-        let verdict = match outcomes.ok > 0 || f == "crash" {
+        let verdict = match outcomes.ok > 0 || f == object::CRASH {
             true => Verdict::Valid,
             false => Verdict::NotExercised,
         };

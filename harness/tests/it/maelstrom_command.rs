@@ -208,8 +208,8 @@ fn exit_codes_are_maelstroms() {
         (
             &*raft,
             "--node-count 3 --rate 0 --time-limit 1",
-            0,
-            "Everything looks good!",
+            2,
+            "no anomalies found",
         ),
         (
             &echo,

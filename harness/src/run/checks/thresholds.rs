@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use partita_history::object;
+
 use super::Evidence;
 use crate::run::figures::{Figures, StableLatency};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
@@ -24,7 +26,7 @@ pub(super) fn availability(run: &Evidence<'_>) -> Option<CheckOutcome> {
         let errors = run
             .history
             .operations()
-            .filter(|operation| operation.f != "crash");
+            .filter(|operation| operation.f != object::CRASH);
         let first = errors.filter_map(|it| Some((it.f, it.node?, it.error?))).next();
         let first = first.map_or(String::new(), |(f, node, error)| {
             format!(
