@@ -41,11 +41,7 @@ fn flags_become_options_of_run() {
         ),
         (
             "--node-count 2 --nodes x --concurrency 3n --latency 200",
-            &[
-                "--node-names n0,n1 ",
-                "--concurrency 6 ",
-                "--operation-timeout 2s",
-            ],
+            &["--node-names n0,n1 ", "--concurrency 6 ", "--latency 200ms"],
         ),
         (
             "--nodes-file names -n c --rate 9 --rate 0.5 --no-ssh --username me",
@@ -60,6 +56,7 @@ fn flags_become_options_of_run() {
             &["--nemesis partition,kill --nemesis-flip-flop --nemesis-interval 500ms"],
         ),
         ("--nemesis partition --node-count 1", &["--nemesis none"]),
+        ("-w echo --nemesis pause", &["--binary /bin/cat --seed"]),
         ("-w echo --topology line --key-count 3", &["--availability 1 "]),
         (
             "-w broadcast --topology tree4 --max-median-latency 400",

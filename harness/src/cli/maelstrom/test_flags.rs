@@ -178,11 +178,6 @@ impl TestFlags {
         words.add("concurrency", self.clients(nodes.len())?);
         words.add("rate", self.rate);
         words.add_time("time-limit", self.time_limit);
-        let timeout = match self.workload.as_str() {
-            "lin-kv" => self.latency.saturating_mul(10).max(1_000),
-            _ => 5_000,
-        };
-        words.add_time("operation-timeout", timeout);
         if self.latency > 0 {
             words.add_time("latency", self.latency);
             words.add("latency-dist", &self.latency_dist);
@@ -227,8 +222,10 @@ impl TestFlags {
 
         // Maelstrom's default rate is too low for more, and one success is all that it asks for.
         words.add("min-ok", 1);
-        // Its echo check fails every request that was not echoed, and ours only wrong answers.
-        let is_echo = self.workload == "echo" && self.rate > 0.0;
+        // Its echo check fails every request that was not echoed, and ours only wrong answers. But with faults that
+        // Maelstrom lacks, a correct node can't answer all.
+        let is_reachable = faults.iter().all(|name| ["partition", "none"].contains(name));
+        let is_echo = self.workload == "echo" && self.rate > 0.0 && is_reachable;
         let availability = is_echo.then_some("total").or(self.availability.as_deref());
         availability.inspect(|share| words.add("availability", share));
         self.max_msgs_per_op
