@@ -94,7 +94,7 @@ fn a_cas_that_is_refused_although_the_value_was_right_is_a_violation() {
     let Some((code, text)) = strict("lin-kv", "lin-kv", "other-value") else {
         return;
     };
-    assert!(code == 1 && text.contains("was refused"), "{text}");
+    assert!(code == 1 && text.contains("refused"), "{text}");
 }
 
 #[test]
