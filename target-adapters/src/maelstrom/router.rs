@@ -300,9 +300,7 @@ impl Router {
             kind,
         };
         self.counts(&envelope).sent += 1;
-        if let Some(node) = from.node().or(to.node()) {
-            self.logs[node].sent(&envelope.message, &envelope.kind);
-        }
+        self.log(from, to).sent(&envelope.message, &envelope.kind);
         envelope
     }
 
@@ -394,8 +392,12 @@ impl Router {
 
     fn arrived(&mut self, envelope: &Envelope) {
         self.counts(envelope).received += 1;
-        if let Some(node) = envelope.to.node().or(envelope.from.node()) {
-            self.logs[node].arrived(&envelope.message, &envelope.kind);
-        }
+        self.log(envelope.to, envelope.from)
+            .arrived(&envelope.message, &envelope.kind);
+    }
+
+    /// The log for what happens at one end of a message. Only nodes have logs, and a service may answer a client.
+    fn log(&mut self, here: Party, there: Party) -> &mut MessageLog {
+        &mut self.logs[here.node().or(there.node()).unwrap_or(0)]
     }
 }
