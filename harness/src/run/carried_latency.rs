@@ -23,7 +23,7 @@ pub(super) fn record(latency_ms: u64, observed: &mut Observations) {
     observed.fact(CARRIED, fact);
     if high > LATENESS_MAX {
         observed.remarks.push(Remark::Note(format!(
-            "This machine was too busy to carry messages on time: 1 in 100 came at least {high_ms:.0} ms later than \
+            "This machine was too busy to carry messages on time: 1 in 100 came about {high_ms:.0} ms later than \
              --latency asks, so measured latencies are too high."
         )));
     }

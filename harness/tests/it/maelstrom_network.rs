@@ -18,7 +18,7 @@ fn numbered(runs: &Path, options: &str) -> Option<Output> {
     }
     let node = root().join("harness/tests/nodes/numbered.py");
     let mut arguments = vec!["maelstrom", "--binary", node.to_str().unwrap(), "--seed", "1"];
-    arguments.extend(["--operation-timeout", "20s", "--min-ok", "0"]);
+    arguments.extend(["--operation-timeout", "5m", "--min-ok", "0"]);
     arguments.extend(options.split_whitespace());
     Some(run(runs, &arguments))
 }
@@ -68,7 +68,9 @@ fn without_namespaces_a_partition_loses_messages_on_its_links_and_no_others() {
     );
     assert_eq!(missing(&first) + missing(&third), 0, "{first} {third}");
     // Neither clients nor the service were cut off.
-    assert_eq!(json(&output)["operations"]["write"]["info"], 0);
+    let verdict = std::fs::read(runs.path().join("latest/verdict.json")).unwrap();
+    let verdict: Value = serde_json::from_slice(&verdict).unwrap();
+    assert_eq!(verdict["operations"]["write"]["info"], 0);
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! Draws the latency of each message, and measures how much longer messages really took.
 
 use std::collections::{BTreeMap, HashMap};
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
 use rand::{RngExt as _, SeedableRng as _};
@@ -20,6 +22,12 @@ pub(super) struct Latency {
     streams: HashMap<(Party, Party), ChaCha8Rng>,
     /// How many messages were late by how much.
     late: BTreeMap<u64, u64>,
+    /// The scheduler's statistics of the router's thread, once it has woken; an error if the kernel has none.
+    schedstat: Option<std::io::Result<File>>,
+    /// How long the thread had run or waited for a core when it last woke.
+    awake: Duration,
+    /// How long what nodes have written may have waited for the thread to read it.
+    pub(super) unread: Duration,
 }
 
 impl Latency {
@@ -30,6 +38,9 @@ impl Latency {
             seed: options.seed,
             streams: HashMap::new(),
             late: BTreeMap::new(),
+            schedstat: None,
+            awake: Duration::ZERO,
+            unread: Duration::ZERO,
         }
     }
 
@@ -47,7 +58,21 @@ impl Latency {
         self.distribution.quantile(self.mean, stream.random())
     }
 
-    /// Records that a message was passed on this long after its delay was over.
+    /// Call it on the router's thread, whenever that has woken. A pipe does not say when it was written to, but nothing can
+    /// have waited there longer than the thread has been busy or kept from a core since it last looked.
+    pub(super) fn woke(&mut self) {
+        let open = || File::open("/proc/thread-self/schedstat");
+        let Ok(file) = self.schedstat.get_or_insert_with(open) else {
+            return;
+        };
+        let mut bytes = [0; 64];
+        let length = file.read_at(&mut bytes, 0).unwrap_or(0);
+        let text = String::from_utf8_lossy(&bytes[..length]);
+        let awake = Duration::from_nanos(text.split(' ').take(2).flat_map(str::parse::<u64>).sum());
+        self.unread = awake.saturating_sub(std::mem::replace(&mut self.awake, awake));
+    }
+
+    /// Records that a message took this much longer than its delay.
     pub(super) fn record(&mut self, late: Duration) {
         let us = late.as_micros().next_multiple_of(RESOLUTION_US);
         *self

@@ -18,8 +18,6 @@ use crate::{BoxFuture, ClusterOptions, MessageNetwork, MessageStats, Node, Obser
 
 /// What a node that is up is called in reports.
 const ROLE: &str = "node";
-/// The nice value of the thread.
-const PRIORITY: i32 = -10;
 
 /// The thread ends when this is dropped.
 pub(super) struct MaelstromRelay {
@@ -52,12 +50,7 @@ impl MaelstromRelay {
         let router = Arc::new(Mutex::new(router));
         let of_thread = Arc::clone(&router);
         let thread = std::thread::Builder::new().name("relay".into());
-        let thread = thread.spawn(move || {
-            // One thread serves all nodes, so it should not queue behind them for a core. Only root may ask for that. On
-            // Linux, the priority is the thread's own.
-            let _ = rustix::process::setpriority_process(None, PRIORITY);
-            lock(&of_thread).run(&received, &heard)
-        })?;
+        let thread = thread.spawn(move || lock(&of_thread).run(&received, &heard))?;
         let data = |node: &Node| options.directory.join("nodes").join(&node.name).join("data");
         Ok(MaelstromRelay {
             commands,

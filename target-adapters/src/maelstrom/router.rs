@@ -64,8 +64,8 @@ pub(super) struct Router {
     services: Services,
     network: Arc<dyn MessageNetwork>,
     latency: Latency,
-    /// The messages that wait for their latency, by due time and id.
-    queue: BTreeMap<(Instant, u64), Envelope>,
+    /// The messages that wait for their latency, by due time and id; each with how long it may have been unread.
+    queue: BTreeMap<(Instant, u64), (Envelope, Duration)>,
     queued_bytes: usize,
     stats: MessageStats,
 }
@@ -123,6 +123,7 @@ impl Router {
         let mut next_tick = Instant::now() + TICK;
         loop {
             let (has_rung, have_written) = self.wait(bell, next_tick)?;
+            self.latency.woke();
             for node in have_written {
                 self.read(node, &mut buffer);
             }
@@ -286,7 +287,8 @@ impl Router {
             due += self.latency.draw((from, to));
         }
         self.queued_bytes += envelope.size();
-        self.queue.insert((due, self.stats.all().sent), envelope);
+        self.queue
+            .insert((due, self.stats.all().sent), (envelope, self.latency.unread));
     }
 
     /// Gives a message its id, and counts and logs it as sent.
@@ -316,10 +318,10 @@ impl Router {
         while let Some(first) = self.queue.first_entry()
             && let Some(late) = Instant::now().checked_duration_since(first.key().0)
         {
-            let envelope = first.remove();
+            let (envelope, unread) = first.remove();
             self.queued_bytes -= envelope.size();
             if !envelope.is_of_clients() {
-                self.latency.record(late);
+                self.latency.record(unread + late);
             }
             let (from, to) = (envelope.from, envelope.to);
             let has_link = |party| matches!(party, Party::Node(_) | Party::Client);
