@@ -199,6 +199,12 @@ pub(crate) fn is_linearizability(check: &Analysis) -> bool {
     check.checker == "linearizability"
 }
 
+/// Whether it checks sequential or eventual consistency. Its one entry of [`Analysis::keys`] then stands for all keys.
+pub(crate) fn is_weaker_level(check: &Analysis) -> bool {
+    let level = partita_checker::Model::by_name(&check.model).and_then(partita_checker::Model::level);
+    level.is_some_and(|level| level != partita_checker::ObjectLevel::Linearizable)
+}
+
 /// A check with its model: `linearizability (cas-register)`.
 pub(crate) fn check(check: &Analysis) -> String {
     match check.model.as_str() {

@@ -252,8 +252,8 @@ fn faults(page: &mut Sheet, run: &Run) {
 fn checks(page: &mut Sheet, run: &Run) {
     for check in &run.summary.checks {
         let keys = match check.keys.len() {
-            // Transactions are judged together.
-            _ if check.isolation.is_some() => String::new(),
+            // Transactions are judged together, and so is all that a weaker level speaks of.
+            _ if check.isolation.is_some() || display::is_weaker_level(check) => String::new(),
             0 => String::new(),
             keys => format!(", {}", display::counted(keys as u64, "key")),
         };

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use client::RedisClient;
-use partita_history::object::REGISTER;
+use partita_history::object::{REGISTER, SET};
 use status_observer::RedisObserver;
 
 use crate::client_skeleton::Driver;
@@ -44,7 +44,7 @@ impl Target for RedisSentinel {
         name: "redis-sentinel",
         summary: "Redis 6.2 or later, or Valkey, with Sentinel (Debian: apt-get install redis-server; another: --binary PATH)",
         package: Some(executable::PACKAGE),
-        objects: &[REGISTER],
+        objects: &[REGISTER, SET],
         // Replicas follow the master over the port that clients use.
         needs_own_addresses: true,
     }
@@ -87,7 +87,7 @@ impl Target for RedisSentinel {
         _name: &str,
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
-        Ok(RedisClient::new(cluster, node).into_client(options.timeout))
+        Ok(RedisClient::new(cluster, node, options.object).into_client(options.timeout))
     }
 
     fn observer(

@@ -23,7 +23,7 @@ pub(super) struct Sequential<'a>(pub(super) &'a Model);
 
 impl HistoryChecker for Sequential<'_> {
     fn name(&self) -> &str {
-        "sequential"
+        "sequential consistency"
     }
 
     fn summary(&self) -> &str {

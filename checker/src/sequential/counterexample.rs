@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_history::{OpId, Value, counted};
 use rustc_hash::FxHashMap;
 
-use super::search::{Found, Keeps, search};
-use super::{Objects, Op, unique_registers};
+use super::search::{Found, Keeps, search, search_to_the_end};
+use super::{Objects, Op, growing_objects, unique_registers};
 use crate::minimise::delta_debug::reduce;
 use crate::prose::{Clock, client, client_via, list_first, sentence};
 use crate::search::Budget;
@@ -44,32 +44,35 @@ pub(super) fn with_sources(objects: &Objects<'_>, ops: &[Op], wanted: impl Fn(&O
 pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: Budget<'_>) -> Anomaly {
     let work = Cell::new(0);
     let is_spent = || work.get() > WORK_MAX || (budget.stop)();
+    // A small counterexample gets its story even after the time limit.
+    let brief = |ops: &[Op]| Budget {
+        configurations: ATTEMPT_MAX + ops.len() as u64,
+        stop: &|| false,
+        ..budget
+    };
     let attempt = |ops: &[Op], keeps| {
-        let configurations = ATTEMPT_MAX + ops.len() as u64;
-        // A small counterexample gets its story even after the time limit.
-        let found = search(
-            objects,
-            ops,
-            keeps,
-            Budget {
-                configurations,
-                stop: &|| false,
-                ..budget
-            },
-        );
+        let found = search(objects, ops, keeps, brief(ops));
         let cost = if matches!(found, Found::Spent) {
-            configurations
+            ATTEMPT_MAX
         } else {
-            2 * ops.len() as u64
+            0
         };
-        work.set(work.get() + cost);
+        work.set(work.get() + cost + 2 * ops.len() as u64);
         found
     };
-    let fails = |ops: &[Op]| match attempt(ops, Keeps::ClientOrder) {
-        Found::Spent | Found::OutOfMemory => {
-            matches!(unique_registers::decide(objects, ops, budget), Some(Err(_)))
+    // Where that rule applies, it is all that is asked: the search would spend its budget on each attempt that passes.
+    let goes_back = growing_objects::goes_back(objects, ops);
+    let fails = |ops: &[Op]| {
+        if goes_back {
+            work.set(work.get() + ops.len() as u64);
+            return growing_objects::goes_back(objects, ops);
         }
-        found => matches!(found, Found::Stuck(_)),
+        match attempt(ops, Keeps::ClientOrder) {
+            Found::Spent | Found::OutOfMemory => {
+                matches!(unique_registers::decide(objects, ops, budget), Some(Err(_)))
+            }
+            found => matches!(found, Found::Stuck(_)),
+        }
     };
     let is_possible = |ops: &[Op]| matches!(attempt(ops, Keeps::Nothing), Found::Order(_));
     let hinted = with_sources(objects, ops, |op| hint.contains(&op.id));
@@ -100,27 +103,56 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
             is_alike(&with(kept))
         }));
     }
-    let minimal = !is_spent();
     let is_impossible = matches!(attempt(&core, Keeps::Nothing), Found::Stuck(_));
-    let longest = match attempt(
-        &core,
-        if is_impossible {
-            Keeps::Nothing
-        } else {
-            Keeps::ClientOrder
-        },
-    ) {
-        Found::Stuck(longest) => Some(longest),
+    let is_short = core.len() <= TOLD_MAX;
+    // Many changes may be needed only to make the values. They are left out of the story if their place does not matter, which
+    // shows when each is given a client of its own.
+    let with_free = |bound: &[u32]| {
+        let free = |op: &Op| Op {
+            process: u64::MAX - u64::from(op.invoked),
+            ..*op
+        };
+        core.iter()
+            .map(|op| {
+                if bound.binary_search(&op.invoked).is_ok() {
+                    *op
+                } else {
+                    free(op)
+                }
+            })
+            .collect::<Vec<_>>()
+    };
+    let mut bound: Vec<u32> = core.iter().map(|op| op.invoked).collect();
+    if !is_short && !is_impossible {
+        bound = reduce(bound, is_spent, |bound| fails(&with_free(bound)));
+    }
+    let told = only(&core, &|op| {
+        objects.is_observer(op) || bound.binary_search(&op.invoked).is_ok()
+    });
+    let keeps = if is_impossible {
+        Keeps::Nothing
+    } else {
+        Keeps::ClientOrder
+    };
+    let longest = match search_to_the_end(objects, &core, keeps, brief(&core)) {
+        Found::Stuck(longest) if is_short || told.len() == core.len() => Some(longest),
         _ => None,
     };
     Anomaly {
-        minimal,
-        ..tell(objects, &core, longest.as_deref(), is_impossible)
+        minimal: !is_spent(),
+        ..tell(objects, &core, &told, longest.as_deref(), is_impossible)
     }
 }
 
-/// The anomaly of operations without an order. `is_impossible`: not even if clients' orders are ignored.
-fn tell(objects: &Objects<'_>, core: &[Op], longest: Option<&[usize]>, is_impossible: bool) -> Anomaly {
+/// The anomaly of operations without an order, of which the story lists those `told`. `is_impossible`: there is none even if
+/// clients' orders are ignored.
+fn tell(
+    objects: &Objects<'_>,
+    core: &[Op],
+    told: &[Op],
+    longest: Option<&[usize]>,
+    is_impossible: bool,
+) -> Anomaly {
     let (history, clock) = (objects.history, Clock::new(objects.history));
     let describe = |op: &Op| {
         objects.keys[op.key]
@@ -128,11 +160,11 @@ fn tell(objects: &Objects<'_>, core: &[Op], longest: Option<&[usize]>, is_imposs
             .describe(&history.operation(op.id))
     };
     let mut by_client: BTreeMap<u64, Vec<&Op>> = BTreeMap::new();
-    core.iter()
+    told.iter()
         .for_each(|op| by_client.entry(op.process).or_default().push(op));
     let keys: BTreeSet<usize> = core.iter().map(|op| op.key).collect();
     let mut sentences = Vec::new();
-    if core.len() <= TOLD_MAX {
+    if told.len() <= TOLD_MAX {
         for ops in by_client.values() {
             let told = |op: &&Op| {
                 format!(
@@ -160,6 +192,10 @@ fn tell(objects: &Objects<'_>, core: &[Op], longest: Option<&[usize]>, is_imposs
         true => "No order of the operations gives these results, however late any of them took effect.".to_owned(),
         false => "No single order gives these results and keeps the order of each client, even if real time is ignored.".to_owned(),
     });
+    if (1..=TOLD_MAX).contains(&told.len()) && told.len() < core.len() {
+        let others = counted((core.len() - told.len()) as u64, "other change");
+        sentences.push(format!("It makes no difference where the {others} go."));
+    }
     let partial = longest.map(|longest| partial(objects, core, longest, is_impossible));
     if let Some(Partial { steps, stuck }) = &partial {
         let ends = stuck.iter().map(|stuck| {
@@ -199,16 +235,21 @@ fn tell(objects: &Objects<'_>, core: &[Op], longest: Option<&[usize]>, is_imposs
         .first()
         .filter(|_| keys.len() == 1)
         .map(|&key| &objects.keys[key]);
+    let anomaly = Anomaly::new(history, name, operations, sentences.join(" "));
     Anomaly {
         gloss: gloss.to_owned(),
         key: key.and_then(|key| key.name.cloned()),
+        culprit: told
+            .iter()
+            .max_by_key(|op| op.deadline)
+            .map_or(anomaly.culprit, |op| op.id),
         initial: key.map(|key| key.specification.initial()).unwrap_or_default(),
         edges: pairs
             .take(if is_impossible { 0 } else { TOLD_MAX })
             .map(edge)
             .collect(),
         partials: partial.into_iter().filter(|_| core.len() <= TOLD_MAX).collect(),
-        ..Anomaly::new(history, name, operations, sentences.join(" "))
+        ..anomaly
     }
 }
 

@@ -1,7 +1,9 @@
 //! Objects that only grow. Once one is past what an operation has yet to see, no order can follow, and the search turns back.
 
 use partita_history::Value;
+use rustc_hash::FxHashMap;
 
+use super::{Objects, Op};
 use crate::specification::{OpClass, Specification, items_of};
 use crate::subhistory::Classes;
 
@@ -54,4 +56,38 @@ impl Growth {
             }
         }
     }
+}
+
+/// Whether an object that only grows was seen to shrink: a client found less than it had seen or added before, or of two
+/// reports neither can have grown into the other. It takes no search.
+pub(super) fn goes_back(objects: &Objects<'_>, ops: &[Op]) -> bool {
+    // For each key and client, the least that it can find.
+    let mut floors: FxHashMap<(usize, u64), Value> = FxHashMap::default();
+    let mut reports = Vec::new();
+    for op in ops.iter().filter(|op| op.deadline.is_some()) {
+        let (key, class) = (&objects.keys[op.key], objects.class(op));
+        let Some(growth) = key.growth else { continue };
+        let floor = floors
+            .entry((op.key, op.process))
+            .or_insert_with(|| key.specification.initial());
+        match (growth.size(class), growth) {
+            (Some(_), _) if !growth.may_reach(floor, class) => return true,
+            (Some(size), _) => {
+                floor.clone_from(&class.result);
+                reports.push((op.key, size, growth, class));
+            }
+            // Others may append in between.
+            (None, Growth::List) => {}
+            (None, _) => {
+                *floor = key
+                    .specification
+                    .step(floor, class)
+                    .unwrap_or_else(|| floor.clone())
+            }
+        }
+    }
+    reports.sort_by_key(|&(key, size, ..)| (key, size));
+    reports
+        .windows(2)
+        .any(|pair| pair[0].0 == pair[1].0 && !pair[0].2.may_reach(&pair[0].3.result, pair[1].3))
 }

@@ -20,13 +20,14 @@ pub(crate) use self::verify::verify;
 use crate::initial_states::KeySpecifications;
 use crate::input_error::InputError;
 use crate::search::Budget;
-use crate::specification::{OpClass, Specification};
+use crate::specification::{Access, OpClass, Specification};
 use crate::subhistory::{self, Classes};
 use crate::verdict::Anomaly;
 
-/// The configurations that each search gets in the first round, beside one for each operation. Each round has four times more,
+/// The configurations that each search gets in the first round, beside some for each operation. Each round has four times more,
 /// so that a hard search does not keep an easy one from deciding.
 const FIRST_ROUND: u64 = 2_000;
+const PER_OPERATION: u64 = 4;
 
 /// An operation that says something about its object.
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +47,8 @@ struct Key<'a> {
     specification: &'a dyn Specification,
     classes: Classes,
     growth: Option<Growth>,
+    /// Whether all that its operations do is to need one value, leave one, or both.
+    is_register: bool,
 }
 
 /// All objects of a history, and their operations in the order of their invocations.
@@ -83,10 +86,12 @@ impl<'a> Objects<'a> {
                 invoked: entry.invoked,
                 deadline: entry.deadline,
             }));
-            keys.push(Key {
+            let is_register = classes.iter().all(|class| matches!(specification.access(class), Some(Access::Read(_) | Access::Write(_) | Access::Swap { .. })));
+ keys.push(Key {
                 name: *name,
                 specification,
                 growth: Growth::of(specification, &classes),
+                is_register,
                 classes,
             });
         }
@@ -107,13 +112,16 @@ impl<'a> Objects<'a> {
         let violation = |ops: &[Op], hint: &[OpId]| {
             Decision::Violation(Box::new(counterexample::explain(self, ops, hint, budget)))
         };
-        match unique_registers::decide(self, &self.ops, budget) {
-            Some(Ok(order)) => return Decision::Order(order),
-            Some(Err(hint)) => return violation(&self.ops, &hint),
-            None => {}
-        }
         let mut by_key = vec![Vec::new(); self.keys.len()];
         self.ops.iter().for_each(|op| by_key[op.key].push(*op));
+        for ops in suspects.iter().map(|&key| &by_key[key]) {
+            if growing_objects::goes_back(self, ops) {
+                return violation(ops, &[]);
+            }
+            if let Some(few) = unique_registers::refute_key(self, ops, budget) {
+                return violation(&few, &[]);
+            }
+        }
         let mut open = if self.keys.len() > 1 {
             suspects.to_vec()
         } else {
@@ -124,7 +132,9 @@ impl<'a> Objects<'a> {
         let mut round = FIRST_ROUND;
         loop {
             let search = |ops: &[Op], keeps| {
-                let configurations = round.saturating_add(ops.len() as u64).min(budget.configurations);
+                let configurations = round
+                    .saturating_add(PER_OPERATION * ops.len() as u64)
+                    .min(budget.configurations);
                 search::search(
                     self,
                     ops,
@@ -152,6 +162,13 @@ impl<'a> Objects<'a> {
                     Found::OutOfMemory => {}
                 }
                 open.push(key);
+            }
+            if round == FIRST_ROUND {
+                match unique_registers::decide(self, &self.ops, budget) {
+                    Some(Ok(order)) => return Decision::Order(order),
+                    Some(Err(hint)) => return violation(&self.ops, &hint),
+                    None => {}
+                }
             }
             if !may_grow || round >= budget.configurations || (budget.stop)() {
                 return Decision::Spent(open);

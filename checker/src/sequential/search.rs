@@ -10,6 +10,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Objects, Op};
 use crate::search::Budget;
+use crate::specification::Access;
 
 /// Bytes for each remembered configuration or step, with the slack of a hash table.
 const ENTRY_BYTES: u64 = 48;
@@ -20,7 +21,7 @@ pub(super) enum Keeps {
     /// Each client's own.
     ClientOrder,
     /// Also, a change comes after all that had ended when it began (ordered sequential consistency: Lev-Ari, Bortnikov, Keidar and
-    /// Shraer, 2017). It is stricter, and leaves far fewer choices.
+    /// Shraer, 2017). It is stricter, and leaves far fewer choices. Finding no such order proves nothing.
     RealTimeOfWrites,
     /// None.
     Nothing,
@@ -36,10 +37,20 @@ pub(super) enum Found {
     OutOfMemory,
 }
 
+/// How many operations not yet taken need a value of a register, and how many write it.
+#[derive(Clone, Copy, Default)]
+struct Uses {
+    completed: i32,
+    crashed: i32,
+    writers: i32,
+}
+
 struct Search<'a> {
     objects: &'a Objects<'a>,
     ops: &'a [Op],
     keeps: Keeps,
+    /// Whether it turns back as soon as an operation can never follow, and not only when that one is next.
+    looks_ahead: bool,
     /// The operations that become ready when each is taken.
     followers: Vec<Vec<usize>>,
     /// Ready observers by key, and ready changes by whether they crashed.
@@ -50,6 +61,9 @@ struct Search<'a> {
     waiting: FxHashMap<usize, u32>,
     /// For objects that only grow: the operations not yet taken that report a state, by key and size.
     reports: BTreeSet<(usize, i64, usize)>,
+    /// For registers: the states that each operation needs and leaves, and what those not yet taken do with each.
+    accesses: Vec<[Option<u32>; 2]>,
+    uses: FxHashMap<(usize, u32), Uses>,
     /// The operations taken, each with the state that its key had before.
     path: Vec<(usize, u32)>,
     current: FxHashMap<usize, u32>,
@@ -63,7 +77,27 @@ struct Search<'a> {
 
 /// Looks for an order of these operations, which are sorted by invocation.
 pub(super) fn search(objects: &Objects<'_>, ops: &[Op], keeps: Keeps, budget: Budget<'_>) -> Found {
-    let mut this = Search::new(objects, ops, keeps);
+    run(Search::new(objects, ops, keeps), budget)
+}
+
+/// As [`search`], but slower: it follows each order until an operation is impossible, which is what a story needs.
+pub(super) fn search_to_the_end(
+    objects: &Objects<'_>,
+    ops: &[Op],
+    keeps: Keeps,
+    budget: Budget<'_>,
+) -> Found {
+    run(
+        Search {
+            looks_ahead: false,
+            ..Search::new(objects, ops, keeps)
+        },
+        budget,
+    )
+}
+
+fn run(mut this: Search<'_>, budget: Budget<'_>) -> Found {
+    let ops = this.ops;
     let mut seen: FxHashSet<u128> = FxHashSet::default();
     // For each choice on the path: the length of the path before it, and the change that was chosen.
     let mut choices: Vec<(usize, (bool, usize))> = Vec::new();
@@ -121,6 +155,9 @@ impl<'a> Search<'a> {
             deadlines: BTreeSet::new(),
             waiting: FxHashMap::default(),
             reports: BTreeSet::new(),
+            looks_ahead: true,
+            accesses: Vec::new(),
+            uses: FxHashMap::default(),
             path: Vec::new(),
             current: FxHashMap::default(),
             hash: 0,
@@ -144,6 +181,18 @@ impl<'a> Search<'a> {
                 last.insert(op.process, at);
             }
             this.reports.extend(this.report(at));
+            let key = &objects.keys[op.key];
+            let access = key
+                .specification
+                .access(objects.class(op))
+                .filter(|_| key.is_register);
+            let values = [
+                access.and_then(Access::requires),
+                access.and_then(Access::produces),
+            ];
+            let states = values.map(|value| value.map(|value| this.intern(value.clone())));
+            this.accesses.push(states);
+            this.count_uses(at, 1);
         }
         this.take_possible(this.observers.iter().map(|&(_, op)| op).collect());
         this
@@ -181,6 +230,21 @@ impl<'a> Search<'a> {
             .growth
             .filter(|_| op.deadline.is_some())?;
         Some((op.key, growth.size(self.objects.class(op))?, at))
+    }
+
+    fn count_uses(&mut self, at: usize, by: i32) {
+        let (op, [needs, leaves]) = (&self.ops[at], self.accesses[at]);
+        if let Some(state) = needs {
+            let uses = self.uses.entry((op.key, state)).or_default();
+            *(if op.deadline.is_some() {
+                &mut uses.completed
+            } else {
+                &mut uses.crashed
+            }) += by;
+        }
+        if let Some(state) = leaves {
+            self.uses.entry((op.key, state)).or_default().writers += by;
+        }
     }
 
     fn set_ready(&mut self, at: usize, is_ready: bool) {
@@ -225,10 +289,25 @@ impl<'a> Search<'a> {
             }
             match self.step(at) {
                 Some(state) if is_crashed && state == self.current[&op.key] => {}
-                Some(state) if !self.has_outgrown(op.key, state) => return Some(((is_crashed, at), state)),
-                _ => {}
+                Some(state)
+                    if self.looks_ahead
+                        && (self.has_outgrown(op.key, state) || self.is_in_vain(at, state)) => {}
+                Some(state) => return Some(((is_crashed, at), state)),
+                None => {}
             }
         }
+    }
+
+    /// Whether a write would destroy for good a register's value that is still needed, or is crashed and needed by nobody.
+    fn is_in_vain(&self, at: usize, state: u32) -> bool {
+        let (op, [needs, leaves]) = (&self.ops[at], self.accesses[at]);
+        let now = self.current[&op.key];
+        let [old, new] =
+            [now, state].map(|state| self.uses.get(&(op.key, state)).copied().unwrap_or_default());
+        let own = i32::from(needs.is_some() && op.deadline.is_some());
+        let is_destroyed = old.completed > own && old.writers == 0;
+        let is_unread = op.deadline.is_none() && new.completed + new.crashed == 0;
+        leaves.is_some() && state != now && (is_destroyed || is_unread)
     }
 
     /// Whether an object that only grows would be past the smallest state that is still to be reported.
@@ -276,6 +355,7 @@ impl<'a> Search<'a> {
     fn switch(&mut self, at: usize, state: u32, is_taken: bool) -> u32 {
         let op = self.ops[at];
         self.set_ready(at, !is_taken);
+        self.count_uses(at, if is_taken { -1 } else { 1 });
         for follower in 0..self.followers[at].len() {
             self.set_ready(self.followers[at][follower], is_taken);
         }
@@ -289,6 +369,8 @@ impl<'a> Search<'a> {
         let before = self.current.insert(op.key, state).unwrap_or(state);
         // Where nothing follows them, ready operations of one class can stand in for each other.
         let own = match (op.deadline, self.keeps) {
+            // This search need not be complete, and the first way to a state has used the fewest crashed operations.
+            (None, Keeps::RealTimeOfWrites) => 0,
             (None, _) => mix(1, op.key, op.class),
             (_, Keeps::Nothing) => mix(2, op.key, op.class),
             _ => mix(3, at, 0),

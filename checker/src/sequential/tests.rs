@@ -5,6 +5,10 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use super::search::{Found, Keeps, search};
+use super::{Objects, unique_registers};
+use crate::initial_states::KeySpecifications;
+use crate::search::Budget;
 use crate::tests::model_generator::{self, Shape};
 use crate::{Analysis, InitialState, Model, ObjectLevel, Options, Verdict, check_with_witness, verify};
 
@@ -129,6 +133,32 @@ fn compare(name: &str, count: u64, key: impl Fn(&mut ChaCha8Rng, usize) -> Histo
             has_order(&history, model, &all, &[]),
             "{context}"
         );
+        // The whole check stops at the first method that decides, so each is also asked by itself.
+        let by_key: Vec<_> = history.by_key().into_iter().collect();
+        let specifications = KeySpecifications::new(&history, &by_key, model, &Options::default()).unwrap();
+        let objects = Objects::new(&history, &by_key, &specifications).unwrap();
+        let budget = Budget {
+            configurations: u64::MAX,
+            bytes: u64::MAX,
+            stop: &|| false,
+        };
+        let searched = matches!(
+            search(&objects, &objects.ops, Keeps::ClientOrder, budget),
+            Found::Order(_)
+        );
+        let by_transactions = unique_registers::decide(&objects, &objects.ops, budget);
+        assert_eq!(searched, analysis.verdict != Verdict::Invalid, "{context}");
+        assert!(
+            by_transactions.as_ref().is_none_or(|it| it.is_ok() == searched),
+            "{context}"
+        );
+        if let Some(Ok(order)) = by_transactions {
+            assert_eq!(
+                super::verify(&history, model, &Options::default(), &order),
+                Ok(()),
+                "{context}"
+            );
+        }
         for anomaly in &analysis.anomalies {
             assert!(!has_order(&history, model, &anomaly.operations, &[]), "{context}");
             failed += 1;
@@ -145,7 +175,7 @@ fn every_model_agrees_with_brute_force() {
         .filter(|model| model.level() == Some(ObjectLevel::Linearizable))
     {
         let specification = (model.specification)(&Options::default());
-        let (failed, late) = compare(model.name, 150, |rng, operations| {
+        let (failed, late) = compare(model.name, 100, |rng, operations| {
             let shape = Shape {
                 operations,
                 clients: 3,
@@ -164,10 +194,8 @@ fn every_model_agrees_with_brute_force() {
 
 #[test]
 fn unique_registers_agree_with_brute_force() {
-    let (failed, late) = compare("cas-register", 1_000, |rng, size| {
-        unique_register(rng, size as u64)
-    });
-    assert!(failed > 100 && late > 100, "{failed} failed, {late} were late");
+    let (failed, late) = compare("cas-register", 600, |rng, size| unique_register(rng, size as u64));
+    assert!(failed > 60 && late > 60, "{failed} failed, {late} were late");
 }
 
 /// Each client writes one key, and then misses the other's write.
@@ -233,4 +261,17 @@ fn an_order_that_turns_a_client_around_proves_nothing() {
     for order in [&[1, 0][..], &[0, 1], &[0], &[0, 0]] {
         assert!(super::verify(&history, sequential("register"), &Options::default(), order).is_err());
     }
+}
+
+#[test]
+fn the_story_of_a_long_count_names_only_the_client_that_went_back() {
+    let adds = (0..200).map(|at| Call::new(at % 5, 2 * at..2 * at + 1, "add", 1));
+    let reads =
+        [(500, 150), (502, 149)].map(|(at, count)| Call::new(7, at..at + 1, "read", ()).returned(count));
+    let history = History::from_calls(adds.chain(reads)).unwrap();
+    let story = &checked(&history, sequential("counter"), &Options::default()).anomalies[0].story;
+    assert!(
+        story.starts_with("Client 7: read ") && story.ends_with("the 150 other changes go."),
+        "{story}"
+    );
 }

@@ -5,9 +5,40 @@ use partita_history::{Call, History, OpId, Value};
 use partita_transactions::{self as transactions, Holds, Level};
 use rustc_hash::FxHashSet;
 
+use super::counterexample::with_sources;
+use super::search::{Found, Keeps, search};
 use super::{Objects, Op};
+use crate::engine::{Algorithms, Object};
 use crate::search::Budget;
+use crate::severity;
 use crate::specification::Access;
+
+/// A few of the operations on one key that have no order, if the linear check of a single register finds such and the search
+/// confirms them.
+pub(super) fn refute_key(objects: &Objects<'_>, ops: &[Op], budget: Budget<'_>) -> Option<Vec<Op>> {
+    let key = Some(&objects.keys[ops.first()?.key]).filter(|key| key.is_register)?;
+    let ids: Vec<OpId> = ops.iter().map(|op| op.id).collect();
+    let object = Object::new(
+        objects.history,
+        key.name,
+        &ids,
+        key.specification,
+        Algorithms::default(),
+    );
+    let named = severity::against_sequential(&object.ok()?)?;
+    let few = with_sources(objects, ops, |op| named.binary_search(&op.id).is_ok());
+    let configurations = super::FIRST_ROUND + super::PER_OPERATION * few.len() as u64;
+    let found = search(
+        objects,
+        &few,
+        Keeps::ClientOrder,
+        Budget {
+            configurations,
+            ..budget
+        },
+    );
+    matches!(found, Found::Stuck(_)).then_some(few)
+}
 
 /// An order, or operations around which there is none. None if these are no such registers, or the budget was spent.
 pub(super) fn decide(
@@ -45,7 +76,7 @@ pub(super) fn decide(
     }
     // What a crashed transaction read is not known, but a crashed compare-and-set found what it expected. So each crashed
     // operation is left out if nothing shows its value, and is otherwise certain, and ends after all others.
-    let certain = super::counterexample::with_sources(objects, ops, |op| op.deadline.is_some());
+    let certain = with_sources(objects, ops, |op| op.deadline.is_some());
     let certain: FxHashSet<OpId> = certain.iter().map(|op| op.id).collect();
     calls.retain(|(op, _)| certain.contains(&op.id));
     let mut crashed = FxHashSet::default();

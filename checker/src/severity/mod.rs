@@ -78,6 +78,15 @@ pub(crate) fn writes_contradict(object: &Object<'_>) -> bool {
     })
 }
 
+/// The operations, sorted, which show that a register with unique values is not sequentially consistent.
+pub(crate) fn against_sequential(object: &Object<'_>) -> Option<Vec<partita_history::OpId>> {
+    let register = RegisterHistory::new(object, &object.entries).filter(|it| it.ambiguity.is_none())?;
+    match sequential::sequential(&register) {
+        Holds::No { operations, .. } => Some(operations),
+        Holds::Yes | Holds::NotKnown { .. } => None,
+    }
+}
+
 /// What was not found out in time.
 fn late() -> Extent {
     Extent::NotKnown("the time limit was reached".to_owned())

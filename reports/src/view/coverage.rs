@@ -90,7 +90,11 @@ fn check<'a>(run: &Run, check: &'a Analysis) -> Check<'a> {
         reason: run.sentence(&check.reason),
         anomalies: check.anomalies.len(),
         assumptions: &check.assumptions,
-        keys: check.keys.len(),
+        keys: if display::is_weaker_level(check) {
+            0
+        } else {
+            check.keys.len()
+        },
         operations: check.keys.iter().map(|key| key.operations as u64).sum(),
         configurations: check.keys.iter().map(|key| key.configurations).sum(),
         open_keys: open()

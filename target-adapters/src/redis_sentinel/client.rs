@@ -1,9 +1,10 @@
-//! The Redis client. A register is a key on the server that a sentinel names as the master.
+//! The Redis client. A register or a set is a key on the server that a sentinel names as the master.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use partita_history::Value;
+use partita_history::object::SET;
 use tokio::time::Instant;
 
 use super::MASTER;
@@ -25,6 +26,7 @@ const SENTINEL_TIMEOUT: Duration = Duration::from_millis(200);
 
 pub(super) struct RedisClient {
     cluster: Vec<Node>,
+    is_of_sets: bool,
     /// Where it begins, an index into the cluster.
     home: usize,
     /// The sentinel to ask: its home node's first, and the next one when that does not answer.
@@ -39,6 +41,10 @@ impl Driver for RedisClient {
     async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
         let key = to_json(request.key.unwrap_or(&Value::Null));
         let words = match (request.f, request.value.as_pair()) {
+            ("read", _) if self.is_of_sets => vec!["SMEMBERS".into(), key],
+            ("add", _) => vec!["SADD".into(), key, to_json(request.value)],
+            ("remove", _) => vec!["SREM".into(), key, to_json(request.value)],
+            ("contains", _) => vec!["SISMEMBER".into(), key, to_json(request.value)],
             ("read", _) => vec!["GET".into(), key],
             ("write", _) => vec!["SET".into(), key, to_json(request.value)],
             ("cas", Some((from, to))) => {
@@ -59,7 +65,7 @@ impl Driver for RedisClient {
         let reply = until(deadline, connection.ask(&words)).await.map_err(|why| {
             let why = format!("{why} (the master at {at})");
             match request.f {
-                "read" => OpError::Unavailable(why),
+                "read" | "contains" => OpError::Unavailable(why),
                 _ => OpError::Indefinite(why),
             }
         })?;
@@ -74,8 +80,9 @@ impl Driver for RedisClient {
 }
 
 impl RedisClient {
-    pub(super) fn new(cluster: &[Node], home: usize) -> RedisClient {
+    pub(super) fn new(cluster: &[Node], home: usize, object: &str) -> RedisClient {
         RedisClient {
+            is_of_sets: object == SET.name,
             cluster: cluster.to_vec(),
             home,
             asks: home,
@@ -141,7 +148,7 @@ fn interpret(request: Request<'_>, reply: Reply) -> Completion {
     match (request.f, reply) {
         (f, Reply::Error(error)) => match errors::find(&error) {
             Some(refusal) => Completion::refused(request, format!("{error} ({})", refusal.why)),
-            None if f == "read" => Completion::refused(request, error),
+            None if matches!(f, "read" | "contains") => Completion::refused(request, error),
             None => Completion::unknown(request, error),
         },
         ("read", Reply::Nil) => Completion::ok(Value::Null),
@@ -151,6 +158,19 @@ fn interpret(request: Request<'_>, reply: Reply) -> Completion {
         ("cas", Reply::Text(text)) => from_json(&text).map_or_else(Completion::unreadable, |seen| {
             Completion::not_applied(request, seen)
         }),
+        ("add" | "remove" | "contains", Reply::Integer(count @ (0 | 1))) => {
+            Completion::ok(Value::pair(request.value.clone(), Value::Bool(count == 1)))
+        }
+        ("read", Reply::Array(members)) => {
+            let element = |member: &Reply| match member {
+                Reply::Text(text) => from_json(text).ok(),
+                _ => None,
+            };
+            match members.iter().map(element).collect() {
+                Some(elements) => Completion::ok(Value::List(elements)),
+                None => Completion::unreadable(Reply::Array(members).to_string()),
+            }
+        }
         (_, reply) => Completion::unclear(request, reply),
     }
 }

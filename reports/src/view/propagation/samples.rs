@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use partita_checker::eventual::{self, Fate};
-use partita_checker::{Model, Options};
+use partita_checker::{Model, Options, kafka_log};
 use partita_history::{History, Operation, Outcome, Value};
 use rustc_hash::FxHashMap;
 
@@ -38,6 +38,13 @@ const QUEUE: Words = Words {
     loss: "lost",
 };
 
+const LOG: Words = Words {
+    title: "How long messages took to be polled",
+    lead: "Each bar stands for the messages sent to the node at that time, and shows how long it took until a poll returned them.",
+    is_time: true,
+    loss: "lost or unseen",
+};
+
 pub(super) struct Samples {
     pub(super) words: Words,
     pub(super) nodes: Vec<String>,
@@ -60,6 +67,7 @@ pub(super) fn of(model: &str, history: &History) -> Option<Samples> {
         "eventual-set" => set(history),
         "eventual-counter" => counter(history),
         "eventual-queue" => queue(history),
+        "kafka-log" => log(history),
         _ => None,
     }
 }
@@ -86,9 +94,9 @@ impl Samples {
         })
     }
 
-    /// Something that `put` had acknowledged was first given out by `taken`.
-    fn delivered(&mut self, put: &Operation<'_>, taken: &Operation<'_>) {
-        let node = self.node(taken);
+    /// Something that `put` had acknowledged was first given out by `taken`. It counts for the node of `at`.
+    fn delivered(&mut self, put: &Operation<'_>, taken: &Operation<'_>, at: &Operation<'_>) {
+        let node = self.node(at);
         self.sizes
             .push((node, ended(put), between(ended(put), ended(taken))));
     }
@@ -197,7 +205,7 @@ fn queue(history: &History) -> Option<Samples> {
             .get_mut(&(taken.key, taken.output))
             .and_then(VecDeque::pop_front)
         {
-            samples.delivered(&put, &taken);
+            samples.delivered(&put, &taken, &taken);
         }
     }
     let lost: rustc_hash::FxHashSet<&Value> = result.lost.iter().collect();
@@ -207,6 +215,19 @@ fn queue(history: &History) -> Option<Samples> {
             .and_then(VecDeque::pop_front)
         {
             samples.lost(&put, put.key, put.input);
+        }
+    }
+    Some(samples)
+}
+
+fn log(history: &History) -> Option<Samples> {
+    let mut samples = Samples::new(LOG);
+    for message in kafka_log::analyse(history).ok()?.messages {
+        let send = history.operation(message.send);
+        if let Some(poll) = message.first_poll {
+            samples.delivered(&send, &history.operation(poll), &send);
+        } else if matches!(message.fate, kafka_log::Fate::Lost | kafka_log::Fate::Unseen) {
+            samples.lost(&send, Some(message.key), message.value);
         }
     }
     Some(samples)
