@@ -15,8 +15,8 @@ use crate::specification::Access;
 use crate::verdict::{Anomaly, Edge, EdgeKind, Partial, Step, Stuck};
 
 /// How many operations may be looked at for one counterexample, and how many configurations in one attempt: about a second.
-const WORK_MAX: u64 = 2_000_000;
-const ATTEMPT_MAX: u64 = 20_000;
+const WORK_MAX: u64 = 1_000_000;
+const ATTEMPT_MAX: u64 = 5_000;
 /// The most operations that a story lists, and the most clients at which it says that the order ends.
 const TOLD_MAX: usize = 16;
 const STUCK_MAX: usize = 3;
@@ -53,7 +53,7 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
     let attempt = |ops: &[Op], keeps| {
         let found = search(objects, ops, keeps, brief(ops));
         let cost = if matches!(found, Found::Spent) {
-            ATTEMPT_MAX
+            8 * ATTEMPT_MAX
         } else {
             0
         };
@@ -103,6 +103,7 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
             is_alike(&with(kept))
         }));
     }
+    let minimal = !is_spent();
     let is_impossible = matches!(attempt(&core, Keeps::Nothing), Found::Stuck(_));
     let is_short = core.len() <= TOLD_MAX;
     // Many changes may be needed only to make the values. They are left out of the story if their place does not matter, which
@@ -124,6 +125,7 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
     };
     let mut bound: Vec<u32> = core.iter().map(|op| op.invoked).collect();
     if !is_short && !is_impossible {
+        work.set(work.get().min(WORK_MAX / 2));
         bound = reduce(bound, is_spent, |bound| fails(&with_free(bound)));
     }
     let told = only(&core, &|op| {
@@ -139,7 +141,7 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
         _ => None,
     };
     Anomaly {
-        minimal: !is_spent(),
+        minimal,
         ..tell(objects, &core, &told, longest.as_deref(), is_impossible)
     }
 }

@@ -86,8 +86,13 @@ impl<'a> Objects<'a> {
                 invoked: entry.invoked,
                 deadline: entry.deadline,
             }));
-            let is_register = classes.iter().all(|class| matches!(specification.access(class), Some(Access::Read(_) | Access::Write(_) | Access::Swap { .. })));
- keys.push(Key {
+            let is_register = classes.iter().all(|class| {
+                matches!(
+                    specification.access(class),
+                    Some(Access::Read(_) | Access::Write(_) | Access::Swap { .. })
+                )
+            });
+            keys.push(Key {
                 name: *name,
                 specification,
                 growth: Growth::of(specification, &classes),
@@ -155,6 +160,9 @@ impl<'a> Objects<'a> {
                 }
             }
             for key in std::mem::take(&mut open) {
+                if matches!(search(&by_key[key], Keeps::RealTimeOfWrites), Found::Order(_)) {
+                    continue;
+                }
                 match search(&by_key[key], Keeps::ClientOrder) {
                     Found::Order(_) => continue,
                     Found::Stuck(_) => return violation(&by_key[key], &[]),

@@ -10,10 +10,14 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{Objects, Op};
 use crate::search::Budget;
-use crate::specification::Access;
+use crate::specification::{Access, items_of};
 
 /// Bytes for each remembered configuration or step, with the slack of a hash table.
 const ENTRY_BYTES: u64 = 48;
+/// This much work counts as one configuration: one of large states, or with many ready changes, costs far more than another.
+const WORK_PER_CONFIGURATION: u64 = 64;
+/// The configurations between two looks at the caller's stop.
+const STOP_INTERVAL: u64 = 512;
 
 /// The order that the search must keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +77,8 @@ struct Search<'a> {
     state_numbers: FxHashMap<Value, u32>,
     steps: FxHashMap<(usize, u32, u32), Option<u32>>,
     state_bytes: u64,
+    /// How many changes were tried, and how many items the states had that the model was asked about.
+    work: u64,
 }
 
 /// Looks for an order of these operations, which are sorted by invocation.
@@ -102,7 +108,7 @@ fn run(mut this: Search<'_>, budget: Budget<'_>) -> Found {
     // For each choice on the path: the length of the path before it, and the change that was chosen.
     let mut choices: Vec<(usize, (bool, usize))> = Vec::new();
     let (mut longest, mut shared) = (Vec::new(), 0);
-    let mut after = None;
+    let (mut after, mut next_look) = (None, 0);
     for step in 1u64.. {
         if this.deadlines.is_empty() {
             return Found::Order(this.path.iter().map(|&(op, _)| ops[op].id).collect());
@@ -111,8 +117,12 @@ fn run(mut this: Search<'_>, budget: Budget<'_>) -> Found {
         if bytes > budget.bytes {
             return Found::OutOfMemory;
         }
-        if budget.is_spent(step, step / 2, || 0) {
+        let spent = step / 2 + this.work / WORK_PER_CONFIGURATION;
+        if spent > budget.configurations || (spent >= next_look && (budget.stop)()) {
             break;
+        }
+        if spent >= next_look {
+            next_look = spent + STOP_INTERVAL;
         }
         let length = this.path.len();
         let back_to = if let Some((change, state)) = this.next_change(after) {
@@ -165,6 +175,7 @@ impl<'a> Search<'a> {
             state_numbers: FxHashMap::default(),
             steps: FxHashMap::default(),
             state_bytes: 0,
+            work: 0,
         };
         let mut last: FxHashMap<u64, usize> = FxHashMap::default();
         for (at, op) in ops.iter().enumerate() {
@@ -203,7 +214,9 @@ impl<'a> Search<'a> {
             return number;
         }
         let number = self.states.len() as u32;
-        self.state_bytes += 2 * bytes(&state);
+        let bytes = bytes(&state);
+        self.state_bytes += 2 * bytes;
+        self.work += bytes / size_of::<Value>() as u64;
         self.state_numbers.insert(state.clone(), number);
         self.states.push(state);
         number
@@ -279,6 +292,7 @@ impl<'a> Search<'a> {
             let (is_crashed, at) = *self.changes.range(from..).next()?;
             let op = self.ops[at];
             from = (is_crashed, at + 1);
+            self.work += 1 + items_of(&self.states[self.current[&op.key] as usize]).len() as u64;
             if op.invoked > first_end {
                 from = (true, if is_crashed { usize::MAX } else { 0 });
                 continue;

@@ -271,3 +271,64 @@ async fn is_complete(run: &RunContext<'_>) -> bool {
     });
     verdict.await.ok().flatten() != Some(Verdict::Invalid)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs rounds of one read against nodes whose answers in turn are given; the last is repeated, and none is a failure.
+    async fn rounds(answers: &[&[Option<i64>]], complete: i64, patience: Duration) -> (Rounds, u32, bool) {
+        let read = Op::new("read", "c".into(), Value::Null);
+        let rounds = Rounds::of(vec![read], answers.len(), 0);
+        let (mut generator, mut rng) = (rounds.clone(), random(0, ""));
+        let (mut asked, last) = (vec![0; answers.len()], std::cell::Cell::new(None));
+        let nodes = async {
+            for node in (0..answers.len()).cycle() {
+                let (process, turn) = (node as u64, Turn::new(0, node, answers.len(), Duration::ZERO));
+                if let Poll::Op(op) = generator.poll(Client { process, seat: 0 }, turn, &mut rng) {
+                    let answer = answers[node][asked[node].min(answers[node].len() - 1)];
+                    let kind = answer.map_or(EventType::Fail, |_| EventType::Ok);
+                    generator.update(&OpEvent::new(process, kind, op.f, answer.unwrap_or(0)));
+                    asked[node] += 1;
+                    last.set(answer);
+                }
+                sleep(Duration::from_millis(1)).await;
+            }
+        };
+        let (count, converged) = tokio::select! {
+            ended = rounds.repeat(patience, async || last.get() == Some(complete)) => ended,
+            () = nodes => unreachable!("they answer for ever"),
+        };
+        (rounds, count, converged.is_some())
+    }
+
+    #[tokio::test]
+    async fn rounds_end_when_all_nodes_are_complete_and_stay_so() {
+        let long = Duration::from_secs(600);
+        let ended = async |answers| {
+            let (_, count, has_converged) = rounds(answers, 5, long).await;
+            (count, has_converged)
+        };
+        let (quick, retried, incomplete, by_accident) = tokio::join!(
+            ended(&[&[Some(5)], &[Some(5)]]),
+            ended(&[&[Some(5)], &[None, None, Some(5)]]),
+            ended(&[&[Some(3), Some(3), Some(5)], &[Some(3), Some(3), Some(5)]]),
+            ended(&[&[Some(5), Some(7), Some(5)], &[Some(5)]]),
+        );
+        assert_eq!(
+            [quick, retried, incomplete, by_accident],
+            [(2, true), (2, true), (4, true), (4, true)]
+        );
+    }
+
+    #[tokio::test]
+    async fn nodes_that_never_agree_or_never_answer_are_given_up() {
+        let short = Duration::from_millis(300);
+        let (apart, mute) = tokio::join!(
+            rounds(&[&[Some(5)], &[Some(4)]], 6, short),
+            rounds(&[&[Some(5)], &[None]], 5, short)
+        );
+        assert!(!apart.2);
+        assert!(lock(&mute.0.0).nodes[1].is_silent);
+    }
+}

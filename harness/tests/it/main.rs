@@ -6,6 +6,7 @@ mod architecture;
 mod attached;
 mod checking;
 mod config_file;
+mod consistency_levels;
 mod control_characters;
 mod controller_killed;
 mod defects;

@@ -1,0 +1,121 @@
+//! `--consistency` for single objects, in `check`, `verify`, `shrink` and `run`.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use crate::support::{json, partita, printed, root, run, turn};
+
+/// A second client misses an addition, and has it in the end.
+const LATE: &str = r#"{"process":1,"type":"invoke","f":"add","value":7}
+{"process":1,"type":"ok","f":"add","value":7}
+{"process":2,"type":"invoke","f":"read"}
+{"process":2,"type":"ok","f":"read","value":[]}
+{"process":2,"type":"invoke","f":"read"}
+{"process":2,"type":"ok","f":"read","value":[7]}
+"#;
+
+fn expect(home: &Path, command: &str, code: i32, text: &str) {
+    let words: Vec<&str> = command.split(' ').collect();
+    let output = partita(&words).current_dir(home).output().unwrap();
+    let said = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(
+        output.status.code() == Some(code) && said.contains(text),
+        "{command}: {}: {said}",
+        output.status
+    );
+}
+
+#[test]
+fn each_level_has_its_own_verdict_and_proof() {
+    let home = tempfile::tempdir().unwrap();
+    let home = home.path();
+    std::fs::write(home.join("late"), LATE).unwrap();
+    std::fs::write(home.join("own"), LATE.replace("\"process\":2", "\"process\":1")).unwrap();
+    expect(
+        home,
+        "check late --consistency linearizable",
+        1,
+        "not linearizable",
+    );
+    expect(
+        home,
+        "check late --model eventual-set --consistency linearizable",
+        1,
+        "not linearizable",
+    );
+    expect(
+        home,
+        "check late --consistency sequential --witness w",
+        0,
+        "is sequentially consistent",
+    );
+    expect(
+        home,
+        "verify late w --consistency sequential",
+        0,
+        "orders 3 operations",
+    );
+    expect(home, "verify late w", 1, "the witness is wrong");
+    expect(
+        home,
+        "check own --consistency sequential",
+        1,
+        "is not sequentially consistent",
+    );
+    expect(
+        home,
+        "shrink own --consistency sequential --out small",
+        1,
+        "--model sequential-",
+    );
+    expect(home, "check small --model sequential-set", 1, "(2 operations)");
+    expect(home, "check own --consistency eventual", 0, "Nothing was lost");
+}
+
+#[test]
+fn a_level_that_does_not_fit_is_refused_with_those_that_do() {
+    let home = tempfile::tempdir().unwrap();
+    for (options, text) in [
+        (
+            "lock --consistency eventual",
+            "choose one of linearizable, sequential",
+        ),
+        ("txn-append --consistency sequential", "name an isolation level"),
+        (
+            "set --consistency serializable",
+            "choose one of linearizable, sequential, eventual",
+        ),
+        ("set --consistency eventaul", "did you mean `eventual`"),
+    ] {
+        expect(home.path(), &format!("run --workload {options}"), 254, text);
+    }
+}
+
+#[test]
+fn final_reads_ask_every_node_even_with_one_client() {
+    let _turn = turn();
+    let home = tempfile::tempdir().unwrap();
+    let node = root().join("harness/examples/maelstrom/g_set.py");
+    let options = "--workload g-set --nodes 3 --concurrency 1 --nemesis none --time-limit 1s --min-ok 1";
+    let words = ["maelstrom", "--binary", node.to_str().unwrap()]
+        .into_iter()
+        .chain(options.split(' '));
+    let output = run(home.path(), &words.collect::<Vec<_>>());
+    let reason = json(&output)["reason"].as_str().unwrap().to_owned();
+    assert!(
+        output.status.success() && reason.starts_with("eventually consistent: "),
+        "{}",
+        printed(&output)
+    );
+    let directory = home.path().join("latest");
+    let run = partita_reports::load(&directory).unwrap();
+    let asked: BTreeSet<_> = run.history.operations().filter_map(|it| it.node).collect();
+    assert_eq!(asked.len(), 3);
+    assert!(partita_reports::html(&run).contains(r#""propagation":{"#));
+    expect(
+        home.path(),
+        "check latest",
+        0,
+        "the model `eventual-set` is that of the run",
+    );
+}
