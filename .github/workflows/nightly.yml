@@ -129,3 +129,25 @@ jobs:
         run: |
           rustup update stable --no-self-update
           cargo +stable test --release --locked -p partita-checker --lib
+
+  # The challenges of docs/challenges.md at full length, and a planted bug for each workload.
+  challenges:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - name: Build
+        run: |
+          rustup update stable --no-self-update
+          cargo +stable build --release --locked
+      - name: Correct nodes pass, and bugs are explained
+        run: ci/challenges
+      - name: Reports and logs
+        if: failure()
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: challenges-${{ github.run_number }}
+          path: runs/challenges
+          retention-days: 30

@@ -4,6 +4,7 @@
 
 mod architecture;
 mod attached;
+mod challenges;
 mod checking;
 mod config_file;
 mod consistency_levels;

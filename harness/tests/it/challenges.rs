@@ -1,0 +1,125 @@
+//! The nodes of docs/challenges.md: our examples, a bug in each, and the starters that `partita new --workload` writes.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use crate::support::{partita, printed, root, skip_without, turn};
+
+/// Each workload, with its row of `ci/challenges`.
+const WORKLOADS: [(&str, &str); 10] = [
+    ("broadcast", "3c"),
+    ("g-set", "g-set"),
+    ("g-counter", "4"),
+    ("pn-counter", "pn-counter"),
+    ("kafka", "5b"),
+    ("txn-rw-register", "6c"),
+    ("txn-list-append", "txn-list-append"),
+    ("lin-kv", "lin-kv"),
+    ("unique-ids", "2"),
+    ("echo", "1"),
+];
+
+fn lacks(program: &str, argument: &str) -> bool {
+    skip_without(program, Command::new(program).arg(argument).output().is_ok())
+}
+
+/// Tests all workloads side by side, each in an empty folder.
+fn for_each_workload(test: impl Fn(&str, &str, &Path) + Sync) {
+    std::thread::scope(|scope| {
+        for (workload, row) in WORKLOADS {
+            let test = &test;
+            scope.spawn(move || {
+                let _turn = turn();
+                test(workload, row, tempfile::tempdir().unwrap().path());
+            });
+        }
+    });
+}
+
+fn assert_exit(output: &Output, code: i32) {
+    assert_eq!(output.status.code(), Some(code), "{}", printed(output));
+}
+
+/// Writes a starter, and runs the first commands that this prints, which must end with these exit codes.
+fn follow(workload: &str, language: &str, home: &Path, codes: &[i32]) {
+    let new = ["new", "my node", "--workload", workload, "--language", language];
+    let written = partita(&new).current_dir(home).output().unwrap();
+    assert_exit(&written, 0);
+    let text = String::from_utf8_lossy(&written.stdout);
+    let commands: Vec<_> = text.lines().filter(|line| line.starts_with("  ")).collect();
+    assert!(commands.len() >= codes.len(), "{text}");
+    for (command, &code) in commands.iter().zip(codes) {
+        let command = command.replacen("partita ", "\"$0\" ", 1);
+        let command = command.replace("--time-limit 5", "--time-limit 2");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &command, env!("CARGO_BIN_EXE_partita")]);
+        shell.current_dir(home).env("XDG_STATE_HOME", home);
+        assert_exit(&shell.output().unwrap(), code);
+    }
+}
+
+#[test]
+#[ignore = "tier 2: twenty runs"]
+fn each_example_passes_and_a_bug_in_it_is_explained() {
+    if lacks("python3", "--version") {
+        return;
+    }
+    for_each_workload(|workload, row, home| {
+        let mut script = Command::new(root().join("ci/challenges"));
+        script.args(["--short", &format!("{row}|bug-{workload}")]);
+        script.env("PARTITA", env!("CARGO_BIN_EXE_partita"));
+        let output = script
+            .env("OUTPUT", home)
+            .env("XDG_STATE_HOME", home)
+            .output()
+            .unwrap();
+        assert_exit(&output, 0);
+        let table = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(table.matches(" ok ").count(), 2, "{table}");
+    });
+}
+
+#[test]
+#[ignore = "tier 2: nineteen runs"]
+fn each_starter_in_python_passes_alone_and_fails_on_three_nodes() {
+    if !lacks("python3", "--version") {
+        for_each_workload(|workload, _, home| {
+            follow(
+                workload,
+                "python",
+                home,
+                if workload == "echo" { &[0] } else { &[0, 1] },
+            );
+        });
+    }
+}
+
+#[test]
+#[ignore = "tier 2: ten builds and runs"]
+fn each_starter_in_go_builds_and_passes_alone() {
+    if !lacks("go", "version") {
+        for_each_workload(|workload, _, home| follow(workload, "go", home, &[0, 0]));
+    }
+}
+
+#[test]
+fn a_starter_that_cannot_be_written_is_refused_and_leaves_nothing() {
+    let home = tempfile::tempdir().unwrap();
+    fs::write(home.path().join("node.py"), "mine").unwrap();
+    for (arguments, wrong) in [
+        ("mine --workload echo --language rust", "in Python and Go only"),
+        ("mine --workload brodcast", "broadcast"),
+        (". --workload txn-append", "`./node.py` exists already"),
+    ] {
+        let mut new = partita(&["new"]);
+        let refused = new
+            .args(arguments.split(' '))
+            .current_dir(&home)
+            .output()
+            .unwrap();
+        assert_exit(&refused, 254);
+        assert!(printed(&refused).contains(wrong), "{}", printed(&refused));
+    }
+    assert_eq!(fs::read_dir(&home).unwrap().count(), 1);
+}
