@@ -50,6 +50,9 @@ pub(super) fn check(index: &Index<'_>, findings: &mut Findings<'_>) -> Vec<Optio
             }
             continue;
         }
+        if index.unrecorded.binary_search(&id).is_ok() {
+            client.last_polled = FxHashMap::default();
+        }
         client.poll_and_send(index, id, &operation, findings);
         let is_afresh = |assigned: OpId| {
             client.first > last_send

@@ -80,6 +80,8 @@ pub(super) struct Index<'h> {
     pub(super) rebalanced: FxHashMap<OpId, Vec<Key>>,
     /// Whether an operation has a poll among its steps.
     pub(super) has_poll: Vec<bool>,
+    /// The ok operations with a poll whose result was not recorded, in order. It may have returned anything.
+    pub(super) unrecorded: Vec<OpId>,
     /// Whether an operation ended ok, or an ok poll shows that it took effect.
     pub(super) is_committed: Vec<bool>,
     pub(super) has_subscribers: bool,
@@ -102,6 +104,7 @@ impl<'h> Index<'h> {
             assignments: FxHashMap::default(),
             rebalanced: FxHashMap::default(),
             has_poll: vec![false; history.len()],
+            unrecorded: Vec::new(),
             is_committed: Vec::new(),
             has_subscribers: false,
             sent: Vec::new(),
@@ -264,6 +267,7 @@ impl<'h> Index<'h> {
                     }
                 }
             }
+            [Value::Str(f)] if f == "poll" && operation.outcome == Outcome::Ok => self.unrecorded.push(id),
             [Value::Str(f)] | [Value::Str(f), Value::Null] if f == "poll" => self.has_poll[id] = true,
             [Value::Str(f), Value::Map(keys)] if f == "poll" => {
                 self.has_poll[id] = true;

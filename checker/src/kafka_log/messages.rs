@@ -1,7 +1,5 @@
 //! What became of each message: polled, lost, unseen, duplicated, overwritten, or polled though never committed.
 
-use std::cmp::Reverse;
-
 use partita_history::{OpId, Outcome, Value};
 
 use super::clients::FinalPoll;
@@ -60,7 +58,7 @@ pub(super) fn check<'h>(
         };
         let (key, final_poll) = (message.key, final_polls[message.key as usize]);
         // A consumer may have committed the offsets of a poll whose outcome is unknown, so that others rightly resume after it.
-        let is_excused = message.may_be_consumed && final_poll.is_none();
+        let is_excused = (message.may_be_consumed || !index.unrecorded.is_empty()) && final_poll.is_none();
         let last = message.ranks.map(|(_, last)| last);
         let passed = last.filter(|_| last <= reached[key as usize] && !is_excused);
         let at_end = final_poll.filter(|it| it.is_at_end).map(|it| it.id);
@@ -129,10 +127,10 @@ fn lost(
     let key = index.message(message).key;
     let polls = (0..index.history.len()).filter(|&id| index.history.operation(id).outcome == Outcome::Ok);
     let records = polls.flat_map(|id| index.polled(id).iter().map(move |record| (id, record)));
-    // The nearest offset, in the latest poll.
+    // The nearest offset, in the first poll after the send: faults that came later are not to blame.
     let (poll, record) = records
         .filter(|(_, record)| record.key == key && record.rank >= Some(rank))
-        .min_by_key(|&(id, record)| (record.rank, Reverse(id)))
+        .min_by_key(|&(id, record)| (record.rank, id < send, id))
         .expect("a message is lost only if a poll has passed it");
     let story = format!(
         "{} No poll ever returned it, though {} {} polled {}{}.",

@@ -61,7 +61,10 @@ pub fn analyse(history: &History) -> Result<LogAnalysis<'_>, InputError> {
     let messages = messages::check(&index, &final_polls, &mut findings);
     cycles::check(&index, &mut findings);
     let errors = findings.into_errors();
-    let (verdict, reason) = verdict(&errors, &messages, index.keys.len());
+    let (verdict, mut reason) = verdict(&errors, &messages, index.keys.len());
+    if verdict == Verdict::NotExercised && !index.unrecorded.is_empty() {
+        reason += " Some polls ended ok without a result in the history; if Maelstrom wrote it, check its history.txt.";
+    }
     Ok(LogAnalysis {
         verdict,
         reason,

@@ -11,6 +11,7 @@ use partita_history::format::{self, Columns, Format, Functions, Together};
 
 use super::find_history::{self, Location};
 use super::interpret::{self, Interpretation};
+use super::missing_poll_results;
 use super::run_settings::RunSettings;
 use crate::consistency::Consistency;
 use crate::failure::Failure;
@@ -197,11 +198,13 @@ impl InputOptions {
             ));
         }
         let history = format::read(open(&file)?, format, &options);
+        let mut history = history.with_context(|| format!("`{}`", file.display()))?;
+        missing_poll_results::restore(&mut history, &file);
         let settings = RunSettings::beside(&file);
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         Ok(Recorded {
             is_of_run: settings.model.is_some() && name.starts_with("history.jsonl"),
-            history: history.with_context(|| format!("`{}`", file.display()))?,
+            history,
             settings,
         })
     }

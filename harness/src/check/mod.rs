@@ -6,6 +6,7 @@
 mod find_history;
 pub(crate) mod input;
 pub(crate) mod interpret;
+mod missing_poll_results;
 mod run_settings;
 
 use std::path::Path;

@@ -18,7 +18,7 @@ def transact(steps: list[Any], positions: dict[str, int], bug: str) -> dict[str,
     global transactions
     transactions += 1
     results: list[Any] = []
-    sent = []
+    sent: list[tuple[str, list[int]]] = []
     for f, *argument in steps:
         if f == "send":
             key, message = argument

@@ -155,6 +155,7 @@ fn a_message_is_unseen_only_if_somebody_looked_in_the_end() {
         after("1 ok assign ['x']\n1 info poll [['poll']]"),
         "not exercised"
     );
+    assert_eq!(after("1 ok poll [['poll']]"), "not exercised");
     // A run that was interrupted, with a client that is behind.
     let load = format!("1 ok assign ['x']\n0 ok send [['send','y',[0,1]]]\n{first}");
     assert_eq!(after(&load), "not exercised");
