@@ -1,6 +1,6 @@
 //! The first sentences of a report: what happened, and how much of it.
 
-use partita_checker::{Analysis, Anomaly, Verdict};
+use partita_checker::{Analysis, Anomaly, Verdict, eventual};
 
 use crate::display;
 use crate::evidence::{self, Evidence};
@@ -91,10 +91,14 @@ fn extent(check: &Analysis) -> Option<String> {
         return Some(display::full_sentence(&display::printable(&check.reason), &[]));
     }
     let count = 1 + invalid.count();
-    Some(match (&first.key, count, check.keys.len()) {
+    let keys = match (&first.key, count, check.keys.len()) {
         (None, ..) => "The history is not linearizable.".to_owned(),
         (Some(key), 1, 1) => format!("Key {} is not linearizable.", display::value(key)),
         (Some(key), 1, of) => format!("1 of {of} keys is not linearizable: {}.", display::value(key)),
         (_, count, of) => format!("{count} of {of} keys are not linearizable."),
+    };
+    Some(match eventual::loss_sentence(check) {
+        Some(loss) => format!("{keys} {loss}"),
+        None => keys,
     })
 }

@@ -146,11 +146,11 @@ impl<'h> Findings<'h> {
 
     /// Why the absence of violations shows nothing; none if it is a pass.
     pub(super) fn unexercised(&self) -> Option<String> {
-        if let Some(doubt) = &self.doubt {
-            return Some(format!("No final read tells late from lost: {doubt}."));
-        }
         if self.final_reads == 0 && !self.unanswered.is_empty() {
             return Some("No final read succeeded, so no loss could have shown.".to_owned());
+        }
+        if let Some(doubt) = &self.doubt {
+            return Some(format!("No final read tells late from lost: {doubt}."));
         }
         (!self.is_exercised)
             .then(|| "Nothing was read after an acknowledged write, so no loss could have shown.".to_owned())

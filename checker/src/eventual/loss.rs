@@ -2,12 +2,13 @@
 
 use partita_history::History;
 
-use super::models::{REGISTER, weakening};
+use super::models::{QUEUE, REGISTER, weakening};
 use crate::specification::Options;
 use crate::verdict::{Analysis, Anomaly, Verdict};
 
 /// How the sentences begin.
 const LOST: &str = "Something was lost for good";
+const SEEMS_LOST: &str = "Something was lost, unless the final reads came too soon";
 const NOT_LOST: &str = "Nothing was lost for good";
 const NO_MORE: &str = "The final reads show no further loss";
 const NOT_KNOWN: &str = "No final read shows whether anything was lost for good";
@@ -17,9 +18,9 @@ fn is_loss(anomaly: &Anomaly) -> bool {
 }
 
 /// Adds a sentence to the reason of an invalid result: whether the final reads show a loss. If they do, a loss becomes the first
-/// anomaly. Does nothing for a model without an [eventual one](super::model_for), or if the sentence is there already.
+/// anomaly. Does nothing for a model without the level eventual, or if the sentence is there already.
 pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
-    let model = weakening(&analysis.model);
+    let model = weakening(analysis.model.trim_start_matches("sequential-"));
     let Some(model) =
         model.filter(|_| analysis.verdict == Verdict::Invalid && loss_sentence(analysis).is_none())
     else {
@@ -35,7 +36,11 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
     let sentence = match (findings.summary(true), findings.summary(false)) {
         (Some(lost), _) if is_final => {
             analysis.anomalies.sort_by_key(|anomaly| !is_loss(anomaly));
-            let loss = findings.losses.swap_remove(0);
+            let mut loss = findings.losses.swap_remove(0);
+            // An operation of unknown outcome may leave the history linearizable for longer than the loss needs to show.
+            let key = analysis.keys.iter().find(|it| it.key == loss.key);
+            let linearizable = key.map_or(0, |key| key.verified_events.saturating_add(1));
+            loss.prefix_events = loss.prefix_events.max(linearizable.min(history.events()));
             let is_same = |first: &Anomaly| first.name == loss.name && first.culprit == loss.culprit;
             // For a register, what linearizability calls a lost write is the same story with a smaller proof.
             if !(is_told && model.model.name == REGISTER.model.name
@@ -43,7 +48,7 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
             {
                 analysis.anomalies.insert(0, loss);
             }
-            format!("{LOST}: {lost}.")
+            format!("{}: {lost}.", if findings.is_settled { LOST } else { SEEMS_LOST })
         }
         _ if !is_final || findings.unexercised().is_some() => match is_told {
             true => return,
@@ -51,7 +56,7 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
         },
         _ if is_told => format!("{NO_MORE}."),
         (_, Some(others)) => format!("{NOT_LOST}, but it is not eventually consistent either: {others}."),
-        _ if model.model.name == super::models::QUEUE.model.name => {
+        _ if model.model.name == QUEUE.model.name => {
             format!("{NOT_LOST}, as far as the drained queue shows.")
         }
         _ => format!("{NOT_LOST}, and the final reads agree."),
@@ -61,7 +66,7 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
 
 /// The sentence that [`add_loss`] added.
 pub fn loss_sentence(analysis: &Analysis) -> Option<&str> {
-    let begins = [LOST, NOT_LOST, NO_MORE, NOT_KNOWN].map(|words| analysis.reason.rfind(words));
+    let begins = [LOST, SEEMS_LOST, NOT_LOST, NO_MORE, NOT_KNOWN].map(|words| analysis.reason.rfind(words));
     begins
         .into_iter()
         .flatten()

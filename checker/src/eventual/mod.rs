@@ -32,7 +32,6 @@ mod set_result;
 
 pub use self::counter::{Counter, CounterResult, counter};
 pub use self::loss::{add_loss, loss_sentence};
-pub use self::models::model_for;
 pub use self::queue::{QueueResult, queue};
 pub use self::set::set;
 pub use self::set_result::{Arrival, Element, Fate, SetResult};

@@ -13,8 +13,10 @@ use crate::specification::{Access, Facts, Function, Model, OpClass, Options, Spe
 /// An eventual model with its check.
 pub(crate) struct Eventual {
     pub(crate) model: Model,
-    /// The linearizable models that it weakens. The first one reads its operations.
-    weakens: &'static [Model],
+    /// The linearizable models that it weakens. The first is its own stronger form.
+    pub(crate) weakens: &'static [Model],
+    /// The one of them that reads its operations.
+    reads_as: Model,
     functions: &'static [Function],
     pub(super) find: for<'h> fn(&'h History, &Options) -> Result<Findings<'h>, InputError>,
 }
@@ -25,7 +27,8 @@ pub(crate) const SET: Eventual = Eventual {
         summary: "add, remove, read all; reads may be late, but in the end every node has every element",
         specification: |options| SET.reader(options),
     },
-    weakens: &[models::set::MODEL, models::grow_only_set::MODEL],
+    weakens: &[models::grow_only_set::MODEL, models::set::MODEL],
+    reads_as: models::set::MODEL,
     functions: &[
         Function::new("add", &["insert", "sadd", "broadcast"]),
         Function::new("remove", &["delete", "del", "srem"]),
@@ -42,6 +45,7 @@ pub(crate) const LIST: Eventual = Eventual {
         specification: |options| LIST.reader(options),
     },
     weakens: &[models::list::MODEL],
+    reads_as: models::list::MODEL,
     functions: &[Function::new("append", &["push", "rpush", "add"]), READ],
     find: set::find_in_lists,
 };
@@ -53,6 +57,7 @@ pub(crate) const COUNTER: Eventual = Eventual {
         specification: |options| COUNTER.reader(options),
     },
     weakens: &[models::counter::MODEL],
+    reads_as: models::counter::MODEL,
     functions: models::counter::FUNCTIONS,
     find: counter::find,
 };
@@ -69,6 +74,7 @@ pub(crate) const QUEUE: Eventual = Eventual {
         models::stack::MODEL,
         models::priority_queue::MODEL,
     ],
+    reads_as: models::fifo_queue::MODEL,
     functions: &[ENQUEUE, DEQUEUE, Function::new("peek", &["front", "head"])],
     find: queue::find,
 };
@@ -80,20 +86,22 @@ pub(crate) const REGISTER: Eventual = Eventual {
         specification: |options| REGISTER.reader(options),
     },
     weakens: &[models::cas_register::MODEL, models::register::MODEL],
+    reads_as: models::cas_register::MODEL,
     functions: &[READ, WRITE, CAS],
     find: register::find,
 };
 
-/// The eventual model that weakens the model of this name.
-pub(super) fn weakening(name: &str) -> Option<&'static Eventual> {
-    let all: [&'static Eventual; 5] = [&SET, &LIST, &COUNTER, &QUEUE, &REGISTER];
-    all.into_iter()
-        .find(|it| it.weakens.iter().any(|model| model.name == name))
+const ALL: &[Eventual] = &[SET, COUNTER, QUEUE, REGISTER, LIST];
+
+/// The eventual model of this name.
+pub(crate) fn named(name: &str) -> Option<&'static Eventual> {
+    ALL.iter().find(|it| it.model.name == name)
 }
 
-/// The name of the eventual model for a linearizable one: `eventual-queue` for `fifo-queue`. None if there is none.
-pub fn model_for(name: &str) -> Option<&'static str> {
-    weakening(name).map(|it| it.model.name)
+/// The eventual model that weakens the model of this name.
+pub(crate) fn weakening(name: &str) -> Option<&'static Eventual> {
+    ALL.iter()
+        .find(|it| it.weakens.iter().any(|model| model.name == name))
 }
 
 impl Eventual {
@@ -101,7 +109,7 @@ impl Eventual {
         Box::new(Reader {
             model: self.model.name,
             functions: self.functions,
-            strong: (self.weakens[0].specification)(options),
+            strong: (self.reads_as.specification)(options),
         })
     }
 }

@@ -516,6 +516,19 @@ impl<'h, 'o> Set<'h, 'o> {
             Some(written) if *kind == FAILED => format!("{written}. Yet {answer} that it is in the {noun}."),
             _ => format!("{answer} that {value} is in the {noun}, but nobody had begun to add it by then."),
         };
+        let looks_alike = |other: &&Value| *other != it.value && other.to_string() == it.value.to_string();
+        if let Some(other) = items_of(read.output)
+            .iter()
+            .find(looks_alike)
+            .filter(|_| *kind == LOST)
+        {
+            story += &format!(
+                " That read has {}, which is {}, not {}.",
+                shown(other),
+                other.kind(),
+                it.value.kind()
+            );
+        }
         if !others.is_empty() {
             let values = others
                 .iter()
@@ -537,7 +550,7 @@ impl<'h, 'o> Set<'h, 'o> {
         let mut text = match lacking.len() {
             0 | 1 => String::new(),
             all if having.is_empty() => format!(", as do all {all} final reads"),
-            _ => format!(", as it is with {}", names(&lacking[1..])),
+            _ => format!(", like that of {}", names(&lacking[1..])),
         };
         let last_present = self.elements[place as usize]
             .last_present

@@ -3,7 +3,9 @@
 use partita_history::Value;
 
 use super::{Explainer, Explanation, may_come_between, precedes};
+use crate::eventual;
 use crate::prose::sentence;
+use crate::specification::Options;
 use crate::subhistory::Entry;
 
 /// A change, with its amount.
@@ -138,6 +140,10 @@ impl<'t> Counter<'t, '_> {
             .iter()
             .any(|entry| self.count(entry).is_some_and(|count| count >= low));
         let (name, ending) = match (seen, self.has_decrements) {
+            (false, _) if !self.is_short_in_the_end() => (
+                "stale read",
+                "the final reads don't show that as a loss: a stale read".to_owned(),
+            ),
             (true, _) => (
                 "stale read",
                 "other clients read that much: a stale read".to_owned(),
@@ -150,6 +156,17 @@ impl<'t> Counter<'t, '_> {
             sentence(&self.claim(read, count)),
         );
         Some(Explanation::new(name, text).proved_by(explainer.with_mutators(&[read])))
+    }
+
+    /// Whether the count is wrong in the end, or nothing tells. Otherwise what a read missed was only late.
+    fn is_short_in_the_end(&self) -> bool {
+        let object = self.explainer.object;
+        let options = Options::default().starting_as(object.specification.initial());
+        let Ok(found) = eventual::counter(object.history, &options) else {
+            return true;
+        };
+        let mut counters = found.counters.iter().filter(|it| it.key.as_ref() == object.key);
+        counters.all(|it| it.final_reads.is_empty() || !it.errors.is_empty())
     }
 
     fn backwards(&self, second: &Entry, suspects: &[&Entry]) -> Option<Explanation> {

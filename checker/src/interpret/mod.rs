@@ -94,10 +94,33 @@ pub fn keys(history: &History) -> BTreeSet<&Value> {
 /// # Errors
 /// When no model fits, or not the one that was named; when a call and its completion disagree.
 pub fn interpret(
+    history: History,
+    model: Option<&'static Model>,
+    keys_in_values: Option<bool>,
+    options: &Options,
+) -> Result<Interpreted, ModelMismatch> {
+    normalise(history, model, keys_in_values, options, true)
+}
+
+/// Like [`interpret`], for a test in which the type of a result is the system's doing and not a client's: "5" is not 5.
+///
+/// # Errors
+/// As [`interpret`].
+pub fn interpret_with_exact_types(
+    history: History,
+    model: Option<&'static Model>,
+    keys_in_values: Option<bool>,
+    options: &Options,
+) -> Result<Interpreted, ModelMismatch> {
+    normalise(history, model, keys_in_values, options, false)
+}
+
+fn normalise(
     mut history: History,
     model: Option<&'static Model>,
     keys_in_values: Option<bool>,
     options: &Options,
+    converts_types: bool,
 ) -> Result<Interpreted, ModelMismatch> {
     let mut notes = Vec::new();
     // Logs have one shape in all tools, and offsets must not be mistaken for keys or values.
@@ -127,7 +150,9 @@ pub fn interpret(
     rename(&mut history, functions, &mut notes)?;
     missing_keys::settle(&mut history, &*specification, options)?;
     history = until_empty(history, functions, &mut notes)?;
-    notes.extend(type_coercion::settle(&mut history, options)?);
+    if converts_types {
+        notes.extend(type_coercion::settle(&mut history, options)?);
+    }
     value_shapes::has_values(&history, model, options)?;
     call_mismatch::values(&history, &*specification)?;
     if named.is_none() && model.name == DEFAULT.name {

@@ -4,6 +4,7 @@ use partita_history::{History, Operation, Outcome, PairingError, Value};
 use rustc_hash::FxHashSet;
 
 use super::transactions;
+use crate::eventual::models as eventual;
 use crate::input_error::InputError;
 use crate::models::rw_register::WRITES_FOLLOW_READS;
 use crate::models::transaction::TXN;
@@ -59,7 +60,7 @@ pub fn fitting(history: &History, options: &Options) -> Vec<&'static Model> {
     let mut found: Vec<(usize, bool, &Model)> = Vec::new();
     // A weaker promise is for the user to choose, and so is an assumption.
     let is_plain =
-        |model: &&Model| !model.name.starts_with("eventual-") && model.name != WRITES_FOLLOW_READS.name;
+        |model: &&Model| eventual::named(model.name).is_none() && model.name != WRITES_FOLLOW_READS.name;
     for model in ALL.iter().filter(is_plain) {
         let functions = (model.specification)(options).functions();
         if names.iter().all(|f| knows(functions, f))
@@ -102,6 +103,8 @@ pub(super) fn choose(
     if named.is_none() && transactions::has_only(&names) {
         return transactions::choose(history, options);
     }
+    // Its check has no specification that could say which functions it knows.
+    let named = named.or_else(|| Model::by_name("echo").filter(|_| names == ["echo"]));
     let wanted = named.unwrap_or(DEFAULT);
     let known = functions(wanted);
     // A user's own model need not say.
@@ -143,7 +146,7 @@ pub(super) fn choose(
         });
     }
     let mut knowing = ALL.iter().filter(|model| {
-        !model.name.starts_with("eventual-") && names.iter().all(|f| knows(functions(model), f))
+        eventual::named(model.name).is_none() && names.iter().all(|f| knows(functions(model), f))
     });
     Err(ModelMismatch::None {
         functions: names.iter().map(|f| (*f).to_owned()).collect(),

@@ -4,6 +4,7 @@
 use std::fmt;
 use std::sync::OnceLock;
 
+use crate::eventual::models as eventual;
 use crate::specification::Model;
 
 /// What a system promises of single objects. Transactions have [isolation levels](crate::transactions::Level) instead.
@@ -60,16 +61,6 @@ impl fmt::Display for ObjectLevel {
     }
 }
 
-/// Each eventual check, and the linearizable models that it stands in for. The first of those is its own stronger form.
-const EVENTUAL: &[(&str, &[&str])] = &[
-    ("eventual-set", &["grow-only-set", "set"]),
-    ("eventual-counter", &["counter"]),
-    (
-        "eventual-queue",
-        &["fifo-queue", "bag", "stack", "priority-queue"],
-    ),
-];
-
 /// What the name of a model begins with at the level sequential.
 pub(super) const SEQUENTIAL: &str = "sequential-";
 
@@ -95,7 +86,7 @@ impl Model {
 
     /// The level that it checks. None for transactions, and for other checks of whole histories.
     pub fn level(&self) -> Option<ObjectLevel> {
-        if EVENTUAL.iter().any(|(name, _)| *name == self.name) {
+        if eventual::named(self.name).is_some() {
             return Some(ObjectLevel::Eventual);
         }
         if self.sequential_of().is_some() {
@@ -112,10 +103,7 @@ impl Model {
             own if own == level => return Some(self),
             ObjectLevel::Linearizable => self,
             ObjectLevel::Sequential => self.sequential_of()?,
-            ObjectLevel::Eventual => {
-                let (_, stronger) = EVENTUAL.iter().find(|(name, _)| *name == self.name)?;
-                Model::by_name(stronger[0])?
-            }
+            ObjectLevel::Eventual => Model::by_name(eventual::named(self.name)?.weakens[0].name)?,
         };
         match level {
             ObjectLevel::Linearizable => Some(linearizable),
@@ -123,10 +111,7 @@ impl Model {
                 let mut all = SEQUENTIAL_MODELS.get_or_init(sequential_models).iter();
                 all.find_map(|(derived, of)| (of.name == linearizable.name).then_some(derived))
             }
-            ObjectLevel::Eventual => {
-                let (name, _) = EVENTUAL.iter().find(|(_, of)| of.contains(&linearizable.name))?;
-                Model::by_name(name)
-            }
+            ObjectLevel::Eventual => Model::by_name(eventual::weakening(linearizable.name)?.model.name),
         }
     }
 }

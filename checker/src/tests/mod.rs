@@ -4,6 +4,7 @@ mod collections;
 mod corpora;
 mod custom_generator;
 mod differential;
+mod eventual;
 mod explanations;
 mod history_checkers;
 mod initial_states;

@@ -99,7 +99,7 @@ pub(crate) fn find(path: &Path) -> anyhow::Result<Location> {
     }
 }
 
-fn name_of(path: &Path) -> String {
+pub(super) fn name_of(path: &Path) -> String {
     path.file_name()
         .unwrap_or_default()
         .to_string_lossy()
@@ -107,7 +107,7 @@ fn name_of(path: &Path) -> String {
 }
 
 /// Is this a time as Jepsen writes it, `20230515T093000.000Z`?
-fn is_time(name: &str) -> bool {
+pub(super) fn is_time(name: &str) -> bool {
     let (date, time) = name.split_at_checked(8).unwrap_or((name, ""));
     date.bytes().all(|byte| byte.is_ascii_digit()) && time.starts_with('T')
 }

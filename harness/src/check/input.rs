@@ -11,6 +11,7 @@ use partita_history::format::{self, Columns, Format, Functions, Together};
 
 use super::find_history::{self, Location};
 use super::interpret::{self, Interpretation};
+use super::jepsen_store::StoredTest;
 use super::missing_poll_results;
 use super::run_settings::RunSettings;
 use crate::consistency::Consistency;
@@ -71,6 +72,8 @@ struct Recorded {
     settings: RunSettings,
     /// Whether it is the complete history of a run.
     is_of_run: bool,
+    /// What a store of Jepsen or Maelstrom says about it.
+    stored: StoredTest,
 }
 
 impl InputOptions {
@@ -99,17 +102,32 @@ impl InputOptions {
         model: Option<&'static Model>,
         mut options: Options,
     ) -> anyhow::Result<Interpretation> {
-        let (history, settings, is_of_run) = (recorded.history, recorded.settings, recorded.is_of_run);
+        let Recorded {
+            mut history,
+            settings,
+            is_of_run,
+            stored,
+        } = recorded;
+        stored.assign_nodes(&mut history)?;
         let isolation = self.consistency.and_then(Consistency::isolation);
-        options.consistency = isolation.or(settings.consistency).unwrap_or_default();
+        options.consistency = isolation
+            .or(settings.consistency)
+            .or(stored.isolation)
+            .unwrap_or_default();
         if is_of_run && self.initial.is_none() {
             options.before = InitialState::nothing();
         }
-        let mut input = match (model, settings.model) {
+        let mut input = match (model, settings.model.or(stored.model(&history))) {
             (None, Some(model)) if is_of_run && self.independent.is_none() => {
                 Interpretation::literal(history, model, options)
             }
-            (named, own) => Interpretation::new(history, named.or(own), self.independent, options)?,
+            (named, own) => Interpretation::new(
+                history,
+                named.or(own),
+                self.independent,
+                stored.is_maelstroms,
+                options,
+            )?,
         };
         if model.is_none() {
             for name in settings.checks.iter().filter(|name| *name != input.model.name) {
@@ -128,6 +146,9 @@ impl InputOptions {
         }
         let note = settings.note(input.model, input.options.consistency);
         input.notes.extend(note);
+        if model.is_none() && self.consistency.is_none() {
+            input.notes.extend(stored.note(input.model));
+        }
         Ok(input)
     }
 
@@ -170,6 +191,7 @@ impl InputOptions {
             history,
             settings: RunSettings::default(),
             is_of_run: false,
+            stored: StoredTest::default(),
         };
         let mut options = format::Options {
             cut_short: false,
@@ -204,6 +226,10 @@ impl InputOptions {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         Ok(Recorded {
             is_of_run: settings.model.is_some() && name.starts_with("history.jsonl"),
+            stored: match settings.model {
+                Some(_) => StoredTest::default(),
+                None => StoredTest::beside(&file),
+            },
             history,
             settings,
         })

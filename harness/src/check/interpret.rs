@@ -30,11 +30,12 @@ pub(crate) struct Interpretation {
 
 impl Interpretation {
     /// Interprets a history, with the given model or the one that fits. `independent` says whether values hold keys, if
-    /// the user said so.
+    /// the user said so. With `exact_types`, "5" is not taken for 5.
     pub(crate) fn new(
         history: History,
         model: Option<&'static Model>,
         independent: Option<bool>,
+        exact_types: bool,
         mut options: Options,
     ) -> anyhow::Result<Interpretation> {
         let unknown = model.and_then(|model| {
@@ -46,11 +47,15 @@ impl Interpretation {
             };
             (!history.functions().iter().all(is_known)).then(|| format!("; {FUNCTIONS}"))
         });
+        let interpret = match exact_types {
+            true => interpret::interpret_with_exact_types,
+            false => interpret::interpret,
+        };
         let Interpreted {
             history,
             model,
             notes,
-        } = interpret::interpret(history, model, independent, &options).map_err(|misfit| match misfit {
+        } = interpret(history, model, independent, &options).map_err(|misfit| match misfit {
             ModelMismatch::Function { ref fitting, .. } => {
                 anyhow!("{misfit}{}{}", advice(fitting), unknown.unwrap_or_default())
             }

@@ -2,17 +2,19 @@
 //!
 //! - [`input`]: the options that say how a history is read. [`find_history`]: finds it in a directory.
 //! - [`interpret`]: chooses the model and what to assume. [`run_settings`]: a run's history is checked as the run did.
+//!   [`jepsen_store`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
 
 mod find_history;
 pub(crate) mod input;
 pub(crate) mod interpret;
+mod jepsen_store;
 mod missing_poll_results;
 mod run_settings;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use partita_checker::{Analysis, Engine, Finding, FindingKind, Verdict, Witness};
+use partita_checker::{Analysis, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
 
 use crate::failure::Failure;
 use crate::units;
@@ -68,11 +70,20 @@ pub(crate) fn check<'a>(
     let refused = |error| Failure::Usage(input.explain(error).context(format!("`{}`", file.display())));
     let (mut analysis, witnesses) =
         partita_checker::check_with_witness(history, model, options, &stop).map_err(refused)?;
+    partita_checker::eventual::add_loss(&mut analysis, history, options);
     let mut findings = partita_checker::lint(history, model, options);
     // That a test could miss bugs is of no interest once it has found one.
     findings.retain(|it| analysis.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
+        if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
+            && partita_checker::check(history, weaker, options, &stop)
+                .is_ok_and(|it| it.verdict == Verdict::Valid)
+        {
+            notes.push(
+                "it is valid with `--consistency eventual`, if the system promises only that".to_owned(),
+            );
+        }
         let enough = Instant::now() + ALTERNATIVES_MAX;
         notes.extend(input.alternatives(&|| stop() || Instant::now() >= enough));
     }

@@ -93,7 +93,8 @@ impl OfflineChecker {
             // A run that was interrupted earlier still explains what it found. Only a new interruption cuts that short.
             let was_interrupted = progress.is_interrupted();
             let stop = || !in_time() || (progress.is_interrupted() && !was_interrupted);
-            let analysis = judged.map_or(unexplained, |judged| judged.explain(&stop).0);
+            let mut analysis = judged.map_or(unexplained, |judged| judged.explain(&stop).0);
+            partita_checker::eventual::add_loss(&mut analysis, &history, &options);
             drop(lap);
             drop(history);
             let _ = send_explained.send(analysis);

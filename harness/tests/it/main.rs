@@ -25,6 +25,7 @@ mod hunting;
 mod invariants;
 mod json_output;
 mod known_bugs;
+mod late_or_lost;
 mod library;
 mod logs;
 mod maelstrom;

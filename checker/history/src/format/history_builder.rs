@@ -112,9 +112,6 @@ impl Builder {
         if members.is_empty() {
             return;
         }
-        self.is_final = members
-            .iter()
-            .any(|(name, text)| name.trim_end_matches('?') == "final" && text == "true");
         let f = self
             .functions
             .get(record.f)
@@ -128,7 +125,9 @@ impl Builder {
             lacks_value: record.value.is_null() && open.is_none_or(|open| open.input.is_null()),
         };
         for (name, text) in members.iter().filter(|(name, _)| !kafka_fields::is_one(name)) {
-            if !is_failed || beside.is_failed_read && is_no_such_key(text, "") {
+            if name.trim_end_matches('?') == "final" && matches!(text.as_str(), "true" | "false") {
+                self.is_final = text == "true";
+            } else if !is_failed || beside.is_failed_read && is_no_such_key(text, "") {
                 self.unused.add(name, false, false, text, beside);
             }
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 
-use super::{ABSENT, History, OpId};
+use super::{ABSENT, History, NO_NAME, OpId};
 use crate::{Event, EventType, OpEvent, Operation, Outcome, PairingError, Value};
 
 impl History {
@@ -41,6 +41,19 @@ impl History {
         if !renamed.is_empty() {
             for f in &mut self.f {
                 *f = renamed.get(f).copied().unwrap_or(*f);
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives each operation without a node the one that `node` names for its process.
+    ///
+    /// # Errors
+    /// If there are more names than can be numbered.
+    pub fn assign_nodes<'n>(&mut self, node: impl Fn(u64) -> &'n str) -> Result<(), PairingError> {
+        for id in 0..self.len() {
+            if self.node[id] == NO_NAME {
+                self.node[id] = self.name(node(self.processes[self.process[id] as usize]))?;
             }
         }
         Ok(())

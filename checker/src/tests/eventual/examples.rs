@@ -1,0 +1,315 @@
+//! Small histories, each for one rule.
+
+use partita_history::{Call, History, Value};
+
+use super::{check, history};
+use crate::eventual::{self, Fate};
+use crate::{InitialState, Model, Options, Verdict};
+
+/// Each case is a history, then `=>`, then `valid`, `not exercised` or the name of the first anomaly.
+fn expect(model: &str, cases: &[&str]) {
+    for case in cases {
+        let (text, expected) = case.split_once(" => ").unwrap();
+        let analysis = check(model, &history(text));
+        let found = analysis
+            .anomalies
+            .first()
+            .map_or(analysis.verdict.to_string(), |it| it.name.clone());
+        assert_eq!(found, expected, "{text}\n{analysis}");
+    }
+}
+
+#[test]
+fn sets() {
+    expect(
+        "eventual-set",
+        &[
+            "n1 add 1; n2 read - []; n1 read - [1]; n2 read - [1] => valid",
+            "n1 add 1; n2 read - []; n1 read - [1] => lost element",
+            "n1 add 1 ?; n1 read - []; n2 read - [] => not exercised",
+            "n1 add 1 ?; n1 read - [1]; n1 add 2; n1 read - [2] => lost element",
+            "n1 add 1; n1 read - [1,2] => phantom element",
+            "n1 read - [1]; n1 add 1; n1 read - [1] => phantom element",
+            "n1 add 1; n1 add 2 !; n1 read - [1,2] => failed addition seen",
+            "n1 add 1; n1 add 1 !; n1 read - [1] => valid",
+            "n1 add 1; n1 read - [1,1] => element read twice",
+            // An addition of unknown outcome may take effect between the final reads, unless the test waited.
+            "n1 add 1; n1 add 2 ?; n1 read - [1]; n2 read - [1,2] => valid",
+            "n1 add 1; n1 add 2 ?; pause; n1 read - [1]; n2 read - [1,2] => lost element",
+        ],
+    );
+}
+
+#[test]
+fn only_final_reads_show_a_loss() {
+    expect(
+        "eventual-set",
+        &[
+            "n1 add 1; n1 add 2 => not exercised",
+            "n1 add 1; n1 read - [1]; n1 add 2; n1 read - ! => not exercised",
+            "n1 add 1; n2 read - []; n1 add 2 => not exercised",
+            "n1 add 1; n2 read - []; n2 read - !; n1 read - [1] => not exercised",
+            // A node that was not asked again after the pause has no final read.
+            "n1 add 1; n2 read - []; pause; n1 read - [1] => valid",
+            // Clients stand for nodes only in a final phase.
+            "c1 add 1; c2 read - []; c1 read - [1] => valid",
+            "c1 add 1; pause; c2 read - []; c1 read - [1] => lost element",
+            "c1 add 1; c2 final-read - []; c1 final-read - [1] => lost element",
+            "c1 add 1; c2 read - []; c1 final-read - [1] => valid",
+        ],
+    );
+}
+
+#[test]
+fn sets_with_removals() {
+    expect(
+        "eventual-set",
+        &[
+            "n1 add 1; n1 remove 1; n1 read - []; n2 read - [] => valid",
+            "n1 add 1; n2 remove 1; n1 read - [1]; n2 read - [1] => valid",
+            "n1 add 1; n1 remove 1; n1 read - [1] => removed element seen",
+            "n1 add 1; n1 remove 1; n1 add 1; n2 read - [] => lost element",
+            "n1 add 1; n1 remove 1 ?; n1 add 1; n2 read - [] => valid",
+            "n1 add 1; n1 remove 1 !; n2 read - [] => lost element",
+            "n1 add 1; n2 remove 1; n1 read - [1]; n2 read - [] => final reads disagree",
+            "n1 add 1; n1 contains 2 true; n1 read - [1] => phantom element",
+        ],
+    );
+}
+
+#[test]
+fn lists() {
+    expect(
+        "eventual-list",
+        &[
+            "n1 append 1; n2 append 2; n1 read - [1]; n1 read - [2,1]; n2 read - [2,1] => valid",
+            "n1 append 1; n2 append 2; n1 read - [1,2]; n2 read - [2,1] => final reads disagree",
+            "n1 append 1; n2 append 1; n1 read - [1,1] => valid",
+            "n1 append 1; n2 append 1; n1 read - [1] => lost element",
+            "n1 append 1; n1 read - [1,1] => element read twice",
+        ],
+    );
+}
+
+#[test]
+fn counters() {
+    expect(
+        "eventual-counter",
+        &[
+            "n1 add 3; n2 read - 0; n2 add ~1; n2 read - ~1; n1 read - 2; n2 read - 2 => valid",
+            "n1 add 3; n1 add 2; n1 read - 5; n2 read - 3 => lost increment",
+            "n1 add 3; n1 add ~2; n1 read - 3 => lost or repeated change",
+            "n1 add 3; n1 add 2 ?; n1 read - 4 => lost or repeated change",
+            "n1 add 3; n1 read - 4; n1 add 1; n1 read - 4 => read more than was added",
+            "n1 add 3; n1 add 2 !; n1 read - 5 => read more than was added",
+            "n1 read - ~1; n1 add ~1; n1 read - ~1 => read less than was possible",
+            "n1 add 3; n1 add 2 ?; pause; n1 read - 3; n2 read - 5 => final reads disagree",
+            "n1 add 3; n1 add 2 ?; n1 read - 3; n2 read - 5 => not exercised",
+            "n1 add 3; n1 read - 0; n1 add 1 => not exercised",
+        ],
+    );
+}
+
+#[test]
+fn queues() {
+    expect(
+        "eventual-queue",
+        &[
+            "n1 enqueue 1; n1 enqueue 2; n1 dequeue - 2; n1 dequeue - 1; n1 dequeue - 1 => valid",
+            "n1 enqueue 1; n1 enqueue 2; n1 dequeue - 2; n1 dequeue - - => lost item",
+            "n1 enqueue 1; n1 enqueue 2; n1 dequeue - -; n1 dequeue - 2 => not exercised",
+            "n1 enqueue 1; n1 enqueue 2; n1 dequeue - ?; n1 dequeue - 2; n1 dequeue - - => valid",
+            "n1 enqueue 1; n1 enqueue 2; n1 dequeue - ?; n1 dequeue - - => lost item",
+            "n1 enqueue 1 !; n1 dequeue - 1 => unexpected item",
+            "n1 push 1; n1 insert 2; n1 pop - 1; n1 poll - 2 => valid",
+        ],
+    );
+}
+
+#[test]
+fn registers() {
+    expect(
+        "eventual-register",
+        &[
+            "n1 write 1; n1 write 2; n2 read - 1; n2 read - 2; n1 read - 2 => valid",
+            "n1 write 1; n1 write 2; n2 read - 1 => lost write",
+            "n1 write 1; n2 read - - => lost write",
+            // Unless n2 knew of the first write, that may win.
+            "n1 write 1; n2 write 2; n2 read - 1 => valid",
+            "n1 write 1; n2 read - 1; n2 write 2; n2 read - 1 => lost write",
+            "n1 write 1; n2 cas [1,2]; n2 read - 1 => lost write",
+            "n1 write 1 ?; n1 write 2; n2 read - 1 => valid",
+            "n1 write 1; n2 write 2; n1 read - 1; n2 read - 2 => final reads disagree",
+            "n1 write 1; n1 write 2 !; n1 read - 2 => read from nowhere",
+            "n1 write 1; n1 read - 1; n1 write 2 => not exercised",
+        ],
+    );
+}
+
+#[test]
+fn the_initial_state_counts() {
+    let verdict = |model: &str, text, initial: &str, before| {
+        let initial = Value::from_json(initial).unwrap();
+        let options = Options {
+            initial,
+            before,
+            ..Options::default()
+        };
+        let model = Model::by_name(model).unwrap();
+        crate::check(&history(text), model, &options, &|| false)
+            .unwrap()
+            .verdict
+    };
+    use InitialState::{Any, Same};
+    assert_eq!(
+        verdict("eventual-set", "n1 add 1; n1 read - [7,1]", "[7]", Same),
+        Verdict::Valid
+    );
+    assert_eq!(
+        verdict("eventual-set", "n1 add 1; n1 read - [1]", "[7]", Same),
+        Verdict::Invalid
+    );
+    assert_eq!(
+        verdict("eventual-set", "n1 add 1; n1 read - [7,1]", "null", Any),
+        Verdict::Valid
+    );
+    assert_eq!(
+        verdict("eventual-counter", "n1 add 1; n1 read - 8", "7", Same),
+        Verdict::Valid
+    );
+    assert_eq!(
+        verdict("eventual-counter", "n1 add 1; n1 read - 8", "null", Any),
+        Verdict::NotExercised
+    );
+    assert_eq!(
+        verdict(
+            "eventual-queue",
+            "n1 enqueue 1; n1 dequeue - 1; n1 dequeue - -",
+            "[7]",
+            Same
+        ),
+        Verdict::Invalid
+    );
+}
+
+#[test]
+fn a_lost_element_has_a_story_and_arrivals() {
+    let history = history(
+        "n1 add 7; n1 add 8; n2 read - []; n2 read - [7]; pause; n1 read - [7,8]; n2 read - [7,8]; n3 read - []",
+    );
+    let set = eventual::set(&history, &Options::default()).unwrap();
+    assert_eq!(
+        set.check.anomalies[0].story,
+        "Client 100 added 7, and n1 acknowledged it at 0.001 s. The final read of n3 at 10.008 s, 10.01 s later, lacks it; \
+         those of n1 and n2 have it. The same holds for 8."
+    );
+    assert_eq!(
+        (set.count(Fate::Lost), &set.nodes),
+        (2, &["n2", "n1", "n3"].map(String::from).to_vec())
+    );
+    let seven = &set.elements[0];
+    let arrivals: Vec<_> = seven
+        .arrivals
+        .iter()
+        .map(|it| (it.node, it.missed_ns, it.seen_ns))
+        .collect();
+    assert_eq!(
+        arrivals,
+        [(0, Some(3_000_000), 4_500_000), (1, None, 10_006_500_000)]
+    );
+    assert_eq!(seven.missing_on, [2]);
+}
+
+#[test]
+fn a_history_that_is_not_linearizable_says_whether_anything_was_lost() {
+    for (model, text, first, sentence) in [
+        (
+            "set",
+            "n1 add 1; n2 read - []; n2 read - [1]",
+            "stale read",
+            "Nothing was lost",
+        ),
+        (
+            "set",
+            "n1 add 1; n2 read - []; n1 add 2; pause; n2 read - [1]",
+            "lost element",
+            "Something was lost for good: 1",
+        ),
+        (
+            "set",
+            "n1 add 1; n2 read - []; n1 add 2; n2 read - [1]",
+            "lost element",
+            "Something was lost, unless",
+        ),
+        (
+            "counter",
+            "n1 add 3; n2 read - 0; n1 add ~1; n2 read - 2",
+            "stale read",
+            "Nothing was lost",
+        ),
+        (
+            "counter",
+            "n1 add 3; n2 read - 0; n1 add 1; pause; n2 read - 3",
+            "lost increment",
+            "Something was lost",
+        ),
+        (
+            "register",
+            "n1 write 1; n1 write 2; n2 read - 1",
+            "stale read",
+            "No final read shows",
+        ),
+        (
+            "register",
+            "n1 write 1; n1 write 2; n2 read - 1; pause; n2 read - 2",
+            "stale read",
+            "Nothing was lost",
+        ),
+    ] {
+        let history = history(text);
+        let mut analysis = check(model, &history);
+        eventual::add_loss(&mut analysis, &history, &Options::default());
+        assert_eq!(analysis.anomalies[0].name, first, "{text}");
+        let said = eventual::loss_sentence(&analysis).unwrap();
+        assert!(said.starts_with(sentence), "{text}: {said}");
+        let once = analysis.clone();
+        eventual::add_loss(&mut analysis, &history, &Options::default());
+        assert_eq!(analysis, once);
+    }
+}
+
+/// Checks that take reads times elements, or try all subsets, would not end.
+#[test]
+fn large_histories_are_checked() {
+    const N: u64 = 30_000;
+    let at = |step: u64| 10 * step..10 * step + 5;
+    let adds = (0..N).map(|i| Call::new(0, at(2 * i), "add", i as i64));
+    let empty = (0..N).map(|i| Call::new(1, at(2 * i + 1), "read", ()));
+    let all =
+        Call::new(1, at(2 * N), "read", ()).returned(Value::List((0..N as i64).map(Value::Int).collect()));
+    let sets = History::from_calls(adds.chain(empty).chain([all])).unwrap();
+    assert_eq!(
+        eventual::set(&sets, &Options::default())
+            .unwrap()
+            .count(Fate::Stable),
+        N as usize
+    );
+    let counter = |amounts: &mut dyn Iterator<Item = i64>| {
+        let adds = (1..)
+            .zip(amounts)
+            .map(|(i, amount)| Call::new(i, at(i), "add", amount).unknown());
+        let ends = [
+            Call::new(0, at(0), "add", 1),
+            Call::new(0, at(N + 1), "read", ()).returned(1),
+        ];
+        let found = eventual::counter(
+            &History::from_calls(adds.chain(ends)).unwrap(),
+            &Options::default(),
+        )
+        .unwrap();
+        assert_eq!(found.check.verdict, Verdict::Valid);
+        (found.counters[0].acceptable.len(), found.counters[0].is_exact)
+    };
+    assert_eq!(counter(&mut (0..N as i64).map(|i| i % 10 - 5)), (1, true));
+    assert_eq!(counter(&mut (1..38).map(|power| 3_i64.pow(power))), (1, false));
+}
