@@ -74,7 +74,11 @@ mod tests {
         for model in ALL {
             let specification = (model.specification)(&Options::default());
             let functions = specification.functions();
-            assert!(!functions.is_empty() || !model.has_specification(), "{}", model.name);
+            assert!(
+                !functions.is_empty() || !model.has_specification(),
+                "{}",
+                model.name
+            );
             let names = functions.iter().flat_map(|it| {
                 [it.name]
                     .into_iter()
