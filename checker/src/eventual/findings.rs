@@ -161,19 +161,24 @@ impl<'h> Findings<'h> {
             .into_iter()
             .filter_map(|it| self.summary(it))
             .collect();
+        let silent = (!self.unanswered.is_empty()).then(|| {
+            let who = list_first(self.unanswered.iter().cloned(), NAMED_MAX);
+            format!(" Final reads of {who} got no answer")
+        });
         let (verdict, reason) = match self.unexercised() {
-            _ if !found.is_empty() => (
-                Verdict::Invalid,
-                format!("The history is not eventually consistent: {}.", found.join("; ")),
-            ),
+            _ if !found.is_empty() => {
+                let found = found.join("; ");
+                let why = silent
+                    .filter(|_| !self.losses.is_empty())
+                    .map(|it| it + ": a node that is down or too slow may hold what is missing.");
+                let why = why.unwrap_or_default();
+                let reason = format!("The history is not eventually consistent: {found}.{why}");
+                (Verdict::Invalid, reason)
+            }
             Some(why) => (Verdict::NotExercised, why),
-            None if self.unanswered.is_empty() => (Verdict::Valid, format!("{}.", self.passed)),
             None => {
-                let who = list_first(self.unanswered.into_iter(), NAMED_MAX);
-                (
-                    Verdict::Valid,
-                    format!("{}. Final reads of {who} got no answer.", self.passed),
-                )
+                let silent = silent.map_or(String::new(), |it| it + ".");
+                (Verdict::Valid, format!("{}.{silent}", self.passed))
             }
         };
         CheckResult {

@@ -57,10 +57,10 @@ impl StoredTest {
                 .map(|(_, rest)| rest.trim_start())
         };
         let words = |key| -> Vec<&str> {
-            let list = option(key).and_then(|rest| rest.split_once([']', ')']));
+            let list = option(key).and_then(|rest| rest.strip_prefix(['[', '('])?.split_once([']', ')']));
             let words = list
                 .map_or("", |(list, _)| list)
-                .split(|it: char| it.is_whitespace() || "[(\":".contains(it));
+                .split(|it: char| it.is_whitespace() || "\":".contains(it));
             words.filter(|word| !word.is_empty()).collect()
         };
         let is_maelstroms = results.contains(":msgs-per-op") || option("bin ").is_some();
