@@ -55,13 +55,17 @@ fn span(time: u64) -> String {
 
 /// The value of a write.
 pub(crate) fn written<'a>(index: &VersionIndex<'a>, txn: Txn, write: Access) -> &'a Value {
-    let number = index.writes(txn).position(|access| access == write).unwrap_or(0);
     let operation = index.history.operation(txn as OpId);
-    let mut values = micros(&operation, index.objects).filter_map(|step| match step {
-        MicroOp::Write(_, value) => Some(value),
+    let mut writes = micros(&operation, index.objects).filter_map(|step| match step {
+        MicroOp::Write(key, value) => Some((key, value)),
         MicroOp::Read(..) => None,
     });
-    values.nth(number).unwrap_or(&Value::Null)
+    let found = match index.objects {
+        Objects::Lists => writes.nth(index.writes(txn).position(|access| access == write).unwrap_or(0)),
+        // Only the last write of a register is a version.
+        Objects::Registers => writes.rfind(|&(key, _)| key == index.keys[write.key() as usize]),
+    };
+    found.map_or(&Value::Null, |(_, value)| value)
 }
 
 /// What a transaction found, as `x = [1, 2]`.
@@ -155,7 +159,13 @@ fn missed(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
 
 fn overwrote(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     let (earlier, later) = (link.before, link.after);
-    let both = index.writes(later).find_map(|write| {
+    // Of several registers that both wrote, the order is known for one where the later had read the earlier's value.
+    let is_followed = |write: &Access| {
+        let is_of_earlier = |read: Access| read.key() == write.key() && index.source(read) == Some(earlier);
+        index.objects == Objects::Registers && index.reads(later).any(is_of_earlier)
+    };
+    let mut writes = index.writes(later).filter(is_followed).chain(index.writes(later));
+    let both = writes.find_map(|write| {
         let before = index.writes(earlier).filter(|access| access.key() == write.key());
         let last = before.max_by_key(|access| access.at)?;
         let ordered = index.ordered[write.key() as usize];

@@ -461,3 +461,20 @@ fn a_lost_update_is_not_reported_as_write_skew() {
         "{story}"
     );
 }
+
+#[test]
+fn a_cycle_of_writes_names_the_keys_and_the_last_values_that_show_it() {
+    let mut options = Options {
+        objects: Objects::Registers,
+        ..Options::default()
+    };
+    options.sources.writes_follow_reads = true;
+    let history = together(&["x:=7 x:=1 y=2 y:=1", "x=1 x:=2 y:=2"]);
+    let told = format!("{:?}", check(&history, &options, &|| false).unwrap().anomalies);
+    for edge in [
+        "T0 wrote x = 1, and T1 overwrote that with 2",
+        "T1 wrote y = 2, and T0 overwrote that with 1",
+    ] {
+        assert!(told.contains(edge), "{told}");
+    }
+}
