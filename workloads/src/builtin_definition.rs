@@ -47,10 +47,6 @@ impl Workload for Builtin {
         self.remembers
     }
 
-    fn eventual(&self) -> Option<&'static dyn Workload> {
-        (self.name == crate::set::SET.name).then_some(&crate::set::GROWING)
-    }
-
     fn settings(&self) -> &'static [&'static str] {
         self.settings
     }

@@ -63,11 +63,6 @@ pub trait Workload: Sync {
         false
     }
 
-    /// The workload that runs in its place if eventual consistency is checked, because its own operations would prove too little.
-    fn eventual(&self) -> Option<&'static dyn Workload> {
-        None
-    }
-
     /// The names of the [`Parameters`] that it supports, such as [`TXN_LENGTH`].
     fn settings(&self) -> &'static [&'static str] {
         &[]
@@ -113,6 +108,15 @@ pub const ALL: &[&dyn Workload] = &[
     &kafka::KAFKA,
     &kafka::KAFKA_TXN,
 ];
+
+/// What runs for this workload if eventual consistency is checked: itself, unless its operations would then prove too little.
+pub fn for_eventual_consistency(workload: &'static dyn Workload) -> &'static dyn Workload {
+    if workload.name() == set::SET.name {
+        &set::GROWING
+    } else {
+        workload
+    }
+}
 
 /// The workload of this name, which may also be Maelstrom's name for it.
 pub fn find(name: &str) -> Option<&'static dyn Workload> {

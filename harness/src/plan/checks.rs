@@ -26,8 +26,9 @@ pub(super) fn at_level(
     let Some(level) = options.consistency else {
         return Ok((workload, models));
     };
-    let eventual = workload
-        .eventual()
-        .filter(|_| level == Consistency::Object(ObjectLevel::Eventual));
-    Ok((eventual.unwrap_or(workload), level.apply(&models, &what)?))
+    let workload = match level {
+        Consistency::Object(ObjectLevel::Eventual) => partita_workloads::for_eventual_consistency(workload),
+        _ => workload,
+    };
+    Ok((workload, level.apply(&models, &what)?))
 }

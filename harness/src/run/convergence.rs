@@ -250,7 +250,7 @@ pub(super) async fn wait(run: &RunContext<'_>, rounds: &Rounds) -> Convergence {
         },
         silent_nodes: (!silent.is_empty()).then(|| {
             format!(
-                "convergence could not be judged, because {} did not complete the final reads within {} s",
+                "convergence could not be judged, because {} did not complete the final reads within {} s; if that was only slowness, what looks lost may be late",
                 silent.join(", "),
                 patience.as_secs()
             )

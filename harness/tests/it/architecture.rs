@@ -248,7 +248,7 @@ const FLOORS: &[(&str, &[&str])] = &[
     (
         "harness",
         &[
-            "console failure files formats html names program statistics units",
+            "consistency console failure files formats html names program statistics units",
             "registry verdict plan progress night",
             "child check run simulate",
             "replay check_target shrink",
