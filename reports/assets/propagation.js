@@ -23,7 +23,7 @@ function propagationDrawing(data, faults, wide) {
       draw("text", { x: left + room + 8, y: base - 4, class: "faint" }, bars.length > 0 ? size(greatest(bars)) : ""),
       bars.map(([bucket, median, most]) => [["greatest", most], ["median", median]].map(([kind, value]) =>
         column(kind, bucket, base, height(value), `median ${size(median)}, greatest ${size(most)}`))),
-      lost.map(([bucket, count]) => draw("path", { class: "lost", d: `M${left + (bucket + 0.5) * step - 4} ${base - tall + 3}h8l-4 7z` },
+      lost.map(([bucket, count]) => draw("path", { class: "lost", d: `M${left + (bucket + 0.5) * step - 4} ${base - 9}h8l-4 9z` },
         draw("title", {}, `${data.loss}: ${whole(count)}`))));
   };
   return draw("svg", { width: wide, height: bottom + 22, role: "img", "aria-label": data.title },
