@@ -4,6 +4,7 @@ use partita_history::Value;
 use rustc_hash::FxHashMap;
 
 use super::{Objects, Op};
+use crate::models::set::{REMOVE, REMOVED};
 use crate::specification::{OpClass, Specification, items_of};
 use crate::subhistory::Classes;
 
@@ -21,6 +22,9 @@ impl Growth {
         let mut all = classes.iter();
         match specification.facts().model {
             "grow-only-set" => Some(Growth::Set),
+            "set" => all
+                .all(|class| ![REMOVE, REMOVED].contains(&class.action))
+                .then_some(Growth::Set),
             "list" => Some(Growth::List),
             "counter" => {
                 // Small enough that the count can't wrap around.
