@@ -37,7 +37,7 @@ pub use partita_target::{
     ClusterOptions, ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES,
     Downgrade, FaultCommands, LatencyDistribution, MESSAGES, MessageCounts, MessageNetwork, MessageStats,
     Node, Observer, Options, ProcessEnv, Program, Reads, RecordedMessage, Relay, Remark, Request,
-    RunDefaults, Start, Status, Target,
+    RunDefaults, Start, Status, Target, TwinStatus,
 };
 
 pub use deprecated::*;

@@ -19,6 +19,7 @@ mod services;
 mod stack_traces;
 mod topology;
 mod translations;
+mod twins;
 mod workload_guess;
 
 use std::io;

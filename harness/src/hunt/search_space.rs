@@ -48,7 +48,12 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     let mut sizes = BTreeSet::from([usual]);
     // One or two nodes are another kind of system.
     let are_named = plan.nodes != node_names(usual);
-    if is_varied("nodes") && !are_named && !deployment::of(plan).is_shared() && usual >= NODES[0] {
+    if is_varied("nodes")
+        && !are_named
+        && !plan.has_twins()
+        && !deployment::of(plan).is_shared()
+        && usual >= NODES[0]
+    {
         sizes.extend(NODES);
     }
     let clusters = sizes.into_iter().map(|nodes| {

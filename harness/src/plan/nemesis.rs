@@ -121,12 +121,15 @@ impl Constraints<'_> {
                 self.target.name()
             ));
         }
+        if fault.runs_twins() && !self.target.relays_messages() {
+            return Some("it needs nodes whose messages Partita carries, as for target `maelstrom`".into());
+        }
         if fault.needs_other_program() && !self.has_other_program {
             return Some("it needs another program for the nodes: --binary-b".into());
         }
         let of_all_shapes = match shape {
-            None => fault::why_no_shape(fault, self.nodes.len(), self.target.has_leader()),
-            Some(_) => None,
+            Some(_) if !fault.runs_twins() => None,
+            _ => fault::why_no_shape(fault, self.nodes.len(), self.target.has_leader()),
         };
         of_all_shapes.or_else(|| (self.obstacle)(fault))
     }
@@ -371,7 +374,7 @@ mod tests {
         }
         let plan = ask("viewstamped", &["all"], |_| None).unwrap();
         assert_eq!(plan.left_out.keys().collect::<Vec<_>>(), ["upgrade"]);
-        assert_eq!(plan.asked().len(), fault::ALL.len() - 1);
+        assert_eq!(plan.asked().len(), fault::ALL.len() - 2, "nor twins");
         assert!(plan.faults.iter().any(|fault| fault.fault == "membership"));
     }
 

@@ -79,7 +79,16 @@ impl Plan {
         options.node_arguments.clone_from(&self.node_args);
         options.latency = Duration::from_millis(self.latency_ms);
         options.latency_distribution = self.latency_dist;
+        options.has_twins = self.has_twins();
         options
+    }
+
+    /// Whether a node is to get a twin. Whether a correct protocol survives that depends on the number of nodes.
+    pub(crate) fn has_twins(&self) -> bool {
+        let planned = self.planned().map(|(fault, _)| fault);
+        planned
+            .chain(self.asked_by_name())
+            .any(|fault| fault.runs_twins())
     }
 }
 

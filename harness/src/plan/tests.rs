@@ -2,6 +2,7 @@
 
 mod options;
 mod settings;
+mod twins;
 
 use std::path::Path;
 

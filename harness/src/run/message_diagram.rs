@@ -158,9 +158,12 @@ fn draw(
     arrows_max: usize,
 ) -> Option<Diagram> {
     records.sort_by_key(|record| record.at_us);
-    let key = |record: &RecordedMessage| (record.src.clone(), record.dest.clone(), record.id);
+    // Only the arrival says whether a node or its twin, `n1'`, got a message.
+    let node = |name: &str| name.trim_end_matches('\'').to_owned();
+    let key = |record: &RecordedMessage| (node(&record.src), node(&record.dest), record.id);
     let arrivals = records.iter().filter(|record| record.arrived);
-    let arrivals: BTreeMap<_, _> = arrivals.map(|record| (key(record), record.at_us)).collect();
+    let arrivals: BTreeMap<_, _> = arrivals.map(|record| (key(record), record)).collect();
+    let arrival = |record| arrivals.get(&key(record)).copied();
     let mut sent: Vec<_> = records.iter().filter(|record| !record.arrived).collect();
     let mut answer = None;
     if let Some(violation) = violation {
@@ -188,9 +191,9 @@ fn draw(
         .into_iter()
         .map(|record| Arrow {
             from: lane(&record.src),
-            to: lane(&record.dest),
+            to: lane(&arrival(record).unwrap_or(record).dest),
             sent_us: since_zero(record.at_us),
-            arrived_us: arrivals.get(&key(record)).copied().map(since_zero),
+            arrived_us: arrival(record).map(|arrival| since_zero(arrival.at_us)),
             word: record.word.clone(),
             label: record.body.clone(),
         })
@@ -198,7 +201,7 @@ fn draw(
     let end = arrows.iter().filter_map(|arrow| arrow.arrived_us).max();
     let mark = violation.zip(answer).map(|(violation, answer)| Mark {
         lane: Some(0),
-        time_us: since_zero(arrivals.get(&key(answer)).copied().unwrap_or(answer.at_us)),
+        time_us: since_zero(arrival(answer).unwrap_or(answer).at_us),
         kind: MarkKind::Violation,
         text: violation.name.to_owned(),
     });
@@ -258,6 +261,29 @@ mod tests {
         );
         assert_eq!((diagram.from_us, diagram.to_us), (1_000, 1_500));
         assert_eq!(draw(Vec::new(), 0, &nodes, None, ARROWS_MAX), None);
+    }
+
+    #[test]
+    fn a_twin_has_its_own_lane() {
+        let record = |(id, arrived, src, dest): (u64, bool, &str, &str)| RecordedMessage {
+            at_us: id,
+            arrived,
+            src: src.into(),
+            dest: dest.into(),
+            id,
+            word: String::new(),
+            body: String::new(),
+        };
+        let records = [
+            (1, false, "n2", "n1"),
+            (1, true, "n2", "n1'"),
+            (2, false, "n1'", "n2"),
+        ];
+        let nodes = ["n1", "n2"].map(str::to_owned);
+        let diagram = draw(records.map(record).into(), 0, &nodes, None, ARROWS_MAX).unwrap();
+        assert_eq!(diagram.lanes, ["n1", "n2", "n1'"]);
+        let ends = diagram.arrows.iter().map(|arrow| (arrow.from, arrow.to));
+        assert_eq!(ends.collect::<Vec<_>>(), [(1, 2), (2, 1)]);
     }
 
     #[test]

@@ -44,5 +44,6 @@ mod shrinking;
 mod simulate;
 mod support;
 mod transactions;
+mod twins;
 mod unclear_answers;
 mod upgrades;

@@ -4,6 +4,7 @@ mod command_faults;
 mod corrupted_nodes;
 mod node_names;
 mod relayed;
+mod twin;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -17,6 +18,7 @@ use parking_lot::Mutex;
 use self::command_faults::InForce;
 use self::corrupted_nodes::CorruptedNodes;
 pub use self::node_names::check_names;
+pub(crate) use self::twin::Twin;
 use crate::namespaces::NetnsThread;
 use crate::network::{Endpoint, Interference, Link, LinkFault, Netns, Network, PortRole, Proxy};
 use crate::node::{AttachedNode, CommandSpec, LocalNode, Node, OsError, ProcessState, UnexpectedExit};
@@ -97,6 +99,7 @@ pub struct Cluster {
     /// When each fault last began to interfere with links.
     imposed: Mutex<BTreeMap<u64, Instant>>,
     relay: relayed::RelaySlot,
+    twins: twin::Twins,
 }
 
 impl Cluster {
@@ -175,6 +178,7 @@ impl Cluster {
             last_hit: Mutex::default(),
             imposed: Mutex::default(),
             relay: relayed::RelaySlot::default(),
+            twins: twin::Twins::new(sandbox),
         }
     }
 

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use partita_target::{MessageNetwork, Relay};
 
 use super::{Cluster, ClusterError, folders, system};
+use crate::mark::Mark;
 use crate::namespaces::NetnsThread;
 use crate::network::{MessageSwitch, Network};
 use crate::node::{LocalNode, Node, Pipes};
@@ -15,7 +16,7 @@ use crate::{fd_limit, netlink};
 
 /// A cluster's relay, once it has one.
 #[derive(Clone, Default)]
-pub(super) struct RelaySlot(Arc<OnceLock<Arc<dyn Relay>>>);
+pub(super) struct RelaySlot(pub(super) Arc<OnceLock<Arc<dyn Relay>>>);
 
 impl std::fmt::Debug for RelaySlot {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -36,21 +37,19 @@ impl Cluster {
         let (folders, slot) = (folders(names, run_dir)?, RelaySlot::default());
         let mut nodes = Vec::<Arc<dyn Node>>::new();
         for (index, (name, folder)) in names.iter().zip(&folders).enumerate() {
-            let is_isolated = sandbox.netns().is_some();
-            let thread = NetnsThread::open(name, is_isolated).map_err(system("make a network namespace"))?;
-            if is_isolated {
-                thread
-                    .run(|| netlink::set_up("lo"))
-                    .map_err(system("set up loopback"))?;
-            }
             let slot = slot.clone();
-            let mut node = LocalNode::new(name, folder, sandbox.mark(), Arc::new(thread));
-            node.pipes = Some(Pipes(Box::new(move |input, output| {
+            let pipes = Pipes(Box::new(move |input, output| {
                 if let Some(relay) = slot.0.get() {
                     relay.started(index, input, output);
                 }
-            })));
-            nodes.push(Arc::new(node));
+            }));
+            nodes.push(piped_node(
+                name,
+                folder,
+                sandbox.mark(),
+                sandbox.netns().is_some(),
+                pipes,
+            )?);
         }
         let switch = MessageSwitch::new(nodes.iter().map(Arc::downgrade).collect());
         let network = Network::Messages(Arc::new(switch));
@@ -76,4 +75,23 @@ impl Cluster {
     pub fn relay(&self) -> Option<&dyn Relay> {
         self.relay.0.get().map(|relay| &**relay)
     }
+}
+
+/// A node whose standard input and output go to `pipes`. If it `is_isolated`, it has no network but its own loopback.
+pub(super) fn piped_node(
+    name: &str,
+    folder: &Path,
+    mark: &Mark,
+    is_isolated: bool,
+    pipes: Pipes,
+) -> Result<Arc<dyn Node>, ClusterError> {
+    let thread = NetnsThread::open(name, is_isolated).map_err(system("make a network namespace"))?;
+    if is_isolated {
+        thread
+            .run(|| netlink::set_up("lo"))
+            .map_err(system("set up loopback"))?;
+    }
+    let mut node = LocalNode::new(name, folder, mark, Arc::new(thread));
+    node.pipes = Some(pipes);
+    Ok(Arc::new(node))
 }

@@ -152,18 +152,25 @@ impl Fault for Builtin {
     }
 
     fn least_nodes(&self, shape: &str) -> usize {
+        if self.runs_twins() {
+            return self.least_nodes;
+        }
         // A user who names a node, or a shape that is never drawn, is responsible for it.
         let drawn = self.shapes.find(shape);
         drawn.map_or(1, |def| def.facts.min_nodes.max(self.least_nodes))
     }
 
     fn takes_grudges(&self) -> bool {
-        self.by_hand == ByHand::Links
+        matches!(self.by_hand, ByHand::Links | ByHand::Twin)
+    }
+
+    fn runs_twins(&self) -> bool {
+        self.by_hand == ByHand::Twin
     }
 
     fn overlaps_itself(&self) -> bool {
         // The network keeps the changes of each fault apart.
-        self.takes_grudges()
+        self.by_hand == ByHand::Links
     }
 
     fn needs_disks(&self) -> bool {

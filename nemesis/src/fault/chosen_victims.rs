@@ -28,6 +28,8 @@ pub(super) enum ByHand {
     Node,
     /// A grudge.
     Links,
+    /// A node, or the links from it to the peers of its twin.
+    Twin,
 }
 
 pub(super) struct Hit<'a> {
@@ -62,7 +64,9 @@ impl<'a> Hit<'a> {
         if let Some(why) = super::why_unsupported_shape(fault, shape, cluster.len(), true) {
             return Err(why);
         }
-        let named = cluster.find(shape).filter(|_| by_hand == ByHand::Node);
+        let named = cluster
+            .find(shape)
+            .filter(|_| matches!(by_hand, ByHand::Node | ByHand::Twin));
         let def = def.or(nodes::PROCESS.find(shape).filter(|_| by_hand == ByHand::Node));
         let needs_leader =
             fault.shape_facts(shape).needs_leader || fault.needs() == Some(Capability::Leadership);
@@ -75,7 +79,7 @@ impl<'a> Hit<'a> {
                 planned.seed,
             ))?,
             (None, Some(node)) => vec![node].into(),
-            _ if by_hand == ByHand::Links && is_grudge(shape) => parse_grudge(shape, cluster.names())?,
+            _ if fault.takes_grudges() && is_grudge(shape) => parse_grudge(shape, cluster.names())?,
             _ => return Err(format!("there is no shape {shape}")),
         };
         Ok(Hit {

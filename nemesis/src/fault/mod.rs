@@ -56,6 +56,7 @@ mod settings;
 mod slow_fsync;
 mod stuck_fsync;
 mod torn_writes;
+mod twins;
 mod upgrade;
 mod uptime_change;
 mod user_commands;
@@ -119,6 +120,7 @@ pub const ALL: &[&dyn Fault] = &[
     &clock_skew::CLOCK_SKEW,
     &clock_strobe::CLOCK_STROBE,
     &uptime_change::OTHER_BOOT,
+    &twins::TWINS,
 ];
 
 /// Asks the nodes for their state, for the nemesis.
@@ -264,6 +266,13 @@ pub trait Fault: Sync {
         false
     }
 
+    /// Whether it runs a second copy of a node, which needs a target whose messages Partita relays. Only Byzantine fault
+    /// tolerant protocols survive that, and only in a large enough cluster. So it is in no [set](SETS), and neither `hunt` nor
+    /// `shrink` changes the number of nodes.
+    fn runs_twins(&self) -> bool {
+        false
+    }
+
     /// Whether a correct server may end itself because of it, or lose acknowledged data.
     fn is_harsh(&self) -> bool {
         false
@@ -367,6 +376,7 @@ pub fn why_no_shape(fault: &dyn Fault, nodes: usize, has_leader: bool) -> Option
 pub fn takes_names(fault: &dyn Fault) -> bool {
     let hits_previous = |shape: &Shape| fault.shape_facts(shape.name).hits_previous;
     fault.shapes().iter().any(hits_previous)
+        || fault.runs_twins()
         || !fault.shapes_on_request().is_empty() && !fault.takes_grudges()
 }
 
@@ -379,7 +389,11 @@ pub fn hits_leader(fault: &str, shape: &str) -> bool {
 /// Checks links that are given instead of a shape, such as `n1>n2+n3`. `None` if this is a shape, or the fault accepts no
 /// links; the error says what is wrong with the links.
 pub fn grudge(fault: &dyn Fault, shape: &str, nodes: &[String]) -> Option<Result<(), String>> {
-    (fault.takes_grudges() && is_grudge(shape)).then(|| parse_grudge(shape, nodes).map(drop))
+    let check = |named| match fault.runs_twins() {
+        true => twins::check_links(&named, nodes.len()),
+        false => Ok(()),
+    };
+    (fault.takes_grudges() && is_grudge(shape)).then(|| parse_grudge(shape, nodes).and_then(check))
 }
 
 /// Says that a fault is not possible on a network, and on which it is.
@@ -495,6 +509,7 @@ mod tests {
                         "partition" | "reject" => picks(links::CUT),
                         "transfer" => picks(crate::shape::nodes::TRANSFER),
                         "bit-rot" | "lost-disk" => spoilable && picks(crate::shape::nodes::PROCESS),
+                        "twins" => nodes >= 3,
                         _ if fault.takes_grudges() => picks(links::TRAFFIC),
                         _ => continue,
                     };

@@ -53,7 +53,7 @@ impl Set {
 
     /// What is in it.
     pub fn faults(&self) -> impl Iterator<Item = &'static dyn Fault> {
-        all().filter(|fault| (self.holds)(*fault))
+        all().filter(|fault| (self.holds)(*fault) && !fault.runs_twins())
     }
 }
 
@@ -75,7 +75,8 @@ mod tests {
     #[test]
     fn sets_hold_what_they_say_and_no_fault_has_their_names() {
         assert!(SETS.iter().all(|set| crate::fault::find(set.name).is_none()));
-        assert!(names("calm").is_empty() && names("all").len() == ALL.len());
+        assert!(names("calm").is_empty() && names("all").len() == ALL.len() - 1);
+        assert!(SETS.iter().all(|set| !names(set.name).contains("twins")));
         assert_eq!(names("standard"), BTreeSet::from(["partition", "kill", "pause"]));
         assert_eq!(
             names("clock"),

@@ -222,7 +222,7 @@ fn both_ways(a: usize, b: usize) -> [Link; 2] {
     [Link::between(a, b), Link::between(b, a)]
 }
 
-fn between(left: &[usize], right: &[usize]) -> BTreeSet<Link> {
+pub(crate) fn between(left: &[usize], right: &[usize]) -> BTreeSet<Link> {
     let of_one = |&a: &usize| right.iter().flat_map(move |&b| both_ways(a, b));
     left.iter().flat_map(of_one).collect()
 }

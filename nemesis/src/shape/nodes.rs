@@ -26,6 +26,12 @@ pub(crate) const FOLLOWERS: ShapeDef = shape("followers", "all nodes but the lea
 })
 .min_nodes(2)
 .needs_leader();
+/// Its fault counts the messages. The node that is drawn here wins a tie.
+pub(crate) const BUSIEST: ShapeDef = shape(
+    "busiest",
+    "the node that gets the most messages from its peers: usually the leader",
+    ONE.pick,
+);
 const AGAIN: ShapeDef = {
     let mut again = shape("again", "the nodes that the previous fault hit", |draw| {
         draw.previous

@@ -19,6 +19,8 @@ pub struct ClusterOptions {
     pub topology: Option<String>,
     /// The run directory. A node's own files are in `nodes/NAME`.
     pub directory: PathBuf,
+    /// Whether the fault `twins` is planned, for which the input of the nodes must be kept.
+    pub has_twins: bool,
     /// More arguments for the program of each node.
     pub node_arguments: Vec<String>,
     /// The mean delay of a message that neither comes from a client nor goes to one.

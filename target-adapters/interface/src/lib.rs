@@ -134,7 +134,7 @@ pub use deprecated::*;
 pub use diagnostics::Remark;
 pub use partita_history::{Outcome, Value};
 pub use recorded_message::{MESSAGES, RecordedMessage};
-pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay};
+pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, TwinStatus};
 pub use status_observer::{Checksum, Observer, Status};
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,

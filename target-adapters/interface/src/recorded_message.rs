@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 /// The file beside a node's data directory that has one [`RecordedMessage`] per line.
 pub const MESSAGES: &str = "messages.jsonl";
 
-/// A message that was sent, or that arrived. Both have the same `src`, `dest` and `id`.
+/// A message that was sent, or that arrived. Both have the same `src`, `dest` and `id`, except that a twin
+/// has a `'` after its name, which as a receiver only the arrival shows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedMessage {
     /// The time, in microseconds since 1970. It comes first, so that readers can skip a line without parsing it.

@@ -1,6 +1,8 @@
 //! For nodes without networking code, whose messages the controller carries between their standard inputs and outputs.
 
+use std::collections::BTreeMap;
 use std::process::{ChildStdin, ChildStdout};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
@@ -9,6 +11,19 @@ use serde::{Deserialize, Serialize};
 pub trait Relay: Send + Sync {
     /// Takes the standard input and output of a node, given by its index, each time that it is started.
     fn started(&self, node: usize, input: ChildStdin, output: ChildStdout);
+
+    /// How many messages each node has got from its peers. They are counted if the run [has twins](crate::ClusterOptions::has_twins).
+    fn messages_heard(&self) -> Vec<u64>;
+
+    /// Takes the standard input and output of a second copy of a node, and gives it the node's past input while nobody hears
+    /// it. There is one twin at a time. Returns its status, which the relay keeps up to date.
+    fn add_twin(&self, node: usize, input: ChildStdin, output: ChildStdout) -> Arc<Mutex<TwinStatus>>;
+
+    /// From now on these peers, and every second client of the node, talk with the twin instead of the first copy.
+    fn split(&self, peers: &[usize]);
+
+    /// Gives all peers and clients back to the first copy, and closes the twin's pipes.
+    fn remove_twin(&self);
 
     /// Stops carrying messages, and completes their logs. The nodes' pipes stay open.
     ///
@@ -32,6 +47,22 @@ pub trait MessageNetwork: Send + Sync {
 
     /// Whether a node has a process that is not paused.
     fn is_running(&self, node: usize) -> bool;
+}
+
+/// How far a [twin](Relay::add_twin) has got.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct TwinStatus {
+    /// Whether it has answered `init`, and read the past input that it gets.
+    pub is_ready: bool,
+    /// How many messages of that input it was given.
+    pub replayed: u64,
+    /// How many it was not.
+    pub missed: u64,
+    /// For the first copy and for the twin: how many messages it has sent to which peer since the split.
+    pub sent: [BTreeMap<usize, u64>; 2],
+    /// How many requests clients have sent to any node since the split.
+    pub requests: u64,
 }
 
 /// What became of the messages of a run.

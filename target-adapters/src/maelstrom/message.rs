@@ -56,6 +56,8 @@ impl BodyHeader {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Party {
     Node(usize),
+    /// The second copy of a node: see [`twins`](super::twins).
+    Twin(usize),
     Client,
     /// The client that sends `init`. No fault hits its messages.
     Starter,
@@ -65,8 +67,16 @@ pub(super) enum Party {
 impl Party {
     pub(super) fn node(self) -> Option<usize> {
         match self {
-            Party::Node(node) => Some(node),
+            Party::Node(node) | Party::Twin(node) => Some(node),
             _ => None,
+        }
+    }
+
+    /// What logs and services call it, if its messages say `name`. The twin of `n1` is `n1'`.
+    pub(super) fn label(self, name: &str) -> String {
+        match self {
+            Party::Twin(_) if !is_client(name) => format!("{name}'"),
+            _ => name.to_owned(),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::message::Message;
+use super::message::Envelope;
 use crate::{MESSAGES, RecordedMessage};
 
 /// How much of a message is recorded, in bytes.
@@ -29,26 +29,27 @@ impl MessageLog {
         })
     }
 
-    /// Records that a message of this type was sent.
-    pub(super) fn sent(&mut self, message: &Message, kind: &str) {
-        let body = message.body.get();
-        self.record(message, kind, false, &body[..body.floor_char_boundary(BODY_MAX)]);
+    /// Records that a message was sent.
+    pub(super) fn sent(&mut self, envelope: &Envelope) {
+        let body = envelope.message.body.get();
+        self.record(envelope, false, &body[..body.floor_char_boundary(BODY_MAX)]);
     }
 
     /// Records that it arrived.
-    pub(super) fn arrived(&mut self, message: &Message, kind: &str) {
-        self.record(message, kind, true, "");
+    pub(super) fn arrived(&mut self, envelope: &Envelope) {
+        self.record(envelope, true, "");
     }
 
-    fn record(&mut self, message: &Message, kind: &str, arrived: bool, body: &str) {
+    fn record(&mut self, envelope: &Envelope, arrived: bool, body: &str) {
+        let message = &envelope.message;
         let since = SystemTime::now().duration_since(UNIX_EPOCH);
         let record = RecordedMessage {
             at_us: since.map_or(0, |since| u64::try_from(since.as_micros()).unwrap_or(u64::MAX)),
             arrived,
-            src: message.src.clone(),
-            dest: message.dest.clone(),
+            src: envelope.from.label(&message.src),
+            dest: envelope.to.label(&message.dest),
             id: message.id.unwrap_or_default(),
-            word: kind.to_owned(),
+            word: envelope.kind.clone(),
             body: body.to_owned(),
         };
         // Strings and numbers always fit into a vector.

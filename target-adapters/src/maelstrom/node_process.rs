@@ -78,6 +78,16 @@ impl NodeProcess {
         }
     }
 
+    /// A second copy that is not started yet. Its mistakes are only logged, as it stands for a faulty node.
+    pub(super) fn twin(&self) -> NodeProcess {
+        NodeProcess::new(
+            &self.name,
+            &self.log.with_file_name("twin"),
+            self.setup.clone(),
+            &Arc::default(),
+        )
+    }
+
     /// Takes the pipes of a new process. Returns its `init`.
     pub(super) fn start(
         &mut self,
@@ -170,7 +180,7 @@ impl NodeProcess {
 
     /// Whether a message from there has to wait until the node is up.
     pub(super) fn holds(&self, from: Party) -> bool {
-        matches!(from, Party::Node(_)) && self.is_holding()
+        from.node().is_some() && self.is_holding()
     }
 
     fn is_holding(&self) -> bool {
@@ -195,10 +205,23 @@ impl NodeProcess {
 
     /// Adds a message to what is to be [written](NodeProcess::write). Returns false if there is no process.
     pub(super) fn give(&mut self, message: &Message) -> bool {
+        self.give_line(message.line().as_bytes())
+    }
+
+    pub(super) fn give_line(&mut self, line: &[u8]) -> bool {
         if self.input.is_some() {
-            self.unwritten.extend(message.line().as_bytes());
+            self.unwritten.extend(line);
         }
         self.input.is_some()
+    }
+
+    /// How many bytes it was given and has not read.
+    pub(super) fn unread_bytes(&self) -> usize {
+        let in_pipe = self
+            .input
+            .as_ref()
+            .and_then(|input| rustix::io::ioctl_fionread(input).ok());
+        self.unwritten.len() + in_pipe.map_or(0, |bytes| bytes as usize)
     }
 
     /// Writes as much to its standard input as fits.

@@ -4,7 +4,7 @@ use std::io::{self, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::{ChildStdin, ChildStdout};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::JoinHandle;
 
@@ -14,7 +14,9 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use super::diagnostics::Diagnostics;
 use super::message::Message;
 use super::router::{Command, Router};
-use crate::{BoxFuture, ClusterOptions, MessageNetwork, MessageStats, Node, Observer, Relay, Status, lock};
+use crate::{
+    BoxFuture, ClusterOptions, MessageNetwork, MessageStats, Node, Observer, Relay, Status, TwinStatus, lock,
+};
 
 /// What a node that is up is called in reports.
 const ROLE: &str = "node";
@@ -29,6 +31,7 @@ pub(super) struct MaelstromRelay {
     _router: Arc<Mutex<Router>>,
     network: Arc<dyn MessageNetwork>,
     are_up: Arc<[AtomicBool]>,
+    heard: Arc<[AtomicU64]>,
     /// By node: its directory, and whether it was ever started.
     data: Vec<(PathBuf, AtomicBool)>,
 }
@@ -43,7 +46,7 @@ impl MaelstromRelay {
         remarks: &Arc<Diagnostics>,
     ) -> io::Result<MaelstromRelay> {
         let router = Router::new(cluster, options, setup, Arc::clone(&network), remarks)?;
-        let are_up = Arc::clone(&router.are_up);
+        let (are_up, heard_by_nodes) = (Arc::clone(&router.are_up), Arc::clone(&router.twins.heard));
         let (commands, received) = mpsc::channel();
         let (bell, heard) = UnixStream::pair()?;
         bell.set_nonblocking(true)?;
@@ -59,6 +62,7 @@ impl MaelstromRelay {
             _router: router,
             network,
             are_up,
+            heard: heard_by_nodes,
             data: cluster
                 .iter()
                 .map(|node| (data(node), AtomicBool::new(false)))
@@ -115,6 +119,24 @@ impl Relay for MaelstromRelay {
             output,
             has_forgotten,
         });
+    }
+
+    fn messages_heard(&self) -> Vec<u64> {
+        self.heard.iter().map(|count| count.load(Relaxed)).collect()
+    }
+
+    fn add_twin(&self, node: usize, input: ChildStdin, output: ChildStdout) -> Arc<Mutex<TwinStatus>> {
+        let status = Arc::default();
+        self.ask(Command::AddTwin(node, input, output, Arc::clone(&status)));
+        status
+    }
+
+    fn split(&self, peers: &[usize]) {
+        self.ask(Command::Split(peers.to_vec()));
+    }
+
+    fn remove_twin(&self) {
+        self.ask(Command::RemoveTwin);
     }
 
     fn finish(&self) -> Result<MessageStats, String> {

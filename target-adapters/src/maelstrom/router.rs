@@ -12,9 +12,9 @@ use std::io::{self, Read as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::process::{ChildStdin, ChildStdout};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, TryRecvError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
@@ -28,7 +28,8 @@ use super::message::{BodyHeader, Envelope, Message, Party, is_client};
 use super::message_log::MessageLog;
 use super::node_process::{INIT_CLIENT, NodeProcess};
 use super::services::{self, Services};
-use crate::{ClusterOptions, MessageCounts, MessageNetwork, MessageStats, Node};
+use super::twins::Twins;
+use crate::{ClusterOptions, MessageCounts, MessageNetwork, MessageStats, Node, TwinStatus};
 
 /// How often logs are written, and nodes that are starting are looked at.
 const TICK: Duration = Duration::from_millis(100);
@@ -48,6 +49,10 @@ pub(super) enum Command {
     Connect(usize, String, UnboundedSender<Message>),
     /// A message from a client to this node.
     Send(usize, Message),
+    AddTwin(usize, ChildStdin, ChildStdout, Arc<Mutex<TwinStatus>>),
+    /// The peers of the twin.
+    Split(Vec<usize>),
+    RemoveTwin,
     Finish,
 }
 
@@ -55,7 +60,9 @@ pub(super) enum Command {
 pub(super) struct Router {
     names: Vec<String>,
     by_name: HashMap<String, usize>,
+    /// Those of the nodes, and then that of the twin, while there is one.
     processes: Vec<NodeProcess>,
+    pub(super) twins: Twins,
     logs: Vec<MessageLog>,
     /// Whether each node is ready for clients, for other threads to see.
     pub(super) are_up: Arc<[AtomicBool]>,
@@ -88,6 +95,7 @@ impl Router {
             processes: names.iter().map(process).collect(),
             logs: logs.collect::<io::Result<_>>()?,
             are_up: names.iter().map(|_| AtomicBool::new(false)).collect(),
+            twins: Twins::new(names.len(), options.has_twins),
             names,
             clients: HashMap::new(),
             services: Services::default(),
@@ -142,6 +150,9 @@ impl Router {
                 next_tick = Instant::now() + TICK;
             }
             self.release_due();
+            if let Some(twin) = self.processes.get_mut(self.names.len()) {
+                self.twins.replay(twin);
+            }
             self.processes.iter_mut().for_each(NodeProcess::write);
         }
     }
@@ -192,8 +203,28 @@ impl Router {
                 self.clients.insert(name, (node, inbox));
             }
             Command::Send(node, message) => self.send(Party::Client, Party::Node(node), message),
+            Command::AddTwin(node, input, output, status) => {
+                self.remove_twin();
+                let mut twin = self.processes[node].twin();
+                if let Some(init) = twin.start(input, output, &self.names, false) {
+                    twin.give(&init);
+                }
+                self.processes.push(twin);
+                self.twins.add(node, status);
+            }
+            Command::Split(peers) => {
+                if let Some(twin) = self.processes.get_mut(self.names.len()) {
+                    self.twins.split(peers, twin);
+                }
+            }
+            Command::RemoveTwin => self.remove_twin(),
             Command::Connect(..) | Command::Finish => {}
         }
+    }
+
+    fn remove_twin(&mut self) {
+        self.processes.truncate(self.names.len());
+        self.twins.remove();
     }
 
     /// Draws the consequences of a step in a node's start, or of its end. `request` is for the next step.
@@ -216,7 +247,10 @@ impl Router {
     fn tick(&mut self) -> io::Result<()> {
         self.logs.iter_mut().for_each(MessageLog::flush);
         self.clients.retain(|_, (_, inbox)| !inbox.is_closed());
-        for node in 0..self.processes.len() {
+        if let Some(twin) = self.processes.get_mut(self.names.len()) {
+            self.twins.tick(twin);
+        }
+        for node in 0..self.names.len() {
             if !self.processes[node].is_up() && self.network.is_running(node) {
                 self.processes[node].watch_start(TICK);
                 self.node_changed(node, None);
@@ -242,7 +276,9 @@ impl Router {
     /// Sends what a node has written. Returns whether there was anything.
     fn read(&mut self, node: usize, buffer: &mut [u8]) -> bool {
         let Some(messages) = self.processes[node].read(buffer) else {
-            self.node_changed(node, None);
+            if node < self.names.len() {
+                self.node_changed(node, None);
+            }
             return false;
         };
         for message in messages {
@@ -251,18 +287,32 @@ impl Router {
         true
     }
 
-    /// Sends a node's message to its `dest`.
-    fn route(&mut self, node: usize, message: Message) {
+    /// Sends the message of a process to its `dest`.
+    fn route(&mut self, process: usize, message: Message) {
+        let twin = self.twins.node().filter(|_| process == self.names.len());
+        let from = twin.map_or(Party::Node(process), Party::Twin);
         let dest = message.dest.as_str();
         let to = match self.by_name.get(dest) {
+            Some(&peer) if Some(peer) == from.node() => from,
             Some(&peer) => Party::Node(peer),
             None if dest == INIT_CLIENT => Party::Starter,
             // Of any node: a leader may answer what a follower passed on.
             None if is_client(dest) => Party::Client,
             None if services::NAMES.contains(&dest) => Party::Service,
-            None => return self.unknown_receiver(node, &message),
+            None => return self.unknown_receiver(process, &message),
         };
-        self.send(Party::Node(node), to, message);
+        let (home, process) = (
+            self.clients.get(dest).map(|(home, _)| *home),
+            &mut self.processes[process],
+        );
+        if twin.is_some() && to == Party::Starter {
+            if let Some(next) = process.answered(&message, &BodyHeader::of(&message).kind) {
+                process.give(&next);
+            }
+        // Some nodes need a service to answer `init`, and so do their twins.
+        } else if to == Party::Service && !process.is_up() || self.twins.lets_out(from, to, dest, home) {
+            self.send(from, to, message);
+        }
     }
 
     fn unknown_receiver(&mut self, node: usize, message: &Message) {
@@ -302,7 +352,7 @@ impl Router {
             kind,
         };
         self.counts(&envelope).sent += 1;
-        self.log(from, to).sent(&envelope.message, &envelope.kind);
+        self.log(from, to).sent(&envelope);
         envelope
     }
 
@@ -324,7 +374,7 @@ impl Router {
                 self.latency.record(unread + late);
             }
             let (from, to) = (envelope.from, envelope.to);
-            let has_link = |party| matches!(party, Party::Node(_) | Party::Client);
+            let has_link = |party| matches!(party, Party::Node(_) | Party::Twin(_) | Party::Client);
             // Faults are judged on arrival, as in Maelstrom.
             if from == to
                 || !(has_link(from) && has_link(to))
@@ -350,13 +400,21 @@ impl Router {
     }
 
     /// Hands a message to its receiver. It is lost if that is a node that is down, or a client that has given up.
-    fn deliver(&mut self, envelope: Envelope) {
+    fn deliver(&mut self, mut envelope: Envelope) {
+        envelope.to = self.twins.receiver(&envelope);
         match envelope.to {
             Party::Node(node) if self.processes[node].holds(envelope.from) => {
                 self.processes[node].hold(envelope)
             }
             Party::Node(node) => {
                 if self.processes[node].give(&envelope.message) {
+                    self.twins.record(node, &envelope);
+                    self.arrived(&envelope);
+                }
+            }
+            Party::Twin(_) => {
+                let twin = self.processes.get_mut(self.names.len());
+                if twin.is_some_and(|twin| twin.give(&envelope.message)) {
                     self.arrived(&envelope);
                 }
             }
@@ -380,12 +438,16 @@ impl Router {
             Party::Service => {
                 self.arrived(&envelope);
                 // The answer goes to the `src`, which is a client if the node has passed on its request.
-                if let Some(answer) = self.services.answer(&envelope.message) {
+                // A twin is another caller, whose answers must find their way back to it.
+                let caller = envelope.from.label(&envelope.message.src);
+                let src = std::mem::replace(&mut envelope.message.src, caller);
+                if let Some(mut answer) = self.services.answer(&envelope.message) {
                     let to = match self.by_name.get(&answer.dest) {
                         Some(&node) => Party::Node(node),
                         None if is_client(&answer.dest) => Party::Client,
                         None => envelope.from,
                     };
+                    answer.dest = src;
                     self.send(Party::Service, to, answer);
                 }
             }
@@ -394,8 +456,7 @@ impl Router {
 
     fn arrived(&mut self, envelope: &Envelope) {
         self.counts(envelope).received += 1;
-        self.log(envelope.to, envelope.from)
-            .arrived(&envelope.message, &envelope.kind);
+        self.log(envelope.to, envelope.from).arrived(envelope);
     }
 
     /// The log for what happens at one end of a message. Only nodes have logs, and a service may answer a client.

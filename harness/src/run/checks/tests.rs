@@ -170,7 +170,7 @@ fn every_kind_of_fault_that_was_asked_for_and_never_took_is_missed() {
         verdict(&all, &history, &observed, Verdict::Valid)
     };
     assert_eq!(missed("", FaultOutcome::Skipped).0, Verdict::Valid);
-    for fault in partita_nemesis::fault::ALL {
+    for fault in partita_nemesis::fault::Set::find("all").unwrap().faults() {
         for outcome in [FaultOutcome::Skipped, FaultOutcome::Uncertain] {
             let (judged, why) = missed(fault.name(), outcome);
             assert_eq!(judged, Verdict::NotExercised, "{}", fault.name());
