@@ -42,9 +42,10 @@ fn changed(argument: &Arg, schedule: &Path) -> Plan {
         .chain(targets);
     let default = stored(&Plan::new(Options::parse(["run"]).unwrap()).unwrap(), argument);
     // Some options are for some workloads only.
-    let workloads: [&[&str]; 3] = [
+    let workloads: [&[&str]; 4] = [
         &[],
         &["--workload", "txn-append"],
+        &["--workload", "broadcast"],
         &["--workload", "set", "--consistency", "eventual"],
     ];
     let lines = values.flat_map(|value| {
