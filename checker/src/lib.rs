@@ -83,7 +83,7 @@
 //! | modules | what they hold |
 //! |---|---|
 //! | `verdict`, `specification`, `models`, `input_error`, `prose` | results, the trait of a model, and the built-in models; they know no algorithm |
-//! | `subhistory`, `initial_states`, `unreadable`, `brute_force`, `witness`, `history_checker` | the operations of a key, proofs of a pass, and the trait of a whole-history check |
+//! | `subhistory`, `per_key_specification`, `unreadable_results`, `brute_force`, `witness`, `history_checker` | the operations of a key, proofs of a pass, and the trait of a whole-history check |
 //! | `search`, `monitor`, `contradiction`, `isolation`, `invariants`, `eventual`, `kafka_log` | the algorithms |
 //! | `engine` | runs the cheapest algorithm for each key, in parallel |
 //! | `minimise`, `severity`, `explain`, `lints` | what is said about a violation, and about the test |
@@ -107,7 +107,6 @@ mod explain;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 mod history_checker;
-mod initial_states;
 mod input_error;
 pub mod interpret;
 mod invariants;
@@ -118,6 +117,7 @@ mod minimise;
 mod models;
 mod monitor;
 pub mod online;
+mod per_key_specification;
 mod prose;
 mod registry;
 pub mod run;
@@ -128,7 +128,7 @@ mod specification;
 mod subhistory;
 #[cfg(test)]
 mod tests;
-mod unreadable;
+mod unreadable_results;
 pub mod verdict;
 mod witness;
 

@@ -22,7 +22,7 @@ use crate::kafka_log::{self, KafkaLogChecker};
 use crate::lints::FindingKind::{
     self, FailedButSeen, NothingSeen, OtherValueCompleted, RefusedWithoutObserved, RepeatedValues,
 };
-use crate::monitor::online_sweep::MakeSweep;
+use crate::monitor::sweep_adapter::MakeSweep;
 use crate::search::{self, SpecialSearch};
 use crate::specification::{Engine, Items, Model, Options};
 use crate::{models, monitor};

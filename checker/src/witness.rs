@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_history::{History, OpId, Value};
 use serde::{Deserialize, Serialize};
 
-use crate::initial_states::KeySpecifications;
+use crate::per_key_specification::KeySpecifications;
 use crate::prose::{Clock, client, client_via};
 use crate::specification::{Model, Options, Specification};
 

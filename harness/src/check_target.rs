@@ -8,8 +8,8 @@ use partita_history::Outcome;
 use partita_targets::{Completion, Options};
 
 use crate::failure::{Failure, usage};
+use crate::own_executable;
 use crate::plan::{self, Plan};
-use crate::program;
 use crate::progress::OnInterrupt;
 use crate::run::broken_clients;
 use crate::run::deployment;
@@ -70,7 +70,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     };
     let plan = calm;
     let options = Options {
-        own_program: program::path()?,
+        own_program: own_executable::path()?,
         binary: plan.binary.clone(),
         ..Options::default()
     };

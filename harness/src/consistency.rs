@@ -8,7 +8,7 @@ use partita_checker::transactions::Level;
 use partita_checker::{Model, ObjectLevel};
 use serde::{Deserialize, Serialize};
 
-use crate::names::unknown;
+use crate::name_lookup::unknown;
 
 /// The level that decides a verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -54,8 +54,6 @@ mod calibrate;
 mod check;
 #[cfg(target_os = "linux")]
 mod check_target;
-#[cfg(target_os = "linux")]
-mod child;
 mod cli;
 #[cfg(target_os = "linux")]
 mod compare;
@@ -70,11 +68,11 @@ mod html;
 mod hunt;
 #[cfg(target_os = "linux")]
 mod matrix;
-mod names;
+mod name_lookup;
 mod night;
+mod own_executable;
 #[cfg(target_os = "linux")]
 mod plan;
-mod program;
 #[cfg(target_os = "linux")]
 mod progress;
 mod registry;
@@ -82,6 +80,8 @@ mod registry;
 mod replay;
 #[cfg(target_os = "linux")]
 mod run;
+#[cfg(target_os = "linux")]
+mod run_subprocess;
 mod serve;
 #[cfg(target_os = "linux")]
 mod shrink;
@@ -200,7 +200,7 @@ impl Partita {
     pub fn main(self) -> ExitCode {
         let line: Vec<_> = std::env::args_os().collect();
         if let Some(program) = line.first().filter(|_| !self.added.is_empty()) {
-            program::set_name(program.to_string_lossy().into_owned());
+            own_executable::set_name(program.to_string_lossy().into_owned());
         }
         registry::add(self.added);
         cli::main(line).into()

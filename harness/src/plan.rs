@@ -3,7 +3,7 @@
 //! - [`options`]: what `partita run` was asked for, which is also what `plan.toml` holds.
 //! - [`target_defaults`]: the options whose defaults depend on the target.
 //! - [`nodes`]: their number, names, arguments and latency.
-//! - [`checks`]: what judges the history. [`thresholds`]: what judges its figures.
+//! - [`checks`]: what judges the history. [`validate_thresholds`]: what judges its figures.
 //! - [`attach`]: a cluster that already runs.
 //! - [`command_line`]: from options back to a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, whose
@@ -22,7 +22,7 @@ mod options;
 mod schedule_tables;
 mod schedule_values;
 mod target_defaults;
-mod thresholds;
+mod validate_thresholds;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -45,7 +45,7 @@ pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::options::{OnViolation, Options, node_names, seed};
 pub(crate) use self::schedule_tables::ScheduleTable;
-use crate::names::{self, unknown};
+use crate::name_lookup::{self, unknown};
 use crate::registry;
 
 /// Few enough that a node that was away for some seconds needs a snapshot, at the default rate.
@@ -395,10 +395,10 @@ pub(crate) fn missing_function(workload: &dyn Workload, target: &dyn Target) -> 
 /// The workload asked for, or the first that fits the target.
 fn workload(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<&'static dyn Workload> {
     let Some(name) = asked else {
-        let fitting = names::workloads().find(|workload| missing_function(*workload, target).is_none());
+        let fitting = name_lookup::workloads().find(|workload| missing_function(*workload, target).is_none());
         return fitting.with_context(|| format!("no workload fits target `{}`", target.name()));
     };
-    let workload = names::workload(name)?;
+    let workload = name_lookup::workload(name)?;
     if let Some(missing) = missing_function(workload, target) {
         bail!(
             "workload `{name}` needs `{missing}` on a {}, which target `{}` does not have",
@@ -437,7 +437,7 @@ fn check_settings(options: &Options, workload: &dyn Workload) -> anyhow::Result<
         .chain(topology)
         .find(|name| !workload.settings().contains(name))
     {
-        let heeding = names::workloads().filter(|workload| workload.settings().contains(&name));
+        let heeding = name_lookup::workloads().filter(|workload| workload.settings().contains(&name));
         let heeding: Vec<_> = heeding.map(|workload| workload.name()).collect();
         bail!(
             "--{name} is for the workloads {}, not for `{}`",

@@ -14,7 +14,7 @@ use partita_nemesis::fault::{self, Fault};
 use partita_targets::Target;
 use partita_workloads::Workload;
 
-use crate::names::{ADDED_WORKLOADS, nearest, unknown, workloads};
+use crate::name_lookup::{ADDED_WORKLOADS, nearest, unknown, workloads};
 
 /// What a program adds to the built-in entries.
 #[derive(Default)]

@@ -6,11 +6,11 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::run::Summary;
 
-use crate::child::{self, Outcome};
 use crate::failure::{Failure, usage};
 use crate::files;
+use crate::own_executable::quoted;
 use crate::plan::Plan;
-use crate::program::quoted;
+use crate::run_subprocess::{self, Outcome};
 
 /// The result to reproduce.
 pub(crate) struct Original {
@@ -73,7 +73,7 @@ pub(crate) fn replay(
     let words = ["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
     let (mut counts, mut runs) = (Counts::default(), Vec::new());
     for number in 1..=times {
-        let outcome = child::run_words(&words, &plan, runs_dir).unwrap_or_else(|error| Outcome {
+        let outcome = run_subprocess::run_words(&words, &plan, runs_dir).unwrap_or_else(|error| Outcome {
             verdict: Verdict::HarnessFailure,
             reason: format!("{error:#}"),
             ..Outcome::default()

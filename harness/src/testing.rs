@@ -25,12 +25,12 @@ use partita_nemesis::fault::Fault;
 use partita_target::Target;
 use partita_workloads::Workload;
 
-use crate::child::{self, Outcome};
 use crate::cli;
+use crate::own_executable;
+use crate::own_executable::quoted;
 use crate::plan::Options;
-use crate::program;
-use crate::program::quoted;
 use crate::registry::{self, Added};
+use crate::run_subprocess::{self, Outcome};
 
 /// Prefixes each word of our command line among the arguments of a test program, which takes them for test names that match
 /// nothing.
@@ -150,13 +150,13 @@ impl Test {
         let options = Options::parse(&words)?;
         // Run through `/bin/sh`: another test that starts a process may briefly hold the new file open, and the kernel refuses
         // to execute a file that is open for writing.
-        let mut command = child::ours(Command::new("/bin/sh"), &[starter.as_os_str()]);
+        let mut command = run_subprocess::ours(Command::new("/bin/sh"), &[starter.as_os_str()]);
         command
             .args(words)
             .arg("--json")
             .arg("--runs-dir")
             .arg(folder.join("runs"));
-        let outcome: Outcome = child::json(command, child::run_timeout(&options))?;
+        let outcome: Outcome = run_subprocess::json(command, run_subprocess::run_timeout(&options))?;
         if outcome.verdict == Verdict::HarnessFailure {
             bail!("{}", outcome.reason);
         }
@@ -205,14 +205,14 @@ fn carry_out(added: Added, mut words: Vec<OsString>) -> ! {
     let results = unsafe { OwnedFd::from_raw_fd(RESULTS) };
     dup2_stdout(results).expect("the starter passes standard output");
     let starter = std::path::absolute(&words[0]).expect("a path");
-    program::set_starter(starter);
-    program::set_name(words[0].to_string_lossy().into_owned());
+    own_executable::set_starter(starter);
+    own_executable::set_name(words[0].to_string_lossy().into_owned());
     // Faults aim at the process that was started as a node, so a node must not fork.
     if !cli::is_internal(&words) {
         let ours = std::process::id();
         if let Some(at) = words.iter().position(|word| word == "--with-parent") {
             let parent = words.get(at + 1).and_then(|parent| parent.to_str()?.parse().ok());
-            child::end_with(parent.expect("a process id"));
+            run_subprocess::end_with(parent.expect("a process id"));
             words[at + 1] = ours.to_string().into();
         }
         #[expect(
@@ -222,7 +222,7 @@ fn carry_out(added: Added, mut words: Vec<OsString>) -> ! {
         )]
         match unsafe { fork() }.expect("a new process") {
             ForkResult::Parent { child } => stand_by(child),
-            ForkResult::Child => child::end_with(ours.cast_signed()),
+            ForkResult::Child => run_subprocess::end_with(ours.cast_signed()),
         }
     }
     registry::add(added);

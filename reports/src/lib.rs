@@ -7,7 +7,7 @@
 //!   [`write()`] puts the reports into it. Nothing else touches the disk.
 //! - Analysis. `roles` and `leadership`: who led when. [`availability()`], `missing_failover`: how much a run shows.
 //!   `evidence`: the state of the nodes during an anomaly. `lost_items`: the items of a set or queue.
-//! - Text. `display`, `op_labels`, `transaction_labels`, `headline`: wording that all formats share. [`markup`]: all escaping,
+//! - Text. `display`, `anomaly_op_labels`, `transaction_labels`, `headline`: wording that all formats share. [`markup`]: all escaping,
 //!   and the HTML document. [`junit_xml`]: the JUnit writer.
 //! - Formats. [`html()`], [`text()`], [`markdown()`], [`junit()`]; [`svg()`] draws the anomaly alone, and [`sequence`] a
 //!   message sequence diagram.
@@ -17,7 +17,8 @@
 //!
 //! No verdict is decided here.
 
-mod availability;
+mod anomaly_op_labels;
+mod availability_comparison;
 mod columns;
 pub mod compression;
 mod deprecated;
@@ -36,7 +37,6 @@ mod markdown;
 pub mod markup;
 mod missing_failover;
 mod old_run_formats;
-mod op_labels;
 mod roles;
 pub mod run;
 mod save_reports;
@@ -47,7 +47,7 @@ mod terminal_summary;
 mod transaction_labels;
 mod view;
 
-pub use availability::{Availability, Leadership, availability, leadership};
+pub use availability_comparison::{Availability, Leadership, availability, leadership};
 #[expect(deprecated, reason = "their released paths")]
 pub use deprecated::{elected, lines, tested};
 pub use html::html;

@@ -14,7 +14,7 @@
 //!
 //! When a run is over, `history.jsonl` and `metrics.jsonl` are compressed ([`crate::compression`]).
 
-mod weak_pass;
+mod weak_pass_advice;
 
 use std::collections::BTreeMap;
 
@@ -151,7 +151,7 @@ impl Summary {
     pub fn weakness(&self) -> Option<String> {
         let tested = self.tested.as_ref().filter(|tested| tested.weakly)?;
         (self.verdict == Verdict::Valid).then(|| {
-            let remedy = weak_pass::remedy(self, tested);
+            let remedy = weak_pass_advice::remedy(self, tested);
             format!("{}. To test more, {remedy}", tested.why.join(", "))
         })
     }

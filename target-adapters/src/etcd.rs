@@ -5,7 +5,7 @@
 mod administrator;
 mod errors;
 pub(crate) mod join_cluster;
-mod lease;
+mod lease_keepalive;
 mod members;
 mod status_observer;
 mod transactions;
@@ -25,14 +25,14 @@ use serde::Deserialize;
 use serde_json::json;
 
 use self::administrator::EtcdAdministrator;
-use self::lease::{Keepalives, Lease};
+use self::lease_keepalive::{Keepalives, Lease};
 use self::members::peer_url;
 use self::status_observer::EtcdObserver;
-use crate::bank_client;
+use crate::bank_over_registers;
 use crate::client_skeleton::{Driver, OpError, from_json, to_json};
+use crate::constant_methods_macro::facts;
 use crate::executable;
 use crate::http;
-use crate::target_facts::facts;
 use crate::{
     Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, Compatibility, Completion,
     Node, Observer, Options, Program, Reads, Request, Start, Target,
@@ -188,7 +188,7 @@ impl Target for Etcd {
             options,
             lease: self.lease(),
         };
-        Ok(bank_client::wrap(client, options))
+        Ok(bank_over_registers::wrap(client, options))
     }
 
     fn observer(
@@ -339,7 +339,11 @@ impl Driver for EtcdClient {
             Some(lease) => Some(lease.keepalives(&self.cluster, None, self.options.timeout).await),
         };
         let keepalives = keepalives.transpose().map_err(OpError::Definite)?;
-        let lease = if keepalives.is_some() { lease::LEASE } else { 0 };
+        let lease = if keepalives.is_some() {
+            lease_keepalive::LEASE
+        } else {
+            0
+        };
         let Some((path, body)) = call(request, self.options.reads, lease) else {
             return Err(OpError::Definite(format!("etcd has no `{}`", request.f)));
         };

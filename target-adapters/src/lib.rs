@@ -2,12 +2,13 @@
 //! the adapter of Partita's own servers, and `definition` that of definition files.
 //!
 //! [`partita_target`] describes what a target has to provide; its types are re-exported here. An adapter states its facts with
-//! `target_facts`, writes its client on `client_skeleton`, and lists its system's errors in an `error_table`. Only an error
+//! `constant_methods_macro`, writes its client on `client_skeleton`, and lists its system's errors in an `error_table`. Only an error
 //! that the table calls definite becomes `fail`; any other is `info`. The remaining modules are helpers: `http`, `tcp`,
-//! `micro_ops`, `bank_client`, `executable`, `helper_process` and `drop_root`.
+//! `micro_ops`, `bank_over_registers`, `executable`, `helper_process` and `drop_root`.
 
-mod bank_client;
+mod bank_over_registers;
 mod client_skeleton;
+mod constant_methods_macro;
 mod definition;
 mod deprecated;
 mod drop_root;
@@ -16,8 +17,8 @@ mod etcd;
 mod executable;
 mod helper_process;
 mod http;
+mod kafka_micro_ops;
 mod linux_syscalls;
-mod log_steps;
 mod maelstrom;
 mod mariadb;
 mod micro_ops;
@@ -25,7 +26,6 @@ mod nats;
 mod partita_servers;
 mod postgres;
 mod redis_sentinel;
-mod target_facts;
 mod tcp;
 mod zookeeper;
 

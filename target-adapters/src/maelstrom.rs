@@ -13,8 +13,8 @@ mod latency;
 mod message;
 mod message_log;
 mod node_process;
-mod relay;
 mod router;
+mod router_thread;
 mod services;
 mod stack_traces;
 mod topology;
@@ -32,9 +32,9 @@ use partita_history::object;
 
 use self::client::Rpc;
 use self::diagnostics::Diagnostics;
-use self::relay::{MaelstromObserver, MaelstromRelay};
+use self::router_thread::{MaelstromObserver, MaelstromRelay};
 use self::translations::KeyNumbers;
-use crate::target_facts::facts;
+use crate::constant_methods_macro::facts;
 use crate::{
     Client, ClientError, ClientOptions, ClusterOptions, MessageNetwork, Node, Observer, Options, ProcessEnv,
     Program, Relay, Remark, RunDefaults, Start, Target, executable,

@@ -23,8 +23,8 @@ use startup::{BootstrapRole, DATABASE_FOLDER, Startup, TEMPORARY_FOLDER};
 use status_observer::MariaDbObserver;
 
 use crate::client_skeleton::{Driver, within};
+use crate::constant_methods_macro::facts;
 use crate::helper_process::invalid;
-use crate::target_facts::facts;
 use crate::{
     BoxFuture, Capability, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start,
     Target, executable,

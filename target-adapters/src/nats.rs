@@ -29,7 +29,7 @@ use serde_json::json;
 use status_observer::NatsObserver;
 
 use crate::client_skeleton::Driver;
-use crate::target_facts::facts;
+use crate::constant_methods_macro::facts;
 use crate::{
     BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Target,
     executable, http,

@@ -23,14 +23,14 @@ use self::api::{Op, OpResponse};
 
 use crate::Capability::{EmptyDisks, Leadership, Members, Snapshots};
 use crate::client_skeleton::{Driver, OpError};
+use crate::constant_methods_macro::facts;
 use crate::executable;
 use crate::http;
-use crate::target_facts::facts;
 use crate::{
     Administrator, BoxFuture, Checksum, Client, ClientError, ClientOptions, Compatibility, Completion, Node,
     Observer, Options, Program, Reads, Request, Start, Status, Target,
 };
-use crate::{bank_client, micro_ops};
+use crate::{bank_over_registers, micro_ops};
 
 /// How long to wait for a node before retrying at another. Sessions make retries safe. Without them every client would wait at
 /// a leader that was cut off, and nobody would observe the next leader.
@@ -167,7 +167,7 @@ impl Target for PartitaServer {
             session: name.to_owned(),
             sequence: 0,
         };
-        Ok(bank_client::wrap(client, options))
+        Ok(bank_over_registers::wrap(client, options))
     }
 
     fn observer(

@@ -23,7 +23,7 @@ use patroni::Patroni;
 use status_observer::PostgresObserver;
 
 use crate::client_skeleton::Driver;
-use crate::target_facts::facts;
+use crate::constant_methods_macro::facts;
 use crate::{
     BoxFuture, Client, ClientError, ClientOptions, Compatibility, Node, Observer, Options, ProcessEnv,
     Program, Start, Target,

@@ -19,7 +19,7 @@ use partita_history::object::{REGISTER, SET};
 use status_observer::RedisObserver;
 
 use crate::client_skeleton::Driver;
-use crate::target_facts::facts;
+use crate::constant_methods_macro::facts;
 use crate::{Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Target};
 
 /// Redis with Sentinel. It has no downgrades: an older server refuses the snapshots of a newer one.

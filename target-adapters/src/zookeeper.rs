@@ -17,7 +17,7 @@ use partita_history::object::REGISTER;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::client_skeleton::{Driver, within};
-use crate::target_facts::facts;
+use crate::constant_methods_macro::facts;
 use crate::{
     BoxFuture, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start, Status, Target,
     lock, tcp,

@@ -1,14 +1,13 @@
 //! Workloads: the operations that clients perform, and the model that must explain their results. Each has a file, and a line
-//! in [`ALL`]. `builtin_definition` is the form in which they are declared; `key_rotation`, `key_groups` and `transactions` are shared helpers.
+//! in [`ALL`]. `builtin_definition` is the form in which they are declared; `key_rotation`, `rotating_register_groups` and `transactions` are shared helpers.
 
 mod agreement;
 mod bank;
+mod broadcast_and_crdts;
 mod builtin_definition;
-mod convergent;
 mod counter;
 mod echo;
 mod kafka;
-mod key_groups;
 mod key_rotation;
 mod list_append;
 mod lock;
@@ -17,6 +16,7 @@ mod monotonic;
 mod multi_register;
 mod queue;
 mod register;
+mod rotating_register_groups;
 mod set;
 mod settings;
 mod transactions;
@@ -100,10 +100,10 @@ pub const ALL: &[&dyn Workload] = &[
     &unique_ids::UNIQUE_IDS,
     &register::LIN_KV,
     &txn_register::TXN_RW_REGISTER,
-    &convergent::G_SET,
-    &convergent::G_COUNTER,
-    &convergent::PN_COUNTER,
-    &convergent::BROADCAST,
+    &broadcast_and_crdts::G_SET,
+    &broadcast_and_crdts::G_COUNTER,
+    &broadcast_and_crdts::PN_COUNTER,
+    &broadcast_and_crdts::BROADCAST,
     &echo::ECHO,
     &kafka::KAFKA,
     &kafka::KAFKA_TXN,

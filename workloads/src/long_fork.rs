@@ -7,7 +7,7 @@ use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
 use crate::builtin_definition::Builtin;
-use crate::key_groups::{Groups, read_each};
+use crate::rotating_register_groups::{Groups, read_each};
 use crate::settings::READ_PERCENT;
 use crate::transactions::{part, txn};
 

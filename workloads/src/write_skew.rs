@@ -5,7 +5,7 @@ use partita_history::{OpEvent, Value, object};
 use rand::RngExt;
 
 use crate::builtin_definition::Builtin;
-use crate::key_groups::{Groups, read_each};
+use crate::rotating_register_groups::{Groups, read_each};
 use crate::transactions::{part, txn};
 
 /// A transaction reads two keys, and writes one of them. If two transactions both find neither key, they did not run one after

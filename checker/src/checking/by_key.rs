@@ -6,10 +6,10 @@ use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use super::verdict_sentence;
 use crate::engine::one_key::{self, Judgement, KeyOutcome, Violation};
 use crate::engine::{Object, all_keys};
-use crate::explain::anomaly;
-use crate::initial_states::KeySpecifications;
+use crate::explain::anomaly_builder;
 use crate::input_error::InputError;
 use crate::monitor::Monitor;
+use crate::per_key_specification::KeySpecifications;
 use crate::registry::{self, Registration};
 use crate::search::Budget;
 use crate::specification::{InitialState, Model, Options, Specification};
@@ -205,7 +205,13 @@ impl ByKey<'_> {
                 severity.levels.extend(together.clone());
                 Anomaly {
                     severity: Some(severity),
-                    ..anomaly::anomaly(&objects[i], violation, &core, self.registration.explain, budget)
+                    ..anomaly_builder::anomaly(
+                        &objects[i],
+                        violation,
+                        &core,
+                        self.registration.explain,
+                        budget,
+                    )
                 }
             })
             .collect();

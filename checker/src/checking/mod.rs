@@ -14,7 +14,7 @@ use crate::lints::{self, Finding};
 use crate::specification::{Model, Options};
 use crate::verdict::{Analysis, KeyResult, Verdict};
 use crate::witness::{self, Witness, WitnessError};
-use crate::{registry, unreadable};
+use crate::{registry, unreadable_results};
 
 /// A history that was judged, and not yet explained.
 ///
@@ -109,7 +109,7 @@ fn judge_by<'h>(
 ) -> Result<Judged<'h>, InputError> {
     let CheckContext { options, stop } = *context;
     // Most histories have no unreadable answer, and are gone through only once.
-    let refusal = match unreadable::has_undecoded(history) {
+    let refusal = match unreadable_results::has_undecoded(history) {
         true => None,
         false => match judge_understood(history, model, checker, context) {
             Err(error) => Some(error),
@@ -118,7 +118,7 @@ fn judge_by<'h>(
     };
     let specification = (model.specification)(options);
     let unreadable = match (
-        unreadable::unreadable(history.operations().enumerate(), &*specification),
+        unreadable_results::unreadable(history.operations().enumerate(), &*specification),
         refusal,
     ) {
         (Ok(found), _) if !found.is_empty() => found,
@@ -132,7 +132,7 @@ fn judge_by<'h>(
             .expect("null has a number in every history");
     }
     let (mut analysis, _) = judge_understood(&rest, model, checker, context)?.explain(stop);
-    unreadable::add(&mut analysis, history, &unreadable, options.explained_max);
+    unreadable_results::add(&mut analysis, history, &unreadable, options.explained_max);
     Ok(explained(analysis, Vec::new()))
 }
 

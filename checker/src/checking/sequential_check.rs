@@ -4,8 +4,8 @@ use partita_history::{History, OpId, counted, printable};
 
 use super::by_key;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
-use crate::initial_states::KeySpecifications;
 use crate::input_error::InputError;
+use crate::per_key_specification::KeySpecifications;
 use crate::prose::list_first;
 use crate::search::Budget;
 use crate::sequential::{self, Decision, Objects};

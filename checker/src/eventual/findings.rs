@@ -9,7 +9,7 @@ use super::objects::Op;
 use crate::history_checker::CheckResult;
 use crate::prose::{Clock, client, client_via, list, list_first, sentence};
 use crate::specification::Options;
-use crate::unreadable;
+use crate::unreadable_results;
 use crate::verdict::{Anomaly, Verdict};
 
 /// How many nodes or items a sentence names.
@@ -197,8 +197,8 @@ pub(super) fn reader(op: &Op<'_>) -> String {
 /// A value in a story.
 pub(super) fn shown(value: &Value) -> String {
     match value {
-        Value::Str(_) => format!("\"{}\"", unreadable::shown(value)),
-        _ => unreadable::shown(value),
+        Value::Str(_) => format!("\"{}\"", unreadable_results::shown(value)),
+        _ => unreadable_results::shown(value),
     }
 }
 

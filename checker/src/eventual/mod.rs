@@ -22,16 +22,16 @@ mod arrivals;
 mod counter;
 mod final_reads;
 mod findings;
-mod loss;
 pub(crate) mod models;
 mod objects;
+mod permanent_loss_check;
 mod queue;
 mod register;
 mod set;
 mod set_result;
 
 pub use self::counter::{Counter, CounterResult, counter};
-pub use self::loss::{add_loss, loss_sentence};
+pub use self::permanent_loss_check::{add_loss, loss_sentence};
 pub use self::queue::{QueueResult, queue};
 pub use self::set::set;
 pub use self::set_result::{Arrival, Element, Fate, SetResult};

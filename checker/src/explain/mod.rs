@@ -4,7 +4,7 @@
 //! general. Each states only what the history proves: a name is given for a few operations that are a contradiction
 //! by themselves, and where these are few enough, the brute-force search is asked whether that is so.
 
-pub(crate) mod anomaly;
+pub(crate) mod anomaly_builder;
 pub(crate) mod append_log;
 pub(crate) mod collection;
 pub(crate) mod counter;

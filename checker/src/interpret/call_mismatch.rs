@@ -4,11 +4,11 @@ use partita_history::{History, OpId, Operation, Outcome, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::model_choice::ModelMismatch;
-use super::transactions::part;
+use super::transaction_model_choice::part;
 use crate::input_error::InputError;
 use crate::models::transaction::TXN;
 use crate::specification::Specification;
-use crate::unreadable::shown;
+use crate::unreadable_results::shown;
 
 fn disagree(id: OpId, operation: &Operation<'_>, what: &str) -> ModelMismatch {
     let message = format!(

@@ -6,12 +6,12 @@
 //! [`History::notes`]). If the verdict is then invalid, [`alternatives`] lists the assumptions that would make it valid.
 
 mod call_mismatch;
-mod missing_keys;
 mod model_choice;
-mod other_assumptions;
-mod transactions;
+mod non_register_detection;
+mod not_found_results;
+mod transaction_model_choice;
 mod type_coercion;
-mod value_shapes;
+mod valid_if_hints;
 
 use std::collections::BTreeSet;
 
@@ -21,9 +21,9 @@ use crate::kafka_log;
 use crate::registry::DEFAULT;
 use crate::specification::{Function, Model, Options};
 
-pub use self::missing_keys::zero_value;
 pub use self::model_choice::{ModelMismatch, fitting};
-pub use self::other_assumptions::{Alternative, alternatives};
+pub use self::not_found_results::zero_value;
+pub use self::valid_if_hints::{Alternative, alternatives};
 pub use crate::deprecated::Misfit;
 
 /// An assumption that [`interpret`] made.
@@ -83,8 +83,8 @@ pub struct Interpreted {
 pub fn keys(history: &History) -> BTreeSet<&Value> {
     let inner = history
         .operations()
-        .filter(|operation| transactions::has_only(&[operation.f]))
-        .flat_map(|operation| transactions::keys(operation.input));
+        .filter(|operation| transaction_model_choice::has_only(&[operation.f]))
+        .flat_map(|operation| transaction_model_choice::keys(operation.input));
     history.by_key().into_keys().flatten().chain(inner).collect()
 }
 
@@ -141,27 +141,27 @@ fn normalise(
     }
     let named = model;
     let place = notes.len();
-    value_shapes::transactions(&mut history, named, options, &mut notes)?;
-    missing_keys::deletes(&mut history, named, options, &mut notes)?;
-    let shown = value_shapes::versions(&mut history, named)?;
+    non_register_detection::transactions(&mut history, named, options, &mut notes)?;
+    not_found_results::deletes(&mut history, named, options, &mut notes)?;
+    let shown = non_register_detection::versions(&mut history, named)?;
     let mut model = model_choice::choose(&history, shown, options)?;
     let specification = (model.specification)(options);
     let functions = specification.functions();
     rename(&mut history, functions, &mut notes)?;
-    missing_keys::settle(&mut history, &*specification, options)?;
+    not_found_results::settle(&mut history, &*specification, options)?;
     history = until_empty(history, functions, &mut notes)?;
     if converts_types {
         notes.extend(type_coercion::settle(&mut history, options)?);
     }
-    value_shapes::has_values(&history, model, options)?;
+    non_register_detection::has_values(&history, model, options)?;
     call_mismatch::values(&history, &*specification)?;
     if named.is_none() && model.name == DEFAULT.name {
-        model = value_shapes::registers(&mut history, options, &mut notes)?;
+        model = non_register_detection::registers(&mut history, options, &mut notes)?;
     }
     if named.is_none() && model.name != DEFAULT.name {
         notes.insert(place, Note::Model(model.name));
     }
-    missing_keys::note_keyless(&mut history);
+    not_found_results::note_keyless(&mut history);
     Ok(interpreted(history, model, notes))
 }
 

@@ -3,14 +3,14 @@
 use partita_history::{History, Operation, Outcome, PairingError, Value};
 use rustc_hash::FxHashSet;
 
-use super::transactions;
+use super::transaction_model_choice;
 use crate::eventual::models as eventual;
 use crate::input_error::InputError;
 use crate::models::rw_register::WRITES_FOLLOW_READS;
 use crate::models::transaction::TXN;
 use crate::registry::{ALL, DEFAULT};
 use crate::specification::{Function, Model, Options};
-use crate::unreadable;
+use crate::unreadable_results;
 
 /// Why a history can't be judged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -89,7 +89,7 @@ fn unreadable(history: &History, model: &Model, options: &Options) -> Result<usi
         let f = meant[names.binary_search(&operation.f).ok()?]?.name;
         Some((id, Operation { f, ..operation }))
     });
-    unreadable::unreadable(operations, &*specification).map(|found| found.len())
+    unreadable_results::unreadable(operations, &*specification).map(|found| found.len())
 }
 
 /// The model that was named, or else the default one if it knows all functions, or else the one that fits best.
@@ -100,8 +100,8 @@ pub(super) fn choose(
 ) -> Result<&'static Model, ModelMismatch> {
     let functions = |model: &Model| (model.specification)(options).functions();
     let names = history.functions();
-    if named.is_none() && transactions::has_only(&names) {
-        return transactions::choose(history, options);
+    if named.is_none() && transaction_model_choice::has_only(&names) {
+        return transaction_model_choice::choose(history, options);
     }
     // Its check has no specification that could say which functions it knows.
     let named = named.or_else(|| Model::by_name("echo").filter(|_| names == ["echo"]));

@@ -7,7 +7,7 @@ use partita_history::{OpId, Value};
 use super::index::{Index, Key, MessageId};
 use crate::prose::{Clock, client_via};
 use crate::specification::items_of;
-use crate::unreadable::shown;
+use crate::unreadable_results::shown;
 use crate::verdict::Anomaly;
 
 /// How many anomalies of a kind are told.

@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 
 use crate::input_error::InputError;
 use crate::specification::items_of;
-use crate::unreadable::shown;
+use crate::unreadable_results::shown;
 
 /// An index into [`Index::keys`].
 pub(super) type Key = u32;

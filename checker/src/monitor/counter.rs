@@ -6,8 +6,8 @@ use std::collections::BinaryHeap;
 
 use partita_history::Value;
 
-use super::online_sweep::{OnlineSweep, Translated};
 use super::sweep::{Operation, Order, Sweep, Violation};
+use super::sweep_adapter::{OnlineSweep, Translated};
 use super::{Monitor, MonitorResult, versioned};
 use crate::models::counter::{ADD, READ};
 use crate::specification::{OpClass, Specification};

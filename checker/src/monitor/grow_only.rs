@@ -11,7 +11,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::list_with_duplicates::{self, Sequence};
 use super::order_by_level::{self, Inversion, Leveled};
 use super::sweep::{self, Operation};
-use super::{Monitor, MonitorResult, online_sweep};
+use super::{Monitor, MonitorResult, sweep_adapter};
 use crate::models::{grow_only_set, list};
 use crate::specification::{OpClass, Specification, items_of};
 use crate::subhistory::{Classes, Entry, intern};
@@ -106,7 +106,7 @@ struct Violation<'a> {
 impl Monitor for GrowOnly {
     fn judge(&self, entries: &[Entry]) -> MonitorResult {
         let step = |entry: &Entry| Ok(&self.steps[entry.class as usize]);
-        let operations = match online_sweep::operations(entries, step) {
+        let operations = match sweep_adapter::operations(entries, step) {
             Ok(operations) => operations,
             Err(why) => return MonitorResult::NotApplicable(why),
         };

@@ -11,11 +11,11 @@ pub(crate) mod counter;
 pub(crate) mod grow_only;
 mod list_with_duplicates;
 pub(crate) mod lock;
-pub(crate) mod online_sweep;
 mod order_by_level;
 pub(crate) mod register;
 pub(crate) mod set;
 pub(crate) mod sweep;
+pub(crate) mod sweep_adapter;
 mod two_state_sweep;
 pub(crate) mod versioned;
 

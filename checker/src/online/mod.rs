@@ -36,11 +36,11 @@
 mod breadth_first;
 mod delay_buffer;
 mod one_key;
+mod periodic_recheck;
 mod register;
 mod register_zones;
 mod sweep;
 mod transition_cache;
-mod whole_history;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -51,12 +51,12 @@ use rustc_hash::FxHashMap;
 
 use self::delay_buffer::Ready;
 use self::one_key::{Key, Known, Ticket};
+use self::periodic_recheck::PrefixChecker;
 use self::register::Ending;
-use self::whole_history::PrefixChecker;
 use crate::input_error::InputError;
 use crate::registry::{self, OnlineEngine};
 use crate::specification::{InitialState, Model, OpClass, Options, Specification};
-use crate::unreadable::{self, Answer, AnswerCounts};
+use crate::unreadable_results::{self, Answer, AnswerCounts};
 
 /// A moment: a position and 1, so that there is one before all events.
 type Time = u32;
@@ -388,7 +388,7 @@ impl Online {
         let was_understood = self.unreadable.is_empty() || self.tally.blames_system(&event.f);
         let name = self.keys[key].name.as_ref();
         let operation = operation(event.process, name, open, outcome, Some((position, event)));
-        let answer = unreadable::read(&*self.specification, &operation)
+        let answer = unreadable_results::read(&*self.specification, &operation)
             .map_err(|message| InputError::new(open.id, &operation, message))?;
         self.tally.count(&*self.specification, &operation, &answer);
         let ending = match answer {

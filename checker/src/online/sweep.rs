@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::breadth_first::BreadthFirst;
 use super::delay_buffer::{Begin, Ready};
 use super::{GcPolicy, Halt, Incremental, NEVER, Time};
-use crate::monitor::online_sweep::OnlineSweep;
 use crate::monitor::sweep::{Operation, Order};
+use crate::monitor::sweep_adapter::OnlineSweep;
 use crate::specification::{OpClass, Specification};
 
 /// So many events since the beginning are kept, to begin again by other means.

@@ -7,7 +7,7 @@ use partita_history::{OpId, Value, counted};
 use rustc_hash::FxHashMap;
 
 use super::search::{Found, Keeps, search, search_to_the_end};
-use super::{Objects, Op, growing_objects, unique_registers};
+use super::{Objects, Op, grow_only_pruning, unique_registers};
 use crate::minimise::delta_debug::reduce;
 use crate::prose::{Clock, client, client_via, list_first, sentence};
 use crate::search::Budget;
@@ -61,11 +61,11 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
         found
     };
     // Where that rule applies, it is all that is asked: the search would spend its budget on each attempt that passes.
-    let goes_back = growing_objects::goes_back(objects, ops);
+    let goes_back = grow_only_pruning::goes_back(objects, ops);
     let fails = |ops: &[Op]| {
         if goes_back {
             work.set(work.get() + ops.len() as u64);
-            return growing_objects::goes_back(objects, ops);
+            return grow_only_pruning::goes_back(objects, ops);
         }
         match attempt(ops, Keeps::ClientOrder) {
             Found::Spent | Found::OutOfMemory => {

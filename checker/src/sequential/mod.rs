@@ -5,7 +5,7 @@
 //! alone may contradict each other.
 
 mod counterexample;
-mod growing_objects;
+mod grow_only_pruning;
 mod search;
 #[cfg(test)]
 mod tests;
@@ -14,11 +14,11 @@ mod verify;
 
 use partita_history::{History, OpId, Value};
 
-use self::growing_objects::Growth;
+use self::grow_only_pruning::Growth;
 use self::search::{Found, Keeps};
 pub(crate) use self::verify::verify;
-use crate::initial_states::KeySpecifications;
 use crate::input_error::InputError;
+use crate::per_key_specification::KeySpecifications;
 use crate::search::Budget;
 use crate::specification::{Access, OpClass, Specification};
 use crate::subhistory::{self, Classes};
@@ -120,7 +120,7 @@ impl<'a> Objects<'a> {
         let mut by_key = vec![Vec::new(); self.keys.len()];
         self.ops.iter().for_each(|op| by_key[op.key].push(*op));
         for ops in suspects.iter().map(|&key| &by_key[key]) {
-            if growing_objects::goes_back(self, ops) {
+            if grow_only_pruning::goes_back(self, ops) {
                 return violation(ops, &[]);
             }
             if let Some(few) = unique_registers::refute_key(self, ops, budget) {

@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::search::{Found, Keeps, search};
 use super::{Objects, unique_registers};
-use crate::initial_states::KeySpecifications;
+use crate::per_key_specification::KeySpecifications;
 use crate::search::Budget;
 use crate::tests::model_generator::{self, Shape};
 use crate::{Analysis, InitialState, Model, ObjectLevel, Options, Verdict, check_with_witness, verify};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_history::{History, OpId, Value};
 
-use crate::initial_states::KeySpecifications;
+use crate::per_key_specification::KeySpecifications;
 use crate::specification::{Model, Options, Specification};
 use crate::witness::WitnessError;
 

@@ -5,7 +5,7 @@ use rustc_hash::FxHashMap;
 
 use crate::engine::Object;
 use crate::monitor::Failure;
-use crate::monitor::register::versions::Versions;
+use crate::monitor::register::version_predecessors::Versions;
 use crate::monitor::register::{self, INITIAL, NONE, Operation, Step};
 use crate::prose::client_via;
 use crate::subhistory::{Entry, intern};

@@ -9,7 +9,7 @@ use petgraph::graph::{DiGraph, NodeIndex};
 use super::register_history::{RegisterHistory, RegisterOp, refuted};
 use super::shortest_cycle::shortest_cycle;
 use crate::monitor::register::version_chains::successors;
-use crate::monitor::register::versions::Versions;
+use crate::monitor::register::version_predecessors::Versions;
 use crate::monitor::register::{INITIAL, NONE};
 use crate::prose::client;
 use crate::verdict::severity::Holds;

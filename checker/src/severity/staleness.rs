@@ -10,7 +10,7 @@
 use super::register_history::{BEGINNING, Moment, NEVER, RegisterHistory, RegisterOp, length};
 use crate::monitor::register::NONE;
 use crate::monitor::register::version_chains::successors;
-use crate::monitor::register::versions::Versions;
+use crate::monitor::register::version_predecessors::Versions;
 use crate::verdict::severity::Extent;
 
 /// The zone of a chain.

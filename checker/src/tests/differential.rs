@@ -10,7 +10,7 @@ use super::register_generator::{self, Shape};
 use crate::brute_force::BruteForce;
 use crate::engine::Object;
 use crate::engine::one_key::{self, KeyOutcome};
-use crate::explain::anomaly;
+use crate::explain::anomaly_builder;
 use crate::monitor::MonitorResult;
 use crate::search::{Budget, SearchResult, Strategy};
 use crate::specification::{ClassifiedOp, Engine, FailMeaning, Model, NilReads, Options};
@@ -160,7 +160,7 @@ pub(super) fn counterexample(object: &Object<'_>, violation: &one_key::Violation
         return Err(format!("the counterexample {core:?} is linearizable"));
     }
     // What takes too long here is not confirmed either where it is explained.
-    let hurried = oracle_of(object, &core).limited_to(anomaly::STEPS_MAX);
+    let hurried = oracle_of(object, &core).limited_to(anomaly_builder::STEPS_MAX);
     if hurried.is_linearizable().is_none() {
         return Ok(());
     }
@@ -180,7 +180,7 @@ pub(super) fn counterexample(object: &Object<'_>, violation: &one_key::Violation
             ));
         }
     }
-    let anomaly = anomaly::anomaly(
+    let anomaly = anomaly_builder::anomaly(
         object,
         violation,
         &minimised,

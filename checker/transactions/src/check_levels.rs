@@ -2,6 +2,7 @@
 
 use partita_history::{OpId, Outcome};
 
+use crate::atomic_causal_visibility::{self, Miss, VisibilityRule};
 use crate::cycle::{self, Link};
 use crate::display::name_and_client;
 use crate::found_anomalies::Findings;
@@ -9,7 +10,6 @@ use crate::graph::Graph;
 use crate::level_subgraph::{Shape, View, components};
 use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
 use crate::version_order::{self, Decision};
-use crate::visibility::{self, Miss, VisibilityRule};
 use crate::{
     AnomalyKind, Cycle, ExtraOrder, Holds, Level, LevelResult, Objects, Options, Report, explain_cycle,
     explain_edge, g_single,
@@ -234,7 +234,9 @@ impl LevelChecker<'_, '_> {
             Objects::Registers => (0..self.graph.txns).collect(),
         };
         let steps_max = self.options.configurations_max;
-        let Ok(found) = visibility::consequences(self.index, rule, suspects.into_iter(), steps_max) else {
+        let Ok(found) =
+            atomic_causal_visibility::consequences(self.index, rule, suspects.into_iter(), steps_max)
+        else {
             return Holds::Unknown;
         };
         if let Some(miss) = found.miss {

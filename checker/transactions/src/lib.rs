@@ -26,7 +26,7 @@
 //!
 //! How it works: `lists` and `registers` turn a history into a `version_index`, which says who read and wrote each version of
 //! each key. That gives one dependency `graph`. A level forbids cycles in its own `level_subgraph`, so most checks take linear time
-//! and need no budget. `version_order` searches where the order of some writes is unknown. `visibility` and `g_single` decide
+//! and need no budget. `version_order` searches where the order of some writes is unknown. `atomic_causal_visibility` and `g_single` decide
 //! the levels below snapshot isolation. `check_levels` drives them all. `cycle` finds a short cycle, and `explain_cycle` and
 //! `explain_edge` put it into words. `verify_serial_order` independently replays a serial order.
 //!
@@ -37,6 +37,7 @@
 struct Readme;
 
 mod anomaly;
+mod atomic_causal_visibility;
 mod check_levels;
 mod cycle;
 mod deprecated;
@@ -58,7 +59,6 @@ mod report;
 mod verify_serial_order;
 mod version_index;
 mod version_order;
-mod visibility;
 
 use partita_history::History;
 

@@ -27,7 +27,7 @@ use partita_simulator::Simulator;
 use crate::failure::{Failure, usage};
 use crate::files;
 use crate::hunt;
-use crate::names;
+use crate::name_lookup;
 use crate::units;
 use bug_schedules::BugSchedule;
 use guided_speedup::Speedup;
@@ -174,7 +174,7 @@ fn chosen(settings: &Settings) -> anyhow::Result<(Vec<ProtocolKind>, Vec<&'stati
         [] => Defect::all().collect(),
         names => names
             .iter()
-            .map(|name| names::defect(name))
+            .map(|name| name_lookup::defect(name))
             .collect::<Result<_, _>>()?,
     };
     let protocols: Vec<ProtocolKind> = match settings.protocol.as_slice() {
@@ -186,7 +186,7 @@ fn chosen(settings: &Settings) -> anyhow::Result<(Vec<ProtocolKind>, Vec<&'stati
             .collect(),
         names => names
             .iter()
-            .map(|name| names::protocol(name))
+            .map(|name| name_lookup::protocol(name))
             .collect::<Result<_, _>>()?,
     };
     for defect in &defects {

@@ -12,12 +12,12 @@ use super::bug_schedules::BugSchedule;
 use super::guided_speedup::{GUIDED, UNGUIDED};
 use super::trial_result::{Row, Trial, is_expected_in_simulation};
 use super::{Settings, time_to_find};
-use crate::child;
 use crate::files;
 use crate::hunt;
-use crate::hunt::episodes::Search;
+use crate::hunt::run_episodes::Search;
 use crate::hunt::{Hunt, VARIED};
 use crate::plan::{self, OnViolation, Options, Plan, missing_function};
+use crate::run_subprocess;
 
 /// The faults of a trial in real processes.
 #[derive(Clone, Copy, Debug)]
@@ -161,7 +161,7 @@ impl Experiment<'_> {
         options.time_limit_ms = self.settings.time_limit.as_millis() as u64;
         options.seed = seed;
         options.on_violation = OnViolation::Stop;
-        let outcome = child::run_words(&plan::words(&options, &file)?, &options, self.directory)
+        let outcome = run_subprocess::run_words(&plan::words(&options, &file)?, &options, self.directory)
             .with_context(|| format!("the run with seed {seed}"))?;
         if matches!(outcome.verdict, Verdict::Unknown | Verdict::HarnessFailure) {
             bail!(

@@ -9,14 +9,14 @@ use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
 
+use super::choose_model::{self, Interpretation};
+use super::detect_jepsen_workload::StoredTest;
 use super::find_history::{self, Location};
-use super::interpret::{self, Interpretation};
-use super::jepsen_store::StoredTest;
 use super::missing_poll_results;
 use super::run_settings::RunSettings;
 use crate::consistency::Consistency;
 use crate::failure::Failure;
-use crate::names::{self, unknown};
+use crate::name_lookup::{self, unknown};
 
 /// The name that stands for standard input.
 const STDIN: &str = "-";
@@ -81,7 +81,7 @@ impl InputOptions {
     fn model(&self) -> Result<Option<&'static Model>, Failure> {
         self.model
             .as_deref()
-            .map(names::model)
+            .map(name_lookup::model)
             .transpose()
             .map_err(Failure::Usage)
     }
@@ -166,7 +166,7 @@ impl InputOptions {
     /// What the checker is to assume.
     fn options(&self) -> Result<Options, Failure> {
         let (initial, before) = match &self.initial {
-            Some(text) => interpret::before(text).map_err(Failure::Usage)?,
+            Some(text) => choose_model::before(text).map_err(Failure::Usage)?,
             None => Default::default(),
         };
         Ok(Options {

@@ -1,13 +1,13 @@
 //! Checks recorded histories, for `partita check`, `verify` and `shrink`.
 //!
 //! - [`input`]: the options that say how a history is read. [`find_history`]: finds it in a directory.
-//! - [`interpret`]: chooses the model and what to assume. [`run_settings`]: a run's history is checked as the run did.
-//!   [`jepsen_store`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
+//! - [`choose_model`]: chooses the model and what to assume. [`run_settings`]: a run's history is checked as the run did.
+//!   [`detect_jepsen_workload`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
 
+pub(crate) mod choose_model;
+mod detect_jepsen_workload;
 mod find_history;
 pub(crate) mod input;
-pub(crate) mod interpret;
-mod jepsen_store;
 mod missing_poll_results;
 mod run_settings;
 
@@ -18,7 +18,7 @@ use partita_checker::{Analysis, Engine, Finding, FindingKind, ObjectLevel, Verdi
 
 use crate::failure::Failure;
 use crate::units;
-use interpret::Interpretation;
+use choose_model::Interpretation;
 
 /// How long to look for options that would make an invalid history valid.
 const ALTERNATIVES_MAX: Duration = Duration::from_secs(2);

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::consistency::Consistency;
-use crate::names;
+use crate::name_lookup;
 
 /// The settings in a run directory. All are none for a history from elsewhere.
 #[derive(Clone, Debug, Default)]
@@ -63,7 +63,7 @@ impl RunSettings {
         let stored = summary.checks.iter().filter(is_of_history);
         let mut checks: Vec<String> = stored.map(|check| check.model.clone()).collect();
         if checks.is_empty() {
-            let workload = names::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
+            let workload = name_lookup::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
             let at_level = |name| match (Model::by_name(name), planned.consistency) {
                 (Some(model), Some(Consistency::Object(level))) => model.at(level).unwrap_or(model).name,
                 _ => name,
@@ -71,7 +71,7 @@ impl RunSettings {
             checks.extend(
                 workload
                     .into_iter()
-                    .flat_map(names::checks)
+                    .flat_map(name_lookup::checks)
                     .map(at_level)
                     .map(str::to_owned),
             );

@@ -13,7 +13,7 @@ use crate::check::{CheckedFile, Limits, check};
 use crate::console::json_result;
 use crate::failure::usage;
 use crate::files;
-use crate::program;
+use crate::own_executable;
 
 /// Arguments of `check`.
 #[derive(clap::Args)]
@@ -147,7 +147,7 @@ impl CheckedFile<'_> {
 
     /// The HTML report, with the linearizations as text if they were asked for, and as drawings if they are small.
     fn page(&self, history: History, orders: &str, witnesses: &[Witness]) -> String {
-        let words = program::words().iter();
+        let words = own_executable::words().iter();
         let words: Vec<_> = words.map(|word| word.to_string_lossy().into_owned()).collect();
         let notes = self
             .findings
@@ -158,7 +158,7 @@ impl CheckedFile<'_> {
             self.file,
             history,
             self.analysis.clone(),
-            program::command(&words),
+            own_executable::command(&words),
             self.notes.iter().cloned().chain(notes).collect(),
         );
         run.summary.checks.extend(self.other_checks.iter().cloned());

@@ -8,7 +8,7 @@ use partita_targets::Target;
 
 use super::{Failure, print};
 use crate::check_target::{System, check_target};
-use crate::names;
+use crate::name_lookup;
 use crate::plan::Plan;
 use crate::run::smoke_test::{Attempt, SmokeTest};
 
@@ -44,7 +44,7 @@ fn summary_text(target: &dyn Target, version: &str, seen: &SmokeTest, possible: 
 /// The workloads and faults that are possible, and what the others need. The plan has all faults.
 pub(super) fn possibilities(target: &dyn Target, possible: &Plan) -> String {
     let mut text = "\nworkloads\n".to_owned();
-    for workload in names::workloads() {
+    for workload in name_lookup::workloads() {
         let offered = target.functions(workload.object());
         let mut missing = workload
             .functions()

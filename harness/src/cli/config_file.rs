@@ -24,8 +24,8 @@ use toml::de::{DeTable, DeValue};
 
 use super::last_run;
 use crate::files;
-use crate::names::unknown;
-use crate::program::first_line;
+use crate::name_lookup::unknown;
+use crate::own_executable::first_line;
 
 const FILE: &str = "partita.toml";
 const VARIABLE: &str = "PARTITA_RUNS_DIR";

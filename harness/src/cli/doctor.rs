@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::terminal::{BAD, BOLD, hanging, is_verbose, table_width};
 use super::{Failure, print, print_json};
-use crate::program;
+use crate::own_executable;
 
 /// Arguments of `doctor`.
 #[derive(clap::Args)]
@@ -199,7 +199,7 @@ fn table(ours: Option<&Vec<FaultSupport>>, theirs: &[FaultSupport]) -> String {
 
 /// Runs `partita doctor` as an ordinary user.
 fn of_an_ordinary_user() -> anyhow::Result<Vec<FaultSupport>> {
-    let mut command = Command::new(program::path()?);
+    let mut command = Command::new(own_executable::path()?);
     command.args(["doctor", "--json"]).current_dir("/");
     let output = command.uid(NOBODY).gid(NOBODY).output();
     let output = output.context("an ordinary user can't run this program")?;

@@ -12,8 +12,8 @@ use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
 
 use super::{Failure, last_run, print_json, say, units};
-use crate::hunt::episodes::Search;
 use crate::hunt::reproduce::reproduce;
+use crate::hunt::run_episodes::Search;
 use crate::hunt::summary::HuntSummary;
 use crate::hunt::{self, EPISODE, FAULTS, Hunt};
 use crate::plan::{Options, Plan};

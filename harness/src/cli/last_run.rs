@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::program;
+use crate::own_executable;
 
 const FILE: &str = "last-run.json";
 
@@ -21,7 +21,7 @@ struct Last {
 /// Remembers a run. Failing to is not an error.
 pub(super) fn remember(run: &Path) {
     // Runs that another command started don't count.
-    if program::words().iter().any(|word| word == "--with-parent") {
+    if own_executable::words().iter().any(|word| word == "--with-parent") {
         return;
     }
     if let (Some(folder), Ok(from), Ok(run)) = (folder(), std::env::current_dir(), run.canonicalize()) {

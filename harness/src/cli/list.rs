@@ -13,7 +13,7 @@ use super::terminal::{BOLD, hanging, table_width};
 use super::{Failure, check_target, print, print_json};
 use crate::consistency::Consistency;
 use crate::failure::usage;
-use crate::names::{self, LISTS};
+use crate::name_lookup::{self, LISTS};
 use crate::plan::{self, Plan};
 use crate::registry;
 
@@ -263,7 +263,7 @@ pub(crate) fn registered(only: Option<&str>) -> Vec<(&'static str, Vec<(String, 
         std::iter::once(row(fault.name(), fault.summary())).chain(shapes)
     });
     let targets = registry::targets().map(|it| row(it.name(), it.summary()));
-    let workloads = names::workloads().map(|it| row(it.name(), it.summary()));
+    let workloads = name_lookup::workloads().map(|it| row(it.name(), it.summary()));
     let shapes = common.iter().map(|it| row(it.name, it.summary));
     let sets = SETS.iter().map(|it| row(it.name, it.summary));
     let models = partita_checker::model::all().map(|it| row(it.name, it.summary));

@@ -9,7 +9,7 @@ use partita_checker::Verdict;
 
 use super::{Failure, print};
 use crate::failure::usage;
-use crate::names::unknown;
+use crate::name_lookup::unknown;
 
 /// Arguments of `man`.
 #[derive(clap::Args)]

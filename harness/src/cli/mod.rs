@@ -58,7 +58,7 @@ use partita_checker::Verdict;
 
 use crate::console;
 pub(crate) use crate::failure::Failure;
-use crate::program;
+use crate::own_executable;
 use crate::units;
 use config_file::Defaults;
 #[cfg(not(target_os = "linux"))]
@@ -144,7 +144,7 @@ enum Verb {
 
 /// Parses the arguments and runs the command. Returns its exit code.
 pub(crate) fn main(arguments: Vec<OsString>) -> u8 {
-    let arguments = program::set_line(as_maelstrom(arguments));
+    let arguments = own_executable::set_line(as_maelstrom(arguments));
     let wants_json = has(arguments, "--json");
     let done = std::panic::catch_unwind(|| execute(arguments));
     let broke = |panic: Box<dyn Any + Send>| {
@@ -250,7 +250,7 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
     }
     #[cfg(target_os = "linux")]
     if let Some(parent) = arguments.with_parent {
-        crate::child::end_with(parent);
+        crate::run_subprocess::end_with(parent);
     }
     let done = match arguments.verb {
         Verb::Run(arguments) => run::main(arguments),

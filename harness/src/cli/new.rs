@@ -11,7 +11,7 @@ use partita_checker::Verdict;
 
 use super::{Failure, print};
 use crate::failure::usage;
-use crate::program;
+use crate::own_executable;
 
 /// Arguments of `new`.
 #[derive(clap::Args)]
@@ -138,7 +138,7 @@ fn system(folder: &Path, language: Language) -> Result<(), Failure> {
         "{} is a key-value server with a bug. This finds it:\n  {}\n\
          Then change the line below THE BUG as it says, and run it again. What comes next: docs/your-own-system.md\n",
         folder.join(files[1].0).display(),
-        program::command(&run),
+        own_executable::command(&run),
     ));
     Ok(())
 }
@@ -161,7 +161,7 @@ fn node(folder: &Path, language: Language, starter: &Starter) -> Result<(), Fail
                 module,
             ];
             write(folder, &files, None)?;
-            let build = format!("  (cd {} && go build)\n", program::quoted(&path("")));
+            let build = format!("  (cd {} && go build)\n", own_executable::quoted(&path("")));
             (path("main.go"), path("node"), build)
         }
         Language::Node | Language::Rust | Language::Shell => {
@@ -185,7 +185,7 @@ fn node(folder: &Path, language: Language, starter: &Starter) -> Result<(), Fail
         ];
         let load = ["--concurrency", "2n", "--rate", "100", "--time-limit", "5"];
         let words: Vec<_> = node.into_iter().chain(load).map(str::to_owned).collect();
-        program::command(&words)
+        own_executable::command(&words)
     };
     let limit = match workload {
         "echo" => String::new(),

@@ -6,9 +6,9 @@ use partita_checker::Verdict;
 use serde_json::json;
 
 use super::{Failure, last_run, print, print_json, say};
-use crate::child::Outcome;
 use crate::console::json_result;
 use crate::replay::{Counts, Original, replay};
+use crate::run_subprocess::Outcome;
 use crate::statistics::confidence;
 
 /// Arguments of `replay`.

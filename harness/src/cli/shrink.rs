@@ -15,11 +15,11 @@ use crate::check::input::InputOptions;
 use crate::console::json_result;
 use crate::failure::usage;
 use crate::files;
+use crate::own_executable::quoted;
 use crate::plan::Plan;
-use crate::program::quoted;
 use crate::replay::Original;
 use crate::shrink::{Progress, Shrunk, Trials, history, shrink};
-use crate::simulate::{Simulation, scenario, silence_panics};
+use crate::simulate::{Simulation, scenario_file, silence_panics};
 use crate::statistics::confidence;
 
 /// Arguments of `shrink`.
@@ -75,7 +75,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     }
     // The directory of a simulated run contains a scenario. It is a single JSON object, which no history is.
     let in_run = what.join("scenario.json");
-    match scenario::read(if in_run.is_file() { &in_run } else { what }) {
+    match scenario_file::read(if in_run.is_file() { &in_run } else { what }) {
         Ok(scenario) => of_scenario(arguments, scenario),
         Err(_) => of_history(arguments).map_err(Failure::on_one_line),
     }
@@ -101,7 +101,7 @@ fn of_scenario(arguments: &Arguments, scenario: Scenario) -> Result<Verdict, Fai
     let (small, violation) =
         found.ok_or_else(|| usage!("the scenario has no violation, so there is nothing to shrink"))?;
     let file = out(arguments, "small-scenario.json");
-    scenario::save(&small, &file)?;
+    scenario_file::save(&small, &file)?;
     if arguments.json {
         print_json(&json_of_scenario(&scenario, &small, &violation, &file));
     } else {
@@ -187,7 +187,7 @@ fn text_of_history(
         true => format!(" --consistency {level}"),
         false => String::new(),
     };
-    let program = quoted(crate::program::name());
+    let program = quoted(crate::own_executable::name());
     format!(
         "smaller: {left} of {before} operations: {}: {}\n  reproduce: {program} check {} --model {}{asked}\n",
         anomaly.name,
@@ -251,7 +251,7 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
     } else {
         faults.join(", ")
     };
-    let program = quoted(crate::program::name());
+    let program = quoted(crate::own_executable::name());
     format!(
         "smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {} of {} operations per second, {} of {} s\n  \
          reproduce: {program} run --plan {}\n  it fails the same way in {} of {} runs {}\n",

@@ -6,11 +6,11 @@ use std::process::Command;
 use anyhow::Context;
 
 use super::measurements::Side;
-use crate::child;
 use crate::failure::{Failure, usage};
 use crate::night::store;
 use crate::plan::{DRAWN_INTERVAL_MS, Options, Plan};
 use crate::registry;
+use crate::run_subprocess;
 
 const INTERVAL: &str = "--nemesis-interval";
 
@@ -109,7 +109,7 @@ impl Sides {
                     Kind::Build => Command::new(
                         std::path::absolute(&side.name).context("can't resolve the path of the build")?,
                     ),
-                    _ => child::partita()?,
+                    _ => run_subprocess::partita()?,
                 };
                 let mut words = words(&side.name, seed);
                 // All sides get the same faults at the same times: at its own pace, a slow one would get fewer.
@@ -117,7 +117,7 @@ impl Sides {
                     words.extend([INTERVAL.to_owned(), format!("{DRAWN_INTERVAL_MS}ms")]);
                 }
                 let run = format!("{} with seed {seed}", side.name);
-                match child::run_program(program, &words, plan, &self.runs_dir, &|| false) {
+                match run_subprocess::run_program(program, &words, plan, &self.runs_dir, &|| false) {
                     Ok(outcome) => {
                         if let Err(error) = side.add_run(&format!("seed {seed}"), &outcome) {
                             warn(&format!("can't measure {run}: {error:#}"));

@@ -9,9 +9,9 @@ use partita_history::History;
 use partita_reports::run::Summary;
 use serde::Deserialize;
 
-use crate::child;
 use crate::files;
 use crate::night::store::NightDir;
+use crate::run_subprocess;
 use crate::statistics::latency;
 
 const THROUGHPUT: &str = "ok operations per second";
@@ -64,7 +64,7 @@ impl Side {
     }
 
     /// Adds a run that has just ended. `key` is its seed.
-    pub(crate) fn add_run(&mut self, key: &str, outcome: &child::Outcome) -> anyhow::Result<()> {
+    pub(crate) fn add_run(&mut self, key: &str, outcome: &run_subprocess::Outcome) -> anyhow::Result<()> {
         self.judged(outcome.verdict);
         // It may have broken before it had a history.
         if outcome.verdict == Verdict::HarnessFailure {
@@ -255,9 +255,9 @@ mod tests {
     #[test]
     fn what_broke_is_no_trial_and_needs_no_history() {
         let mut side = Side::new("a");
-        let broken = child::Outcome {
+        let broken = run_subprocess::Outcome {
             verdict: Verdict::HarnessFailure,
-            ..child::Outcome::default()
+            ..run_subprocess::Outcome::default()
         };
         side.add_run("seed 1", &broken).unwrap();
         side.add_broken();

@@ -1,21 +1,21 @@
 //! Searches for a violation in real processes with a series of episodes: short runs under overlapping random faults.
 //!
 //! - [`Hunt`]: what all episodes have in common. [`search_space`]: how they may differ.
-//! - [`schedule`]: draws an episode, with [`fault_timing`]. [`fixed_first_schedule`] is fixed.
-//! - [`episodes`]: runs them until one finds a violation. [`reproduce`] repeats and shrinks that.
+//! - [`random_schedule`]: draws an episode, with [`fault_timing`]. [`fixed_first_schedule`] is fixed.
+//! - [`run_episodes`]: runs them until one finds a violation. [`reproduce`] repeats and shrinks that.
 //! - [`coverage`], [`estimate_unseen_coverage`]: what the system did, and how much more a longer hunt would see. This is only
 //!   reported: steering by it found bugs no sooner.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 
 pub(crate) mod coverage;
 pub(crate) mod directory;
-pub(crate) mod episodes;
 pub(crate) mod estimate_unseen_coverage;
 mod fault_timing;
 mod fixed_first_schedule;
+mod random_schedule;
 pub(crate) mod reproduce;
+pub(crate) mod run_episodes;
 pub(crate) mod saved_state;
-mod schedule;
 mod search_space;
 pub(crate) mod summary;
 
@@ -30,8 +30,8 @@ use self::directory::HuntDir;
 use self::saved_state::{Corpus, Schedule};
 pub(crate) use self::search_space::VARIED;
 use self::search_space::{SearchSpace, search_space};
+use crate::own_executable::command;
 use crate::plan::{OnViolation, Options, Plan, node_names, words};
-use crate::program::command;
 use crate::run::deployment;
 use crate::units::stamp;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use super::episodes::Finding;
+use super::run_episodes::Finding;
 use crate::shrink::{Progress, Shrunk, Trials, repeat, shrink};
 
 /// How often the schedule is run again.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::Context;
 use partita_nemesis::fault::{self, Fault};
 
-use crate::names;
+use crate::name_lookup;
 use crate::plan::{Options, Plan, node_names};
 use crate::run::deployment;
 
@@ -78,7 +78,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         snapshot_entries.push(Some(SNAPSHOT_ENTRIES));
     }
     let may_vary = is_varied("workload") && plan.target.serves_all_objects();
-    let others = names::workloads().filter(|workload| may_vary && workload.remembers());
+    let others = name_lookup::workloads().filter(|workload| may_vary && workload.remembers());
     let others = others.filter(|workload| workload.name() != plan.workload.name());
     // Planning fails for a workload that does not fit the target or the options.
     let others = others.filter(|workload| {

@@ -5,10 +5,10 @@ use std::path::Path;
 use partita_checker::Verdict;
 
 use super::Hunt;
-use super::episodes::Finding;
 use super::reproduce::Reproduction;
+use super::run_episodes::Finding;
 use super::saved_state::Corpus;
-use crate::program::command;
+use crate::own_executable::command;
 use crate::units::counted;
 
 /// A hunt that is over.

@@ -18,7 +18,7 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::toml_line_numbers::Source;
-use crate::names::unknown;
+use crate::name_lookup::unknown;
 use crate::night::cell::{Cell, Expected, Kind};
 use crate::plan::{Options, Plan};
 

@@ -32,7 +32,7 @@ use toml::Spanned;
 use super::canary::{self, Canaries};
 use super::toml_line_numbers::{CheckSimulation, Source};
 use crate::files;
-use crate::names::{self, unknown};
+use crate::name_lookup::{self, unknown};
 use crate::night::cell::{Cell, Kind};
 use crate::plan::{Options, Plan, missing_function};
 use crate::registry;
@@ -278,12 +278,13 @@ fn workloads<'a>(
     let mut found = Vec::new();
     for name in asked {
         if name.get_ref() == "all" {
-            let fitting = names::workloads().filter(|workload| missing_function(*workload, target).is_none());
+            let fitting =
+                name_lookup::workloads().filter(|workload| missing_function(*workload, target).is_none());
             found.extend(fitting.map(|workload| (workload.name(), name.span())));
-        } else if names::workloads().any(|workload| workload.name() == name.get_ref()) {
+        } else if name_lookup::workloads().any(|workload| workload.name() == name.get_ref()) {
             found.push((name.get_ref().as_str(), name.span()));
         } else {
-            let names = names::workloads().map(|workload| workload.name());
+            let names = name_lookup::workloads().map(|workload| workload.name());
             let names = names.chain(["all"]);
             return Err(source.error(name.span(), &unknown("workload", name.get_ref(), names)));
         }

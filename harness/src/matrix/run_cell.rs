@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use partita_checker::Verdict;
 use serde::Deserialize;
 
-use crate::child::{self};
 use crate::night::cell::{Attempt, Cell, CellResult, Kind};
+use crate::own_executable::command;
 use crate::plan::Options;
-use crate::program::command;
 use crate::run::directory;
+use crate::run_subprocess::{self};
 use crate::units;
 use crate::verdict::EndReason;
 
@@ -111,7 +111,7 @@ fn attempt(cell: &Cell, words: &[String], runs: &Path) -> Option<Attempt> {
 }
 
 fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Attempt>> {
-    let outcome = child::run_words(words, &Options::parse(words)?, runs)?;
+    let outcome = run_subprocess::run_words(words, &Options::parse(words)?, runs)?;
     // A violation found before the interruption counts.
     if outcome.ended == EndReason::Interrupted && outcome.verdict != Verdict::Invalid {
         return Ok(None);
@@ -140,10 +140,10 @@ fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Atte
 }
 
 fn simulation(cell: &Cell, words: &[String]) -> anyhow::Result<Attempt> {
-    let mut child = child::partita()?;
+    let mut child = run_subprocess::partita()?;
     child.args(words).args(["--json", "--quiet"]);
-    let timeout = child::timeout(Duration::from_millis(cell.load_ms));
-    let simulated: Simulated = child::json(child, timeout)?;
+    let timeout = run_subprocess::timeout(Duration::from_millis(cell.load_ms));
+    let simulated: Simulated = run_subprocess::json(child, timeout)?;
     let mut findings: Vec<_> = simulated
         .violations
         .iter()

@@ -7,7 +7,7 @@ use partita_workloads::Workload;
 
 use super::Options;
 use crate::consistency::Consistency;
-use crate::names;
+use crate::name_lookup;
 
 /// The workload and its checks at the level asked for. Without one, the target's default is filled in if it concerns the workload.
 pub(super) fn at_level(
@@ -16,7 +16,7 @@ pub(super) fn at_level(
     target: &dyn Target,
 ) -> anyhow::Result<(&'static dyn Workload, Vec<&'static Model>)> {
     let what = format!("workload `{}`", workload.name());
-    let models: anyhow::Result<Vec<_>> = names::checks(workload).map(names::model).collect();
+    let models: anyhow::Result<Vec<_>> = name_lookup::checks(workload).map(name_lookup::model).collect();
     let models = models.with_context(|| format!("the {what}"))?;
     if let (None, Some(name)) = (options.consistency, target.run_defaults().consistency) {
         let level: Result<Consistency, _> = name.parse().map_err(anyhow::Error::msg);

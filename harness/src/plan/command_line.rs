@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 use super::options::RunCommand;
 use super::{Options, Plan, node_names};
-use crate::program::command;
+use crate::own_executable::command;
 
 impl Plan {
     /// The command that repeats the run. `file` is the `plan.toml` that holds this plan.

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use super::target_defaults::{USUAL, concurrency, rate, time};
 use super::{AttachedNode, ScheduleTable, nemesis};
 use crate::consistency::Consistency;
-use crate::program::first_line;
+use crate::own_executable::first_line;
 use crate::units;
 
 /// The version of `plan.toml`.
@@ -188,7 +188,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "BINARY", value_parser = program())]
     pub(crate) binary_b: Option<PathBuf>,
     /// The share of operations that must succeed: `total`, or from 0 to 1
-    #[arg(long, value_name = "SHARE", value_parser = super::thresholds::share)]
+    #[arg(long, value_name = "SHARE", value_parser = super::validate_thresholds::share)]
     pub(crate) availability: Option<f64>,
     /// For Maelstrom's nodes: the most messages between servers per operation
     #[arg(long, value_name = "NUMBER")]

@@ -13,7 +13,7 @@ use partita_reports::run::Summary;
 
 use super::phase_timings::PhaseTimer;
 use super::setup::RunContext;
-use super::{directory, message_diagram, sparse_files};
+use super::{directory, free_preallocated_space, message_diagram};
 use crate::{files, verdict};
 
 /// Prints a warning, if there is an error.
@@ -73,5 +73,6 @@ pub(crate) fn tidy_up(run: &Path, verdict: Verdict, keep_data: bool) -> anyhow::
     if verdict == Verdict::Valid && !keep_data {
         return directory::remove_data(run).context("can't remove the nodes' data");
     }
-    sparse_files::punch_holes(&run.join("nodes")).context("can't reduce the size of the nodes' data")
+    free_preallocated_space::punch_holes(&run.join("nodes"))
+        .context("can't reduce the size of the nodes' data")
 }

@@ -12,7 +12,7 @@ use partita_reports::run::Summary;
 use partita_targets::Completion;
 use partita_workloads::OK_MIN;
 
-use super::run_facts::Observations;
+use super::controller_observations::Observations;
 use crate::plan::Plan;
 use crate::verdict::EndReason;
 

@@ -9,8 +9,8 @@ use partita_reports::run::{FIGURES, FORMAT};
 use partita_targets::MessageCounts;
 use serde::{Deserialize, Serialize};
 
+use super::controller_observations::Observations;
 use super::offline_checker::checker_options;
-use super::run_facts::Observations;
 use crate::files;
 use crate::plan::Plan;
 

@@ -10,9 +10,9 @@ use partita_nemesis::schedule;
 use tokio::sync::watch;
 
 use super::checks::protocol_invariants::InvariantChecker;
+use super::controller_observations::Observations;
 use super::online_checker::{Alarm, OnlineChecker};
 use super::pacing::FaultDriver;
-use super::run_facts::Observations;
 use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::files;

@@ -5,30 +5,33 @@
 //! | before anything starts | [`setup`], [`node_programs`], [`directory`] |
 //! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
-//! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`run_facts`] |
-//! | the cluster recovers | [`recovery`], [`convergence`], [`failed_final_reads`], [`teardown`] |
+//! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`controller_observations`] |
+//! | the cluster recovers | [`heal_and_final_reads`], [`eventual_final_reads`], [`failed_final_reads`], [`teardown`] |
 //! | the verdict | [`offline_checker`], [`figures`] and [`checks`], joined by [`crate::verdict`] |
-//! | after the verdict | [`explanation`], [`broken_clients`], [`node_remarks`]; [`after_verdict`], [`message_diagram`], [`sparse_files`] |
+//! | after the verdict | [`explanation`], [`broken_clients`], [`node_warnings`]; [`after_verdict`], [`message_diagram`], [`free_preallocated_space`] |
 //!
 //! Beside runs: [`smoke_test`] tries each function once without faults, and [`retention`] removes old runs.
 
+mod actual_message_latency;
 pub(crate) mod after_verdict;
 pub(crate) mod broken_clients;
-mod carried_latency;
 mod checks;
 mod clients;
 mod cluster_operator;
-mod convergence;
+mod controller_observations;
 pub(crate) mod deployment;
 pub(crate) mod directory;
+mod eventual_final_reads;
 pub(crate) mod explanation;
 mod failed_final_reads;
 pub(crate) mod figures;
+mod free_preallocated_space;
+mod heal_and_final_reads;
 mod load_phase;
 pub(crate) mod message_diagram;
 pub(crate) mod node_programs;
-pub(crate) mod node_remarks;
 mod node_status;
+pub(crate) mod node_warnings;
 mod offline_checker;
 mod online_checker;
 mod operation_dispatch;
@@ -36,12 +39,9 @@ mod pacing;
 mod phase_timings;
 pub(crate) mod phases;
 mod recorder;
-mod recovery;
 pub(crate) mod retention;
-mod run_facts;
 pub(crate) mod setup;
 pub(crate) mod smoke_test;
-mod sparse_files;
 mod startup;
 mod teardown;
 

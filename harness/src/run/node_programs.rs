@@ -27,7 +27,7 @@ impl Programs {
     /// When a program is missing, or an upgrade was asked for that the two don't support.
     pub(crate) fn locate(plan: &Plan) -> Result<Programs, Failure> {
         let options = Options {
-            own_program: crate::program::path()?,
+            own_program: crate::own_executable::path()?,
             binary: plan.binary.clone(),
             defect: plan.defect.map(|defect| defect.name.to_owned()),
             snapshot_entries: plan.snapshot_entries,

@@ -12,14 +12,16 @@ use tokio::task::JoinSet;
 
 use super::checks::protocol_invariants::InvariantChecker;
 use super::checks::{self, replica_agreement};
+use super::controller_observations::Observations;
 use super::explanation::PendingExplanation;
 use super::figures::Figures;
 use super::offline_checker::{CHECK, OfflineChecker, checker_options};
 use super::online_checker::{self, OnlineChecker, Tap};
-use super::run_facts::Observations;
 use super::setup::RunContext;
 use super::startup::{self, LiveCluster};
-use super::{broken_clients, carried_latency, load_phase, node_remarks, recovery, teardown};
+use super::{
+    actual_message_latency, broken_clients, heal_and_final_reads, load_phase, node_warnings, teardown,
+};
 use crate::verdict::{self, EndReason, Findings};
 
 /// How long the verdict waits for the online checker, which can be far behind when many outcomes are unknown.
@@ -81,23 +83,27 @@ async fn test(
     let (alarm, progress) = (online.alarm(), run.progress.clone());
     let mut announcing = JoinSet::new();
     let target = live.clients.factory.target.clone();
-    announcing.spawn(node_remarks::watch(Arc::clone(cluster), target, progress.clone()));
+    announcing.spawn(node_warnings::watch(
+        Arc::clone(cluster),
+        target,
+        progress.clone(),
+    ));
     announcing.spawn(async move { progress.line(&alarm.await.describe()) });
 
     // 3. and 4. Clients work while the nemesis injects faults. All events go to the history and to the online checker.
     let next_process = load_phase::apply(run, &live, online, invariants, observed).await?;
 
     // 5. All faults are healed, and everything that was used is read once more.
-    let remarks = || node_remarks::of(cluster, &*live.clients.factory.target);
-    if observed.ended == EndReason::Violation || node_remarks::breach(&remarks()).is_some() {
+    let remarks = || node_warnings::of(cluster, &*live.clients.factory.target);
+    if observed.ended == EndReason::Violation || node_warnings::breach(&remarks()).is_some() {
         cluster.final_heal()?;
     } else {
-        recovery::heal_and_read(run, &live, online, next_process, observed).await?;
+        heal_and_final_reads::heal_and_read(run, &live, online, next_process, observed).await?;
     }
     observed.remarks = remarks();
     if let Some(relay) = cluster.relay() {
         observed.messages = Some(relay.finish().map_err(anyhow::Error::msg)?);
-        carried_latency::record(run.plan.latency_ms, observed);
+        actual_message_latency::record(run.plan.latency_ms, observed);
     }
 
     // 6. The history is complete, so it is checked while the nodes are inspected and stopped.

@@ -13,11 +13,11 @@ use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
 use super::checks::unexpected_exits;
 use super::clients::{ClientFactory, Clients};
 use super::cluster_operator::{Launcher, Operator};
+use super::controller_observations::Observations;
 use super::node_status::StatusPoller;
 use super::online_checker::Tap;
 use super::operation_dispatch::Operations;
 use super::recorder::Recorder;
-use super::run_facts::Observations;
 use super::setup::RunContext;
 
 /// How long a node may take to report its status.

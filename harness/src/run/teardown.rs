@@ -7,7 +7,7 @@ use anyhow::bail;
 use partita_nemesis::{Cluster, UnexpectedExit};
 
 use super::checks::unexpected_exits;
-use super::run_facts::Observations;
+use super::controller_observations::Observations;
 use super::setup::RunContext;
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
@@ -62,7 +62,7 @@ fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<String> {
         UNSUPPORTED.iter().any(|name| words.contains(name))
     };
     if exits.iter().all(was_refused)
-        && let Some(refusals) = super::node_remarks::refusals(cluster)
+        && let Some(refusals) = super::node_warnings::refusals(cluster)
     {
         return Some(format!(
             "{} ended, saying that something is not supported. {refusals}",

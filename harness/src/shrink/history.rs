@@ -5,9 +5,9 @@ use partita_checker::transactions::AnomalyKind;
 use partita_checker::{Anomaly, InitialState, Verdict};
 use partita_history::{Event, History, OpId};
 
-use super::subhistory::only;
+use super::build_subhistory::only;
 use super::transactions;
-use crate::check::interpret::Interpretation;
+use crate::check::choose_model::Interpretation;
 
 /// The smallest history found that still has a violation like this one, and its events.
 pub(crate) fn smaller(

@@ -6,11 +6,11 @@
 //!
 //! - [`fn@shrink`]: the search.
 //! - [`plan_reductions`]: how a plan is made smaller.
-//! - [`history`], [`transactions`]: shrink a recorded history instead. [`subhistory`]: some operations of a history.
+//! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
 
+pub(crate) mod build_subhistory;
 pub(crate) mod history;
 mod plan_reductions;
-pub(crate) mod subhistory;
 mod transactions;
 
 use std::fmt;
@@ -20,10 +20,10 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use partita_checker::Verdict;
 
-use crate::child::{self, Outcome};
 use crate::console::json_result;
+use crate::own_executable::command;
 use crate::plan::{OnViolation, Options, Plan};
-use crate::program::command;
+use crate::run_subprocess::{self, Outcome};
 use crate::statistics::wilson;
 use crate::verdict::EndReason;
 
@@ -114,7 +114,7 @@ impl Shrunk {
 impl Trials {
     /// Runs the plan once. Returns when its violation was detected, in milliseconds, if it failed the same way.
     fn fails(&self, plan: &Plan) -> anyhow::Result<Option<u64>> {
-        let outcome = child::run(plan, &self.runs_dir, &[], &|| false)?;
+        let outcome = run_subprocess::run(plan, &self.runs_dir, &[], &|| false)?;
         violated_ms(&outcome, self.seen_by_clients)
     }
 }
@@ -312,7 +312,7 @@ impl Search<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::child::Anomaly;
+    use crate::run_subprocess::Anomaly;
 
     #[test]
     fn a_run_that_broke_is_not_one_that_does_not_fail() {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use partita_checker::Anomaly;
 use partita_history::{Event, History, OpId, Operation, Outcome, PairingError, Value};
 
-use super::subhistory::only_parts;
+use super::build_subhistory::only_parts;
 
 /// At most this many smaller histories are tried.
 const TRIES_MAX: usize = 500;
@@ -59,7 +59,7 @@ pub(crate) fn smaller(
         return reduced(history, &kept, &keys);
     }
     let all: Vec<OpId> = (0..history.len()).collect();
-    super::subhistory::only(history, &all)
+    super::build_subhistory::only(history, &all)
 }
 
 /// Function, key and value of each part of a transaction.

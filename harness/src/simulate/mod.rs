@@ -1,6 +1,6 @@
 //! Runs our own protocols in virtual time, with the workloads, the checker and the reports of real runs.
 //!
-//! - [`Simulation`]: a protocol and its clients. [`seed_sweep`] runs many seeds of it; [`scenario`] stores one run.
+//! - [`Simulation`]: a protocol and its clients. [`seed_sweep`] runs many seeds of it; [`scenario_file`] stores one run.
 //! - [`workload`]: a workload as the simulator's load. [`store_operations`] and [`bank`] translate its operations.
 //! - [`client_history`], [`fault_events`]: the history of the built-in load, and of the faults.
 //! - [`run_directory`]: one run as a run directory with a report. [`diagram`]: its messages.
@@ -10,12 +10,12 @@ mod client_history;
 pub(crate) mod diagram;
 mod fault_events;
 pub(crate) mod run_directory;
-pub(crate) mod scenario;
+pub(crate) mod scenario_file;
 pub(crate) mod seed_sweep;
 mod store_operations;
 mod workload;
 
-use crate::names;
+use crate::name_lookup;
 use anyhow::{Context, bail};
 use partita_history::OpEvent;
 use partita_protocols::ProtocolKind;
@@ -53,11 +53,11 @@ impl Simulation {
     /// # Errors
     /// When there is no such protocol, or no such workload for it.
     pub(crate) fn new(protocol: &str, workload: Option<&str>) -> anyhow::Result<Simulation> {
-        let kind = names::protocol(protocol)?;
+        let kind = name_lookup::protocol(protocol)?;
         let find = |name| {
             workload::all(kind).find(|it| it.name() == name).with_context(|| {
                 let what = format!("workload for a simulation of {protocol}");
-                names::unknown(&what, name, workload::all(kind).map(Workload::name))
+                name_lookup::unknown(&what, name, workload::all(kind).map(Workload::name))
             })
         };
         Ok(Simulation {
@@ -76,7 +76,7 @@ impl Simulation {
     /// # Errors
     /// When the protocol has no such defect.
     pub(crate) fn options(&self, defect: Option<&str>) -> anyhow::Result<Options> {
-        let (defect, protocol) = (defect.map(names::defect).transpose()?, self.protocol.name());
+        let (defect, protocol) = (defect.map(name_lookup::defect).transpose()?, self.protocol.name());
         if let Some(defect) = defect.filter(|defect| !defect.fits(protocol)) {
             bail!("the defect `{defect}` is not one of {protocol}");
         }

@@ -12,7 +12,7 @@ use partita_reports::run::{FORMAT, Metric, Summary};
 use partita_simulator::{EventKind, Recorded, Scenario, TraceEvent, Violation};
 use partita_workloads::Workload;
 
-use super::scenario::{self, write};
+use super::scenario_file::{self, write};
 use super::{SimulatedRun, diagram, fault_events, workload};
 use crate::files;
 use crate::units::stamp;
@@ -93,7 +93,7 @@ impl RunDirectory {
         write(&path.join("metrics.jsonl"), metrics(recorded)?)?;
         let diagram = diagram::diagram(&scenario.protocol, recorded);
         write(&path.join("messages.json"), serde_json::to_vec(&diagram)?)?;
-        scenario::save(scenario, &path.join("scenario.json"))?;
+        scenario_file::save(scenario, &path.join("scenario.json"))?;
         for (node, log) in logs(&recorded.events) {
             let folder = path.join("nodes").join(node);
             fs::create_dir_all(&folder)?;

@@ -17,7 +17,7 @@ use partita_simulator::{
 use partita_workloads::Workload;
 
 use super::{SimulatedRun, bank, store_operations};
-use crate::names;
+use crate::name_lookup;
 
 /// The name of the property that the checker decides.
 pub(super) const PROPERTY: &str = "linearizability";
@@ -34,7 +34,7 @@ pub(super) fn all(protocol: ProtocolKind) -> impl Iterator<Item = &'static dyn W
 /// Runs the checks of this workload on a history.
 pub(super) fn check(workload: &dyn Workload, history: &History) -> anyhow::Result<Vec<Analysis>> {
     let check = |name| {
-        let model = names::model(name)?;
+        let model = name_lookup::model(name)?;
         Ok(partita_checker::check(
             history,
             model,
@@ -42,7 +42,7 @@ pub(super) fn check(workload: &dyn Workload, history: &History) -> anyhow::Resul
             &|| false,
         )?)
     };
-    names::checks(workload).map(check).collect()
+    name_lookup::checks(workload).map(check).collect()
 }
 
 /// Runs a seed with a workload, and checks the history unless an invariant was violated first.

@@ -1,13 +1,13 @@
 //! Keeps a run where Maelstrom's users look for it: `store/WORKLOAD/TIME/`, an ordinary run directory with some more files.
 //!
-//! - [`results`] and [`workload_results`]: `results.edn`, laid out by [`edn`]. [`history`]: `history.edn`.
+//! - [`results_edn`] and [`workload_results_edn`]: `results.edn`, laid out by [`edn_printer`]. [`history_edn`]: `history.edn`.
 //! - [`follow_logs`]: prints the nodes' logs and messages while they run.
 
-mod edn;
+mod edn_printer;
 mod follow_logs;
-mod history;
-mod results;
-mod workload_results;
+mod history_edn;
+mod results_edn;
+mod workload_results_edn;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -77,9 +77,9 @@ impl Store {
     /// still be there.
     pub(crate) fn write(&self, run: &Run, warn: Warn<'_>) -> String {
         let directory = &run.directory;
-        let results = results::of(run, &self.workload);
+        let results = results_edn::of(run, &self.workload);
         warn(files::write(directory, "results.edn", &results.text(usize::MAX)));
-        warn(history::write(run, &self.workload).context("can't write history.edn"));
+        warn(history_edn::write(run, &self.workload).context("can't write history.edn"));
         let diagram = message_diagram::of_the_start(directory, &run.summary.nodes);
         warn(match diagram.context("can't draw the messages") {
             Ok(Some(diagram)) => files::write(directory, "messages.svg", &diagram.svg()),

@@ -235,7 +235,7 @@ const FLOORS: &[(&str, &[&str])] = &[
         "checker",
         &[
             "verdict specification models input_error prose",
-            "subhistory initial_states unreadable brute_force witness history_checker",
+            "subhistory per_key_specification unreadable_results brute_force witness history_checker",
             "search monitor contradiction isolation invariants eventual kafka_log",
             "engine",
             "minimise severity explain lints",
@@ -248,9 +248,9 @@ const FLOORS: &[(&str, &[&str])] = &[
     (
         "harness",
         &[
-            "consistency console failure files formats html names program statistics units",
+            "consistency console failure files formats html name_lookup own_executable statistics units",
             "registry verdict plan progress night",
-            "child check run simulate",
+            "run_subprocess check run simulate",
             "replay check_target shrink",
             "hunt store",
             "calibrate serve compare",

@@ -3,7 +3,7 @@
 mod command_faults;
 mod corrupted_nodes;
 mod node_names;
-mod relayed;
+mod stdio_cluster;
 mod twin;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,7 +98,7 @@ pub struct Cluster {
     last_hit: Mutex<Option<Vec<usize>>>,
     /// When each fault last began to interfere with links.
     imposed: Mutex<BTreeMap<u64, Instant>>,
-    relay: relayed::RelaySlot,
+    relay: stdio_cluster::RelaySlot,
     twins: twin::Twins,
 }
 
@@ -177,7 +177,7 @@ impl Cluster {
             corrupted: CorruptedNodes::default(),
             last_hit: Mutex::default(),
             imposed: Mutex::default(),
-            relay: relayed::RelaySlot::default(),
+            relay: stdio_cluster::RelaySlot::default(),
             twins: twin::Twins::new(sandbox),
         }
     }

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use partita_target::{Relay, TwinStatus};
 
 use super::Cluster;
-use super::relayed::piped_node;
+use super::stdio_cluster::piped_node;
 use crate::disk::DATA;
 use crate::fault_evidence::Evidence;
 use crate::mark::Mark;

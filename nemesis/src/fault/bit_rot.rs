@@ -7,9 +7,9 @@
 use std::time::Duration;
 
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{Hit, Injection};
 use super::disk_io_common::FILES;
 use super::kill::{self, Killed};
+use super::pending_injection::{Hit, Injection};
 use super::{Allowed, Category, Context, Setting};
 use crate::disk::{Damage, DamageKind, FilePattern};
 use crate::fault_evidence::Evidence;

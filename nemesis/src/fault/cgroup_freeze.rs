@@ -2,7 +2,7 @@
 
 use super::PAUSES_MS;
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{Hit, Injection};
+use super::pending_injection::{Hit, Injection};
 use crate::cgroup;
 use crate::fault_evidence::Evidence;
 

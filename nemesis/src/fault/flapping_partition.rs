@@ -7,7 +7,7 @@ use rand::RngExt;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::chosen_victims::Hit;
+use super::pending_injection::Hit;
 use crate::network::Interference;
 
 /// How long it is cut, or open, in milliseconds: about an election timeout, now below and now above it.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{Hit, Injection, nothing_to_heal};
+use super::pending_injection::{Hit, Injection, nothing_to_heal};
 use super::{Capability, Changed, Context, Status};
 use crate::fault_evidence::Evidence;
 use crate::shape::nodes::{ALL, LEADER, ONE};

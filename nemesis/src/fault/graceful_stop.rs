@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{Hit, Injection};
 use super::kill;
+use super::pending_injection::{Hit, Injection};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;

@@ -5,8 +5,8 @@ use partita_generator::settings::Settings;
 use rand::RngExt as _;
 
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{Hit, Injection};
 use super::disk_io_common::{self, Description, FILES};
+use super::pending_injection::{Hit, Injection};
 use super::{Allowed, Category, Setting};
 use crate::disk::{self, Calls, DiskSupport, IoError, IoFault};
 

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::Context;
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{Hit, Injection};
+use super::pending_injection::{Hit, Injection};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use partita_history::counted;
 
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{ByHand, Hit, Injection};
 use super::flapping_partition::Flapping;
-use super::{Category, wait_for_lag};
+use super::pending_injection::{ByHand, Hit, Injection};
+use super::{Category, await_snapshot_lag};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
 use crate::network::{Interference, Link};
@@ -64,7 +64,7 @@ pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injectio
             evidence.note(format!("cut {}", counted(flapping.end().await.into(), "time")));
         }
         if course == Course::UntilSnapshot {
-            evidence.note(wait_for_lag::until_snapshot(&context, &nodes).await);
+            evidence.note(await_snapshot_lag::until_snapshot(&context, &nodes).await);
         }
         let lifted = context.cluster.lift(id).await.map(drop);
         evidence

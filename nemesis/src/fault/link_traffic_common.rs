@@ -7,7 +7,7 @@ use partita_generator::{Random, random};
 use rand::RngExt as _;
 
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{ByHand, Hit, Injection};
+use super::pending_injection::{ByHand, Hit, Injection};
 use super::{Allowed, BoxFuture, Setting};
 use crate::network::{Interference, Share};
 use crate::sandbox::{self, NetworkKind};

@@ -11,11 +11,11 @@
 //! files. A fault from another crate implements [`Fault`] itself, and is registered with [`add`].
 
 mod admin_interface;
+mod await_snapshot_lag;
 mod bandwidth_limit;
 mod bit_rot;
 mod builtin_definition;
 mod cgroup_freeze;
-mod chosen_victims;
 mod clock_common;
 mod clock_jump;
 mod clock_skew;
@@ -47,7 +47,9 @@ mod packet_loss;
 mod packet_reordering;
 mod partition;
 mod pause;
+mod pending_injection;
 mod power_cut;
+mod reboot_uptime;
 mod registry;
 mod resource_limit_common;
 mod restart_storm;
@@ -58,9 +60,7 @@ mod stuck_fsync;
 mod torn_writes;
 mod twins;
 mod upgrade;
-mod uptime_change;
 mod user_commands;
-mod wait_for_lag;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -119,7 +119,7 @@ pub const ALL: &[&dyn Fault] = &[
     &clock_jump::CLOCK_JUMP,
     &clock_skew::CLOCK_SKEW,
     &clock_strobe::CLOCK_STROBE,
-    &uptime_change::OTHER_BOOT,
+    &reboot_uptime::OTHER_BOOT,
     &twins::TWINS,
 ];
 

@@ -3,8 +3,8 @@
 use partita_history::counted;
 
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{Hit, Injection};
 use super::kill::{self, Killed};
+use super::pending_injection::{Hit, Injection};
 use super::{Category, Injected};
 use crate::disk::{DiskSupport, Extent, Loss};
 

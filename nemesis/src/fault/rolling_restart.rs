@@ -1,7 +1,7 @@
 //! Nodes are restarted one after another, as at every deployment.
 
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{Hit, Injection, nothing_to_heal};
+use super::pending_injection::{Hit, Injection, nothing_to_heal};
 use super::{graceful_stop, kill};
 use crate::fault_evidence::Evidence;
 use crate::shape::nodes::{ALL, FOLLOWERS};

@@ -8,7 +8,7 @@ use super::message_switch::MessageSwitch;
 use super::netns::{Expected, Netns};
 use super::proxy::{Proxy, Traffic};
 use super::switch::Counters;
-use super::{NOT_OURS, Network, traffic_probe};
+use super::{NOT_OURS, Network, packet_fault_probe};
 use crate::fault_evidence::Evidence;
 
 /// The traffic of the links of a fault when it began, for comparison when it ends.
@@ -70,7 +70,7 @@ impl Network {
     /// the probe of the cut has seen.
     pub(crate) async fn probe_refusal(&self, links: &BTreeSet<Link>) -> Option<Evidence> {
         match self {
-            Network::Netns(netns) => Some(traffic_probe::probe_refusal(netns, links).await),
+            Network::Netns(netns) => Some(packet_fault_probe::probe_refusal(netns, links).await),
             Network::Proxy(_) | Network::Messages(_) | Network::Attached(_) => None,
         }
     }
@@ -84,8 +84,10 @@ impl Network {
         links: &BTreeSet<Link>,
     ) -> Evidence {
         match self {
-            Network::Netns(netns) => traffic_probe::probe(netns, fault, interference, links).await,
-            Network::Messages(switch) => traffic_probe::probe_messages(switch, interference, links).await,
+            Network::Netns(netns) => packet_fault_probe::probe(netns, fault, interference, links).await,
+            Network::Messages(switch) => {
+                packet_fault_probe::probe_messages(switch, interference, links).await
+            }
             Network::Proxy(proxy) if interference.is_cut() => {
                 watch_cut(proxy, &self.begin_period(links)).await
             }
@@ -115,7 +117,7 @@ impl Network {
         let Network::Netns(netns) = self else {
             return carried;
         };
-        let clear = traffic_probe::probe_clear(netns, links).await;
+        let clear = packet_fault_probe::probe_clear(netns, links).await;
         carried.and(clear)
     }
 

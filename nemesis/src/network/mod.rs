@@ -5,10 +5,10 @@ mod link;
 mod link_probe;
 mod message_switch;
 mod netns;
+mod packet_fault_probe;
 mod proxy;
 pub(crate) mod shorten_tcp_backoff;
 pub(crate) mod switch;
-mod traffic_probe;
 mod udp_prober;
 
 use std::collections::{BTreeMap, BTreeSet};

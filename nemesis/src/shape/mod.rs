@@ -2,7 +2,7 @@
 //!
 //! A plan names a shape. The name is looked up once, and everything else about the shape is in its [`ShapeDef`].
 
-mod grudge;
+mod grudge_parser;
 pub(crate) mod links;
 pub(crate) mod nodes;
 
@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use partita_generator::{Random, random};
 use rand::seq::{IndexedRandom, SliceRandom};
 
-pub use self::grudge::CLIENTS;
-pub(crate) use self::grudge::{is_grudge, parse as parse_grudge};
+pub use self::grudge_parser::CLIENTS;
+pub(crate) use self::grudge_parser::{is_grudge, parse as parse_grudge};
 use crate::network::Link;
 
 /// Which nodes or links a fault hits, or how.

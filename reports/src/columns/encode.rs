@@ -5,7 +5,7 @@ use rustc_hash::FxHashMap;
 use serde::Serialize;
 
 use super::TEXTS;
-use super::downsample::{Keep, Level};
+use super::shrink_large_history::{Keep, Level};
 use super::values::{self, Texts, number, zigzag};
 use crate::display;
 use crate::history_queries;

@@ -18,10 +18,10 @@
 //! texts     functions, keys, nodes, errors and other values, as JSON
 //! ```
 //!
-//! - `encode`: the columns. `values`: values as numbers. `downsample`: what to drop if the history is too large.
+//! - `encode`: the columns. `values`: values as numbers. `shrink_large_history`: what to drop if the history is too large.
 
-mod downsample;
 mod encode;
+mod shrink_large_history;
 mod values;
 
 use base64::Engine as _;
@@ -32,8 +32,8 @@ use miniz_oxide::deflate::core::{
 use partita_history::{History, OpId};
 use serde::Serialize;
 
-use downsample::{Keep, LEVELS, Level};
 use encode::{Rows, rows};
+use shrink_large_history::{Keep, LEVELS, Level};
 
 /// How hard to compress: beyond this, time grows and the size hardly shrinks.
 const EFFORT: i32 = 6;
@@ -110,7 +110,7 @@ fn first_level(history: &History, packed_max: usize) -> usize {
 /// Keeps all operations in the windows, and as many others as fit.
 fn thinned(history: &History, windows: &[Window], packed_max: usize, all_bytes: usize) -> Columns {
     let level = &LEVELS[LEVELS.len() - 1];
-    let always = downsample::inside(history, windows);
+    let always = shrink_large_history::inside(history, windows);
     let thinned = |one_in| {
         let keep = Keep::OneIn {
             one_in,

@@ -135,7 +135,7 @@ fn a_window_is_about_the_ends_of_an_operation_and_not_about_all_between() {
     };
     history.push(Event::Op(event(EventType::Invoke))).unwrap();
     let windows = around(&history, 5, 20);
-    let kept = downsample::inside(&history, &windows);
+    let kept = shrink_large_history::inside(&history, &windows);
     assert!(kept[5] && kept[8] && !kept[100] && !kept[1_999]);
     assert_eq!(around(&history, 2_000, 20).len(), 1, "it never ended");
 }

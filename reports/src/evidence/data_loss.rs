@@ -4,9 +4,9 @@ use partita_checker::Anomaly;
 use partita_history::{FaultEvent, Operation, Outcome, Value};
 
 use super::{Evidence, changes_clocks, ended, injected, moment, were};
+use crate::anomaly_op_labels::OpLabels;
 use crate::display;
 use crate::load_run::Run;
-use crate::op_labels::OpLabels;
 
 /// This many reads must agree on each side of the fault. A single one may just have been stale.
 const AGREE_MIN: usize = 2;

@@ -12,9 +12,9 @@ use std::ops::RangeInclusive;
 use partita_checker::Anomaly;
 use partita_history::{ClockChange, FaultEvent, FaultPhase, Operation, clock};
 
+use crate::anomaly_op_labels::OpLabels;
 use crate::history_queries::{ended, injected, phase_of};
 use crate::load_run::Run;
-use crate::op_labels::OpLabels;
 use crate::{display, roles};
 use partitions::CutOff;
 use role_history::Roles;

@@ -12,10 +12,10 @@ use std::fmt::Write as _;
 use partita_checker::Edge;
 use partita_history::{OpId, Operation, Outcome};
 
+use crate::anomaly_op_labels::{self, OpLabels};
 use crate::evidence;
 use crate::load_run::Run;
 use crate::markup::escape_line;
-use crate::op_labels::{self, OpLabels};
 use crate::{display, headline, view};
 use layout::Layout;
 pub use linearization::order;
@@ -48,7 +48,7 @@ pub fn svg(run: &Run) -> Option<String> {
     let labels = OpLabels::of(run, anomaly);
     let found = |&id: &OpId| labels.meant(&run.history.operation(id));
     let found: Vec<_> = ids.iter().map(found).collect();
-    let meant = |(&id, found): (&OpId, _)| (id, op_labels::with(&run.history.operation(id), found));
+    let meant = |(&id, found): (&OpId, _)| (id, anomaly_op_labels::with(&run.history.operation(id), found));
     let operations: Vec<(OpId, Operation)> = ids
         .iter()
         .zip(found.iter().map(Option::as_ref))

@@ -8,12 +8,12 @@ use serde::Serialize;
 
 use super::faults::Band;
 use super::{isolation, seconds, severity};
+use crate::anomaly_op_labels::OpLabels;
 use crate::display;
 use crate::evidence;
 use crate::history_queries;
 use crate::load_run::Run;
 use crate::lost_items::{self, ItemTable};
-use crate::op_labels::OpLabels;
 use crate::transaction_labels::KeyFilter;
 
 /// How many anomalies are drawn. The rest is counted.

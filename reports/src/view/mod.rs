@@ -8,12 +8,12 @@ mod isolation;
 mod latency;
 mod leaders;
 mod logs;
-mod messages;
+mod metrics_over_time;
 mod node_roles;
 mod performance;
 mod propagation;
+mod sequence_diagram;
 mod severity;
-mod timeline;
 
 use partita_checker::Verdict;
 use serde::Serialize;
@@ -74,7 +74,7 @@ pub(crate) struct Page<'a> {
     anomalies_left_out: usize,
     /// For a simulated run: the invariants that were violated.
     violated: Vec<Violated>,
-    timeline: Option<timeline::Timeline>,
+    timeline: Option<metrics_over_time::Timeline>,
     work: coverage::TestCoverage<'a>,
     faults: faults::Table,
     logs: logs::Logs,
@@ -103,7 +103,7 @@ pub(crate) struct Contents<'a> {
 /// Makes the page's data.
 pub(crate) fn contents(run: &Run) -> Contents<'_> {
     let summary = &run.summary;
-    let bands = faults::bands(&run.history, timeline::end_ns(run));
+    let bands = faults::bands(&run.history, metrics_over_time::end_ns(run));
     let Columns {
         meta: history,
         text: operations,
@@ -127,10 +127,10 @@ pub(crate) fn contents(run: &Run) -> Contents<'_> {
         figures: summary.figures().collect(),
         anomalies: anomaly::drawings(run, &bands),
         isolation: isolation::ladder(&summary.checks),
-        propagation: propagation::propagation(run, &bands, timeline::end_ns(run)),
+        propagation: propagation::propagation(run, &bands, metrics_over_time::end_ns(run)),
         anomalies_left_out: run.anomalies().skip(anomaly::ANOMALIES_MAX).count(),
         violated: violated(run),
-        timeline: timeline::timeline(run, bands),
+        timeline: metrics_over_time::timeline(run, bands),
         work: coverage::coverage(run),
         faults: faults::table(&run.history),
         logs,

@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 
 use super::error_heuristics;
 use crate::micro_ops::{self, with_reads};
-use crate::{Completion, Request, log_steps};
+use crate::{Completion, Request, kafka_micro_ops};
 
 /// A JSON pointer (RFC 6901) such as `/kvs/0/value`, optionally followed by `:base64`.
 #[derive(Clone, Debug, PartialEq)]
@@ -183,8 +183,8 @@ pub(super) fn done(object: &str, request: Request<'_>, result: Option<&Json>, ra
     if object == object::LOG.name {
         let result = result.unwrap_or_default();
         let result = match request.f {
-            "assign" => log_steps::with_committed(&argument, &result).or(Some(argument)),
-            _ => log_steps::with_results(&argument, &result, true),
+            "assign" => kafka_micro_ops::with_committed(&argument, &result).or(Some(argument)),
+            _ => kafka_micro_ops::with_results(&argument, &result, true),
         };
         return result.map_or_else(|| no_result(request, &shown(raw)), Completion::ok);
     }

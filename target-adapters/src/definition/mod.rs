@@ -40,9 +40,9 @@ use self::subprocess::CommandSpec;
 use self::template::Template;
 use self::validated::{Clients, Definition, NodeSpec};
 use crate::client_skeleton::Driver;
+use crate::constant_methods_macro::facts;
 use crate::helper_process::process;
 use crate::http;
-use crate::target_facts::facts;
 use crate::{
     Administrator, BoxFuture, Client, ClientError, ClientOptions, CommandFault, DEFAULT_LIMIT, FaultCommands,
     Node, Observer, Options, ProcessEnv, Program, Reads, Start, Target, executable, lock,

@@ -2,8 +2,8 @@
 
 mod attached;
 mod clients;
+mod probes_and_admin;
 mod run_defaults;
-mod status_and_change;
 
 use std::collections::BTreeMap;
 use std::ops::Range;

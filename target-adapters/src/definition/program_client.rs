@@ -29,7 +29,7 @@ use super::placeholders;
 use super::request_log::RequestLog;
 use super::subprocess::{self, CommandSpec};
 use crate::client_skeleton::OpError;
-use crate::{BoxFuture, Client, Completion, Node, Request, log_steps};
+use crate::{BoxFuture, Client, Completion, Node, Request, kafka_micro_ops};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// A longer response is an error.
@@ -243,7 +243,7 @@ impl ProgramClient {
             && self.object == object::LOG.name
             && request.f != "assign"
             && let Some(steps) =
-                log_steps::with_results(request.value, &extract_from_response::value(&partial), false)
+                kafka_micro_ops::with_results(request.value, &extract_from_response::value(&partial), false)
         {
             completion.value = steps;
         }

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, quoted};
 use super::errors;
 use super::message::Message;
-use super::relay::{Connection, MaelstromRelay};
+use super::router_thread::{Connection, MaelstromRelay};
 use crate::client_skeleton::{Driver, OpError};
 use crate::{Client, Completion, Node, Request, micro_ops};
 

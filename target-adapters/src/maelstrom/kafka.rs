@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use partita_history::Value;
 
 use super::client::{CallError, Rpc, Translation, members};
-use crate::{Completion, Request, log_steps, micro_ops};
+use crate::{Completion, Request, kafka_micro_ops, micro_ops};
 
 /// The first offset wanted of each assigned key.
 #[derive(Default)]
@@ -38,7 +38,7 @@ impl Translation for Kafka {
 impl Kafka {
     /// New keys start at 0 as in Maelstrom, so old messages are polled again and again. The committed offsets are recorded.
     async fn assign(&mut self, rpc: &mut Rpc, request: Request<'_>) -> Result<Completion, CallError> {
-        let (keys, seeks_to_beginning) = log_steps::assignment(request.value);
+        let (keys, seeks_to_beginning) = kafka_micro_ops::assignment(request.value);
         let mut committed = Value::Null;
         if seeks_to_beginning {
             self.0.clear();
@@ -46,7 +46,7 @@ impl Kafka {
             let asked = vec![("keys", Value::List(keys.to_vec()))];
             committed = rpc.call("list_committed_offsets", asked, Some("offsets")).await?;
         }
-        let Some(result) = log_steps::with_committed(request.value, &committed) else {
+        let Some(result) = kafka_micro_ops::with_committed(request.value, &committed) else {
             return Err(rpc.malformed("`offsets` must be an object with an integer for each key"));
         };
         let position = |key: &Value| (key.clone(), self.0.get(key).copied().unwrap_or(0));
@@ -56,7 +56,7 @@ impl Kafka {
 
     async fn poll(&mut self, rpc: &mut Rpc, request: Request<'_>) -> Result<Completion, CallError> {
         let polled = rpc.call("poll", offsets(&self.0), Some("msgs")).await?;
-        let Some(highest) = log_steps::highest_offsets(&polled) else {
+        let Some(highest) = kafka_micro_ops::highest_offsets(&polled) else {
             return Err(
                 rpc.malformed("`msgs` must be an object with a list of [offset, message] for each key")
             );

@@ -5,7 +5,7 @@ use partita_history::Value;
 use super::client::Transaction;
 use super::connection::MariaDbError;
 use super::protocol::{QueryResult, Row, quoted};
-use crate::bank_client::{self, ACCOUNTS, INITIAL};
+use crate::bank_over_registers::{self, ACCOUNTS, INITIAL};
 use crate::client_skeleton::to_json;
 use crate::{Completion, Request, micro_ops};
 
@@ -201,7 +201,7 @@ async fn balances(transaction: &mut Transaction) -> Result<Completion, MariaDbEr
 
 /// Reads both balances and writes the new ones, so that only isolation prevents lost money.
 async fn transfer(transaction: &mut Transaction, request: Request<'_>) -> Result<Completion, MariaDbError> {
-    let Some((from, to, amount)) = bank_client::transfer(request.value) else {
+    let Some((from, to, amount)) = bank_over_registers::transfer(request.value) else {
         return Ok(Completion::refused(request, "a transfer is [from, to, amount]"));
     };
     transaction.begin().await?;

@@ -4,8 +4,8 @@ use partita_history::{Outcome, Value};
 
 use super::connection::{Connection, PostgresError, Row};
 use super::schema::{self, RowKind};
-use crate::bank_client::{ACCOUNTS, INITIAL};
-use crate::{Completion, Request, bank_client, micro_ops};
+use crate::bank_over_registers::{ACCOUNTS, INITIAL};
+use crate::{Completion, Request, bank_over_registers, micro_ops};
 
 /// Why an operation stopped early.
 enum Abort {
@@ -185,7 +185,7 @@ fn balance(rows: &[Row], account: &str) -> Result<i64, Abort> {
 
 /// Reads both balances and writes the new ones, as many programs do. Only isolation makes that correct.
 async fn transfer(connection: &Connection, bank: &str, request: Request<'_>) -> Result<Completion, Abort> {
-    let Some((from, to, amount)) = bank_client::transfer(request.value) else {
+    let Some((from, to, amount)) = bank_over_registers::transfer(request.value) else {
         return Ok(Completion::refused(request, "a transfer is [from, to, amount]"));
     };
     let [from, to] = [from, to].map(ToString::to_string);

@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::missing_key_errors::is_no_such_key;
+use super::key_not_found::is_no_such_key;
 use super::records::canonical_functions::canonical;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Columns, Functions, Options, ReadError, kafka_fields};

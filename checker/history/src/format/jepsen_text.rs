@@ -15,7 +15,7 @@ use std::io::BufRead;
 use super::byte_reader::{ByteReader, Location, read_line};
 use super::edn::{self, Read, Reader};
 use super::history_builder::{Builder, event_type};
-use super::jepsen_log::{self, word};
+use super::jepsen_log_prefix::{self, word};
 use super::{Format, Options, ReadError};
 use crate::history::Record;
 use crate::{EventType, History, OpEvent, Value};
@@ -26,7 +26,7 @@ pub(super) const PORCUPINE_ETCD: Format = Format {
     // The first operation may come late: a log begins with all that is known of the test.
     sniff: |first_bytes| {
         let of_jepsen = |line: &[u8]| line.windows(7).any(|window| window == b"jepsen.");
-        lines(first_bytes).any(|line| jepsen_log::entry(line).is_some() && of_jepsen(line))
+        lines(first_bytes).any(|line| jepsen_log_prefix::entry(line).is_some() && of_jepsen(line))
     },
     read: |input, options| read(input, options, true),
 };
@@ -149,7 +149,7 @@ fn parse(
     };
     let mut time = 0;
     if let Some(log) = log {
-        let Some(entry) = jepsen_log::entry(rest.bytes) else {
+        let Some(entry) = jepsen_log_prefix::entry(rest.bytes) else {
             let (process, after) = word(rest.bytes);
             let is_operation =
                 number(process).is_some() && word(after).0.strip_prefix(b":").is_some_and(is_event_type);

@@ -1,7 +1,7 @@
 //! Fields and columns that a reader does not know. Most are ignored. One that may carry meaning is refused, because
 //! ignoring it would check a different history.
 
-use super::missing_key_errors::{is_no_such_key, words};
+use super::key_not_found::{is_no_such_key, words};
 use super::records::{canonical_functions, outcome_words};
 use super::{Columns, ReadError};
 use crate::{History, Outcome};

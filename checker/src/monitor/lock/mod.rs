@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 
 use self::owned_mutex::Owned;
 use self::semaphore::Permits;
-use super::online_sweep::{OnlineSweep, Translated};
+use super::sweep_adapter::{OnlineSweep, Translated};
 use super::two_state_sweep::{self, Switch};
 use super::{Monitor, MonitorResult};
 use crate::models::lock_common::{ACQUIRE, HELD, NOT_HELD, RELEASE};

@@ -1,6 +1,6 @@
 //! Completes the operations of a violation to a counterexample that stands alone.
 
-use super::versions::Versions;
+use super::version_predecessors::Versions;
 use super::{NONE, Operation};
 
 /// With `found`, what wrote the values that are required, and what shows that pending operations happened.

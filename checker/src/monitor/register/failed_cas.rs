@@ -1,7 +1,7 @@
 //! Places failed compare-and-sets, which only say that the value was not u (docs/algorithms.md, Refusals).
 
 use super::version_chains::{Bound, Chains, at, successors, written};
-use super::versions::Versions;
+use super::version_predecessors::Versions;
 use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
 
 /// Puts them into an order of all other operations, each at the first place where it may be.

@@ -15,14 +15,14 @@
 mod counterexample;
 mod failed_cas;
 pub(crate) mod version_chains;
-pub(crate) mod versions;
+pub(crate) mod version_predecessors;
 
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 
 use self::version_chains::Chains;
-use self::versions::Versions;
+use self::version_predecessors::Versions;
 use super::{Failure, Monitor, MonitorResult};
 use crate::specification::{Access, Specification};
 use crate::subhistory::{Classes, Entry, intern};

@@ -1,6 +1,6 @@
 //! Chains of versions, and the order between them (docs/algorithms.md, Registers, Compare-and-set).
 
-use super::versions::{Version, Versions};
+use super::version_predecessors::{Version, Versions};
 use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
 
 /// A moment at which an operation of this version begins or ends.

@@ -12,8 +12,8 @@ mod unknown_results;
 use partita_history::Value;
 use rustc_hash::FxHashMap;
 
-use super::online_sweep::OnlineSweep;
 use super::sweep::{self, NEVER, Operation, Order, Sweep, Violation};
+use super::sweep_adapter::OnlineSweep;
 use super::two_state_sweep::{Step, Switch};
 use super::{Monitor, MonitorResult, grow_only};
 use crate::models::set::{ABSENT, ADD, ADDED, FOUND, READ, REMOVE, REMOVED};

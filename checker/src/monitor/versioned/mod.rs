@@ -12,7 +12,7 @@ pub(super) use self::operations_to_steps::counting;
 pub(crate) use self::operations_to_steps::{append_log, versioned_register};
 use super::order_by_level::{self, Inversion, Leveled};
 use super::sweep::{NEVER, Operation};
-use super::{Failure, Monitor, MonitorResult, online_sweep};
+use super::{Failure, Monitor, MonitorResult, sweep_adapter};
 use crate::subhistory::Entry;
 
 /// What an operation says of itself.
@@ -41,7 +41,7 @@ struct Numbered {
 
 impl Monitor for Numbered {
     fn judge(&self, entries: &[Entry]) -> MonitorResult {
-        let operations = match online_sweep::operations(entries, |entry| self.steps[entry.class as usize]) {
+        let operations = match sweep_adapter::operations(entries, |entry| self.steps[entry.class as usize]) {
             Ok(operations) => operations,
             Err(why) => return MonitorResult::NotApplicable(why),
         };

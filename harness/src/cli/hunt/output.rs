@@ -11,11 +11,11 @@ use super::units::counted;
 use crate::console::json_result;
 use crate::hunt::Hunt;
 use crate::hunt::coverage::ObservationKind;
-use crate::hunt::episodes::Episode;
 use crate::hunt::estimate_unseen_coverage::Estimate;
+use crate::hunt::run_episodes::Episode;
 use crate::hunt::saved_state::{Corpus, named};
 use crate::hunt::summary::{HuntSummary, minutes};
-use crate::program::{command, quoted};
+use crate::own_executable::{command, quoted};
 
 /// So many of an episode's faults fit into its line.
 const FAULTS_MAX: usize = 3;
@@ -184,13 +184,13 @@ mod tests {
     use partita_checker::Verdict;
 
     use super::*;
-    use crate::child::{Anomaly, Outcome};
     use crate::cli::tests::pretty;
     use crate::formats::assert_documented;
-    use crate::hunt::episodes::Finding;
     use crate::hunt::reproduce::Reproduction;
+    use crate::hunt::run_episodes::Finding;
     use crate::hunt::saved_state::tests::{corpus, result, schedule};
     use crate::plan::tests::plan;
+    use crate::run_subprocess::{Anomaly, Outcome};
     use crate::shrink::Shrunk;
 
     fn three_episodes() -> Corpus {

@@ -16,7 +16,7 @@ use crate::failure::usage;
 use crate::plan::Plan;
 use crate::progress::{OnInterrupt, Progress};
 use crate::store::{self, Store};
-use crate::{child, program};
+use crate::{own_executable, run_subprocess};
 
 /// Arguments of `maelstrom`.
 #[derive(clap::Args)]
@@ -126,14 +126,14 @@ fn repeat(count: u32) -> Result<Verdict, Failure> {
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     };
     let progress = Progress::new(true, ending).context("can't handle signals")?;
-    let words = program::words();
+    let words = own_executable::words();
     let flags = 1 + words.iter().position(|word| word == "test").unwrap_or_default();
     for repetition in 0..count {
         if progress.is_interrupted() {
             return Ok(Verdict::Unknown);
         }
         say(&format!("test {} of {count}", repetition + 1));
-        let mut test = child::partita()?;
+        let mut test = run_subprocess::partita()?;
         test.args(&words[..flags])
             .arg(format!("--repetition={repetition}"));
         let status = test.args(&words[flags..]).status();

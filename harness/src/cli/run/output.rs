@@ -9,11 +9,11 @@ use partita_reports::run::{Summary, times};
 use partita_reports::{Part, Run};
 
 use super::super::{print, print_painted, say, terminal, units};
-use crate::program::quoted;
+use crate::own_executable::quoted;
 use crate::progress::OnInterrupt;
 use crate::run::explanation::PendingExplanation;
 use crate::run::setup::RunContext;
-use crate::run::{after_verdict, broken_clients, directory, node_remarks};
+use crate::run::{after_verdict, broken_clients, directory, node_warnings};
 use crate::store::{self, Store};
 use crate::{files, verdict};
 
@@ -148,7 +148,7 @@ impl Output<'_> {
             self.run.progress.make_room();
             print(&format!("{results}\n"));
         }
-        for (name, text) in node_remarks::shown(&run.summary).filter(|_| !self.json) {
+        for (name, text) in node_warnings::shown(&run.summary).filter(|_| !self.json) {
             self.run.progress.make_room();
             print(&terminal::fitted(&format!("  {name}: {text}\n\n")));
         }

@@ -9,7 +9,7 @@ use clap::Parser;
 use partita_simulator::Options;
 
 use super::output::replay_command;
-use crate::program::first_line;
+use crate::own_executable::first_line;
 use crate::simulate::Simulation;
 use crate::units;
 

@@ -18,7 +18,7 @@ pub(super) use self::output::smaller;
 use super::{Failure, last_run, print, print_json, say};
 use crate::simulate::run_directory::RunDirectory;
 use crate::simulate::seed_sweep::{Sweep, Totals};
-use crate::simulate::{Simulation, diagram, scenario, silence_panics};
+use crate::simulate::{Simulation, diagram, scenario_file, silence_panics};
 use crate::units::counted;
 
 /// A command line that has been checked.
@@ -58,7 +58,11 @@ impl<'a> Job<'a> {
     fn new(arguments: &'a Arguments) -> anyhow::Result<Job<'a>> {
         let protocol = &arguments.protocol;
         let (mut simulation, mut options) = arguments.simulation()?;
-        let scenario = arguments.scenario.as_deref().map(scenario::read).transpose()?;
+        let scenario = arguments
+            .scenario
+            .as_deref()
+            .map(scenario_file::read)
+            .transpose()?;
         if let Some(scenario) = &scenario {
             let other = &scenario.protocol;
             ensure!(
@@ -163,7 +167,7 @@ impl<'a> Job<'a> {
         };
         if let Some(file) = &arguments.minimize {
             if let Some((small, violation)) = simulation.minimize(&shown)? {
-                scenario::save(&small, file)?;
+                scenario_file::save(&small, file)?;
                 if !arguments.json {
                     print(&smaller(&shown, &small, &violation, file));
                 }
@@ -177,10 +181,10 @@ impl<'a> Job<'a> {
         }
         let run = simulation.replay(&shown, true)?;
         if let Some(file) = &arguments.trace {
-            scenario::write(file, diagram::text(&run.recorded.events))?;
+            scenario_file::write(file, diagram::text(&run.recorded.events))?;
         }
         if let Some(file) = &arguments.svg {
-            scenario::write(file, diagram::diagram(&shown.protocol, &run.recorded).svg())?;
+            scenario_file::write(file, diagram::diagram(&shown.protocol, &run.recorded).svg())?;
         }
         let Some(directory) = &self.report else {
             return Ok(None);

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::arguments::Arguments;
 use crate::console::json_result;
-use crate::program::quoted;
+use crate::own_executable::quoted;
 use crate::simulate::seed_sweep::Totals;
 use crate::units::counted;
 
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
     use crate::cli::tests::pretty;
     use crate::formats::assert_documented;
-    use crate::simulate::{Simulation, scenario};
+    use crate::simulate::{Simulation, scenario_file};
 
     fn violation() -> Violation {
         Violation {
@@ -213,7 +213,7 @@ mod tests {
         let simulation = Simulation::new("raft", None).unwrap();
         let mut before = simulation.scenario(7, Options::default()).unwrap();
         before.schedule.0.truncate(20);
-        let (after, file) = (scenario::tests::small(), Path::new("small scenario.json"));
+        let (after, file) = (scenario_file::tests::small(), Path::new("small scenario.json"));
         insta::assert_snapshot!("scenario-text", smaller(&before, &after, &violation(), file));
     }
 }

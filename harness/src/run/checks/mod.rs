@@ -16,8 +16,8 @@ use partita_checker::Analysis;
 use partita_history::History;
 use partita_reports::run::Summary;
 
-use super::node_remarks;
-use super::run_facts::Observations;
+use super::controller_observations::Observations;
+use super::node_warnings;
 use crate::plan::Plan;
 use crate::verdict::{self, CheckKind, CheckOutcome, Findings};
 
@@ -76,12 +76,12 @@ pub(super) fn judge(
     }
     summary.time_zero_us = observed.time_zero_us;
     summary.snapshots_installed = observed.snapshots_installed;
-    let breach = node_remarks::breach(&observed.remarks);
+    let breach = node_warnings::breach(&observed.remarks);
     summary
         .facts
         .extend(breach.map(|text| (verdict::BREACH.to_owned(), text)));
     verdict::decide(summary, history, findings);
-    node_remarks::record(summary, &observed.remarks);
+    node_warnings::record(summary, &observed.remarks);
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use partita_targets::{BoxFuture, Options, Program, Start, Target};
 
 use super::{Deployment, Launcher};
 use crate::plan::Plan;
-use crate::run::node_remarks;
+use crate::run::node_warnings;
 
 /// How many lines of each node's log are shown when the cluster does not start.
 const TAIL_LINES: usize = 15;
@@ -51,7 +51,7 @@ impl Deployment for Started {
             format!("--- the end of {name}'s log\n{tail}")
         };
         let tails = Vec::from_iter((0..cluster.len()).map(tail)).join("\n");
-        let remarks = node_remarks::of_failed_start(cluster, target);
+        let remarks = node_warnings::of_failed_start(cluster, target);
         format!("{} did not start: {why}\n{remarks}{tails}", target.name())
     }
 

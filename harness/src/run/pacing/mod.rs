@@ -16,9 +16,9 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use self::pacer::{Action, Impact, Limits, Measured, Pacer, RunState, median};
+use super::controller_observations::Observations;
 use super::directory;
 use super::online_checker::OnlineChecker;
-use super::run_facts::Observations;
 use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::plan::{Options, Plan};

@@ -4,14 +4,14 @@
 //! node i: eth0 ====== v<i>  hub namespace  vc ====== eth0: controller (clients, control)
 //!                       \___ this thread ___/
 //! ```
-//! So each frame can be handled separately, per directed link: [`core`] decides, and this module has the sockets, the clock
+//! So each frame can be handled separately, per directed link: [`frame_decisions`] decides, and this module has the sockets, the clock
 //! and the thread. ARP and the controller's status requests always pass, as they do with packet filters. Links without a
 //! fault are left to the kernel where possible ([`fast_path`]).
 
-mod core;
 mod counters;
 mod fast_path;
 mod frame;
+mod frame_decisions;
 mod socket;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,10 +29,10 @@ use nix::sys::prctl::set_timerslack;
 use nix::sys::time::TimeSpec;
 use parking_lot::Mutex;
 
-pub(super) use self::core::{Action, Core};
 pub(crate) use self::counters::Counters;
 use self::fast_path::FastPath;
 use self::frame::FrameKind;
+pub(super) use self::frame_decisions::{Action, Core};
 use self::socket::Port;
 use super::link::{Endpoint, Link, LinkFault};
 use super::netns::{end_of, is_control};

@@ -1,13 +1,13 @@
 //! The data for the picture of systems that may be late: how far behind each node was, and what was lost during which fault.
-//! [`samples`] takes both from the checker's results. Here they are reduced to a size that does not depend on the history's.
+//! [`lag_and_loss`] takes both from the checker's results. Here they are reduced to a size that does not depend on the history's.
 
-mod samples;
+mod lag_and_loss;
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use self::samples::{Loss, Samples};
+use self::lag_and_loss::{Loss, Samples};
 use super::faults::Band;
 use super::seconds;
 use crate::load_run::Run;
@@ -67,7 +67,7 @@ pub(super) fn propagation(run: &Run, bands: &[Band], end_ns: u64) -> Option<Prop
         .checks
         .iter()
         .filter(|_| history_queries::is_timed(&run.history));
-    let samples = checks.find_map(|check| samples::of(&check.model, &run.history))?;
+    let samples = checks.find_map(|check| lag_and_loss::of(&check.model, &run.history))?;
     let lanes = lanes(&samples, end_ns);
     let mut losses = loss_rows(&samples, bands);
     let losses_left_out = losses

@@ -1,7 +1,7 @@
 //! Building blocks that several protocols share. The rules of a protocol stay in its own folder.
 
-pub(crate) mod acknowledgements;
 pub(crate) mod compaction;
+pub(crate) mod durable_acks;
 pub(crate) mod quorum;
 pub(crate) mod read_rounds;
 pub(crate) mod snapshots;

@@ -58,7 +58,7 @@ pub mod invariants;
 mod learner;
 mod message;
 mod node;
-mod outbox;
+mod output_batching;
 mod proposer;
 mod read;
 mod snapshot;

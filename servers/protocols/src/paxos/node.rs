@@ -9,7 +9,7 @@ use super::acceptor::{Acceptor, Instance};
 use super::ballots::Rounds;
 use super::catch_up::Scan;
 use super::message::{Body, Message};
-use super::outbox::{Deferred, Outbox};
+use super::output_batching::{Deferred, Outbox};
 use super::proposer::Attempt;
 use super::read::Inquiry;
 use super::wal_record::Recovered;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::message::Message;
 use super::wal_record::Record;
-use crate::common::acknowledgements::DurableIndex;
+use crate::common::durable_acks::DurableIndex;
 use crate::config::NodeId;
 use crate::durable::Writes;
 use crate::protocol::{Effect, OnDisk, WriteId};

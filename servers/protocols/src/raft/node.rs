@@ -8,7 +8,7 @@ use super::message::{Body, Message};
 use super::wal_record::{Record, Recovered};
 use super::{defects, invariants};
 use crate::Random;
-use crate::common::acknowledgements::coalesce;
+use crate::common::durable_acks::coalesce;
 use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
 use crate::facts::Facts;

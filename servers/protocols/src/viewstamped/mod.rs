@@ -58,7 +58,8 @@
 mod backup;
 mod defects;
 mod disk_waits;
-mod epoch_end;
+mod empty_disk_recovery;
+mod epoch_end_recovery;
 pub mod invariants;
 mod leader_transfer;
 mod log;
@@ -67,7 +68,6 @@ mod node;
 mod primary;
 mod read;
 mod reconfiguration;
-mod recovery;
 mod snapshot;
 mod state_transfer;
 #[cfg(test)]

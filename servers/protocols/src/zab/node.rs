@@ -13,7 +13,7 @@ use super::zxid::{Recency, Vote, Zxid};
 use super::{defects, invariants};
 use crate::Random;
 use crate::codec::Encode;
-use crate::common::acknowledgements::coalesce;
+use crate::common::durable_acks::coalesce;
 use crate::common::snapshots::Snapshots;
 use crate::config::{Config, NodeId};
 use crate::durable::Writes;

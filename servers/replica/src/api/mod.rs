@@ -51,7 +51,7 @@
 //! | 504 | `{"error":"unknown","message":..}` | may have been done, or may yet be |
 
 mod admin;
-mod json;
+mod json_response;
 mod request;
 mod server;
 mod status;

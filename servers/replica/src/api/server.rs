@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use super::json::Response;
+use super::json_response::Response;
 use super::request::parse;
 use super::{admin, status};
 use crate::event::{ClientRequest, Event, Request, SharedView};

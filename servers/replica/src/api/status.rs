@@ -4,7 +4,7 @@ use hyper::StatusCode;
 use partita_protocols::{Defect, NodeId};
 use serde::Serialize;
 
-use super::json::Response;
+use super::json_response::Response;
 use crate::event::StatusView;
 
 #[derive(Serialize)]

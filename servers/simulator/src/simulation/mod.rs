@@ -4,7 +4,7 @@ mod clients;
 mod fault_log;
 mod inject;
 mod operator;
-mod requests;
+mod request_delivery;
 
 use std::any::Any;
 use std::panic::AssertUnwindSafe;
@@ -16,7 +16,7 @@ use self::clients::Clients;
 use self::fault_log::FaultLog;
 pub use self::fault_log::{FaultRecord, Phase};
 use self::operator::Operator;
-use self::requests::Requester;
+use self::request_delivery::Requester;
 use crate::baseline_conditions::Conditions;
 use crate::cluster::Cluster;
 use crate::event::Event;

@@ -6,7 +6,7 @@
 
 use super::columns::plain;
 use crate::Outcome;
-use crate::format::missing_key_errors::words;
+use crate::format::key_not_found::words;
 
 /// The outcome that a word stands for; `None` if it is not known.
 pub(in crate::format) fn named(word: &str) -> Option<Outcome> {

@@ -14,11 +14,11 @@
 //! checks them.
 
 mod acknowledgements;
-mod commitment;
-mod configuration;
+mod commit_needs_majority;
 mod leader_completeness;
 mod lease;
 mod log_matching;
+mod membership_matches_log;
 mod votes;
 
 use crate::invariant::invariants;
@@ -29,8 +29,8 @@ invariants! {
     votes::Votes,
     log_matching::LogMatching,
     acknowledgements::Acknowledgements,
-    commitment::Commitment,
-    configuration::Configuration,
+    commit_needs_majority::Commitment,
+    membership_matches_log::Configuration,
     leader_completeness::LeaderCompleteness,
     lease::Lease,
 }

@@ -8,8 +8,8 @@
 //! | [`Commitment`] | a backup commits only what a primary has committed | 4.1 |
 
 mod acknowledgements;
-mod commitment;
 mod no_ack_in_old_view;
+mod only_primary_commits;
 mod view_change_safety;
 
 use crate::invariant::invariants;
@@ -20,5 +20,5 @@ invariants! {
     view_change_safety::ViewChangeSafety,
     no_ack_in_old_view::NoStepBack,
     acknowledgements::Acknowledgements,
-    commitment::Commitment,
+    only_primary_commits::Commitment,
 }

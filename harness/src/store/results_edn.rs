@@ -5,8 +5,8 @@ use partita_history::object;
 use partita_reports::Run;
 use partita_reports::run::{Outcomes, Summary};
 
-use super::edn::{Edn, atom, float, list, map, string, valid};
-use super::workload_results;
+use super::edn_printer::{Edn, atom, float, list, map, string, valid};
+use super::workload_results_edn;
 use crate::run::figures::{Figures, Messages, Traffic};
 use crate::verdict::CheckKind;
 
@@ -32,7 +32,10 @@ pub(super) fn of(run: &Run, workload: &str) -> Edn {
         ("availability", map(availability)),
     ];
     parts.extend(figures.messages.map(|messages| ("net", net(&messages))));
-    parts.push(("workload", workload_results::of(first, &run.history, workload)));
+    parts.push((
+        "workload",
+        workload_results_edn::of(first, &run.history, workload),
+    ));
     parts.push(valid(summary.verdict));
     map(parts)
 }

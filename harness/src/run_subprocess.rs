@@ -19,8 +19,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::console::STEP_SUMMARY;
+use crate::own_executable;
 use crate::plan::{Options, Plan};
-use crate::program;
 use crate::verdict::{CheckKind, EndReason};
 
 /// How long a run may take apart from its load and its checker: to start, to recover and to write its report.
@@ -112,7 +112,7 @@ impl Outcome {
 
 /// A command that starts this program. The child ends when we do, even if we are killed.
 pub(crate) fn partita() -> anyhow::Result<Command> {
-    Ok(ours(Command::new(program::path()?), &[]))
+    Ok(ours(Command::new(own_executable::path()?), &[]))
 }
 
 /// Like [`partita`], through a command that begins with these arguments.

@@ -14,10 +14,10 @@ use partita_targets::RecordedMessage;
 
 use super::coverage::observe;
 use super::saved_state::{Corpus, EpisodeResult, Schedule, StoredViolation};
-use super::{Hunt, schedule};
-use crate::child::{self, Outcome};
+use super::{Hunt, random_schedule};
 use crate::plan::Plan;
 use crate::run::{directory, message_diagram};
+use crate::run_subprocess::{self, Outcome};
 use crate::verdict::EndReason;
 
 /// The hunt gives up after this many broken episodes in a row.
@@ -185,8 +185,8 @@ impl Search<'_> {
     /// Is there a violation again when the same is tried a few times?
     fn fails_again(&self, plan: &Plan, runs: &Path, is_needless: &dyn Fn() -> bool) -> bool {
         (0..LATE_TRIES).any(|_| {
-            let again =
-                (!(self.is_over)() && !is_needless()).then(|| child::run(plan, runs, &[], is_needless));
+            let again = (!(self.is_over)() && !is_needless())
+                .then(|| run_subprocess::run(plan, runs, &[], is_needless));
             again.is_some_and(|again| again.is_ok_and(|outcome| outcome.verdict == Verdict::Invalid))
         })
     }
@@ -200,7 +200,7 @@ impl Shared<'_> {
             true => FIRST,
             false => self.number,
         };
-        let schedule = schedule::next(&hunt.dir.corpus, &hunt.space, hunt.plan.seed, number);
+        let schedule = random_schedule::next(&hunt.dir.corpus, &hunt.space, hunt.plan.seed, number);
         let plan = Plan::of(hunt.options(&schedule, number)).context("the hunt drew an invalid schedule")?;
         self.number += 1;
         self.running += 1;
@@ -273,7 +273,7 @@ fn locked<'a, 'b>(shared: &'a Mutex<Shared<'b>>) -> MutexGuard<'a, Shared<'b>> {
 
 /// Runs an episode.
 fn episode(plan: &Plan, runs: &Path, is_needless: &dyn Fn() -> bool) -> anyhow::Result<Finished> {
-    let outcome = child::run(plan, runs, &["--keep-data"], is_needless)?;
+    let outcome = run_subprocess::run(plan, runs, &["--keep-data"], is_needless)?;
     if outcome.verdict == Verdict::HarnessFailure {
         bail!("{}", outcome.reason);
     }

@@ -4,9 +4,9 @@ use partita_generator::random;
 
 use super::Context;
 use super::builtin_definition::Builtin;
-use super::chosen_victims::{Hit, Injection};
 use super::clock_common::span;
 use super::kill::{self, Killed};
+use super::pending_injection::{Hit, Injection};
 use crate::fault_evidence::Evidence;
 
 pub(super) const OTHER_BOOT: Builtin = Builtin {

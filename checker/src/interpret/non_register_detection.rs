@@ -4,12 +4,12 @@ use partita_history::{EventType, History, Operation, Outcome, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::model_choice::ModelMismatch;
-use super::{Note, transactions};
+use super::{Note, transaction_model_choice};
 use crate::checking::check;
 use crate::models::transaction::{TXN, is_transaction};
 use crate::registry::{ALL, DEFAULT};
 use crate::specification::{InitialState, Model, Options};
-use crate::unreadable::shown;
+use crate::unreadable_results::shown;
 use crate::verdict::Verdict;
 
 /// If this many distinct results have the right type and none was ever written, values are encoded in some other way.
@@ -39,7 +39,8 @@ pub(super) fn transactions(
             .any(|it| it.name == TXN)
     };
     let is_step = |step: &Value| {
-        transactions::part(step).is_some_and(|(f, ..)| matches!(f, "r" | "read" | "w" | "write" | "append"))
+        transaction_model_choice::part(step)
+            .is_some_and(|(f, ..)| matches!(f, "r" | "read" | "w" | "write" | "append"))
     };
     let has_steps = |it: Operation<'_>| matches!(it.input, Value::List(steps) if !steps.is_empty() && steps.iter().all(is_step));
     let others: Vec<&str> = history

@@ -7,10 +7,10 @@ use partita_history::format::edn;
 use partita_history::{Event, OpEvent, Value};
 use partita_reports::Run;
 
-use crate::shrink::subhistory;
+use crate::shrink::build_subhistory;
 
 pub(super) fn write(run: &Run, workload: &str) -> std::io::Result<()> {
-    let operations = subhistory::events(run.history.operations(), |operation| {
+    let operations = build_subhistory::events(run.history.operations(), |operation| {
         (operation.input.clone(), operation.output.clone())
     });
     let mut faults = run.history.faults.iter().peekable();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use partita_targets::Remark;
 
-use super::run_facts::Observations;
+use super::controller_observations::Observations;
 
 /// The name of the fact.
 const CARRIED: &str = "carried latency";

@@ -6,7 +6,7 @@ use partita_checker::eventual::{self, Element, Fate};
 use partita_checker::{Analysis, InitialState, Options, Verdict, kafka_log};
 use partita_history::{History, Operation, Outcome, Value};
 
-use super::edn::{Edn, atom, float, keyword, list, map, set, string, valid, value, vector};
+use super::edn_printer::{Edn, atom, float, keyword, list, map, set, string, valid, value, vector};
 
 type Entries = Vec<(&'static str, Edn)>;
 

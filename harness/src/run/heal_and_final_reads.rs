@@ -10,10 +10,10 @@ use partita_nemesis::fault::{self, Capability};
 use partita_nemesis::schedule;
 use tokio::sync::watch;
 
-use super::convergence::{self, Rounds};
+use super::controller_observations::Observations;
+use super::eventual_final_reads::{self, Rounds};
 use super::failed_final_reads::FailedReads;
 use super::online_checker::OnlineChecker;
-use super::run_facts::Observations;
 use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::plan::OnViolation;
@@ -170,7 +170,7 @@ async fn final_reads(
     let mut converged = None;
     let time_is_up = async {
         if let Some(rounds) = &rounds {
-            let outcome = converged.insert(convergence::wait(run, rounds).await);
+            let outcome = converged.insert(eventual_final_reads::wait(run, rounds).await);
             return if outcome.is_unread {
                 Unfinished::Late
             } else {

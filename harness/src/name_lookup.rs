@@ -31,7 +31,7 @@ const SIMILARITY_MIN: f64 = 0.75;
 pub(crate) fn unknown<'a>(kind: &str, name: &str, names: impl Iterator<Item = &'a str>) -> String {
     let names: Vec<&str> = names.collect();
     let list = LISTS.iter().find(|list| list.strip_suffix('s') == Some(kind));
-    let list = list.map(|list| format!("`{} list {list}` shows all", crate::program::name()));
+    let list = list.map(|list| format!("`{} list {list}` shows all", crate::own_executable::name()));
     let help = match (nearest(name, &names), list) {
         (Some(nearest), Some(list)) => format!("did you mean `{nearest}`? {list}"),
         (Some(nearest), None) => format!("did you mean `{nearest}`?"),
