@@ -34,7 +34,7 @@ Request = str
 # Fills a slot for which no request was prepared.
 NO_OP: Request = ""
 
-# In seconds: how often lost messages are made up for, and how long a request may wait before the primary is suspected.
+# In seconds: how often lost messages are made up for, and how long nothing may be executed before the primary is suspected.
 TICK = 0.1
 PATIENCE = 0.5
 # Requests that one message may carry.
@@ -103,8 +103,8 @@ class Pbft:
     def receive(self, src: str, body: Body) -> None:
         if body["type"] in ("read", "write", "cas"):
             request = json.dumps([src, self.me, body])
-            self.on_request(src, {"request": request})
-            self.send(self.primary(self.view), type="request", request=request)
+            self.await_request(request)
+            self.send(self.primary(self.view), type="requests", requests=[request])
         else:
             handler: Callable[[str, Body], None] = getattr(self, f"on_{body['type']}")
             handler(src, body)
@@ -118,8 +118,11 @@ class Pbft:
 
     # ---- the three phases
 
-    def on_request(self, src: str, body: Body) -> None:
-        request = body["request"]
+    def on_requests(self, src: str, body: Body) -> None:
+        for request in body["requests"]:
+            self.await_request(request)
+
+    def await_request(self, request: Request) -> None:
         client, _, operation = json.loads(request)
         msg_id = operation["msg_id"]
         if msg_id <= self.served.get(client, 0):
@@ -180,7 +183,8 @@ class Pbft:
         self.served[client] = operation["msg_id"]
         if client in self.waiting and self.waiting[client].msg_id <= operation["msg_id"]:
             del self.waiting[client]
-        self.patience = PATIENCE
+        # The primary is at work. Patience shrinks only slowly, or an overloaded cluster would change views all the time.
+        self.timer, self.patience = time.monotonic(), max(PATIENCE, 0.99 * self.patience)
         reply = self.apply(operation)
         if asked == self.me:
             self.send(client, in_reply_to=operation["msg_id"], **reply)
@@ -263,9 +267,8 @@ class Pbft:
         now = time.monotonic()
         self.broadcast(type="status", view=self.view, has_begun=self.new_view is not None, executed=len(self.log))
         # The primary may be ignoring these, so everybody should wait for them.
-        for waiting in list(self.waiting.values()):
-            if now - waiting.since > TICK:
-                self.broadcast(type="request", request=waiting.request)
+        if overdue := [waiting.request for waiting in self.waiting.values() if now - waiting.since > TICK]:
+            self.broadcast(type="requests", requests=overdue[:BATCH])
         if self.new_view:
             oldest = min((waiting.since for waiting in self.waiting.values()), default=now)
         else:
