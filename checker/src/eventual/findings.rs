@@ -144,6 +144,12 @@ impl<'h> Findings<'h> {
         (!counts.is_empty()).then(|| list(&counts))
     }
 
+    /// Whether all violations are of kinds that a node which is merely behind also shows.
+    pub(super) fn may_be_late(&self) -> bool {
+        let mut kinds = self.counts.iter().map(|(kind, _)| *kind);
+        kinds.all(|kind| kind.is_loss || *kind == DISAGREE)
+    }
+
     /// Why the absence of violations shows nothing; none if it is a pass.
     pub(super) fn unexercised(&self) -> Option<String> {
         if self.final_reads == 0 && !self.unanswered.is_empty() {

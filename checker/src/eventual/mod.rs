@@ -31,7 +31,7 @@ mod set;
 mod set_result;
 
 pub use self::counter::{Counter, CounterResult, counter};
-pub use self::permanent_loss_check::{add_loss, loss_sentence};
+pub use self::permanent_loss_check::{add_loss, doubt_loss, loss_sentence};
 pub use self::queue::{QueueResult, queue};
 pub use self::set::set;
 pub use self::set_result::{Arrival, Element, Fate, SetResult};

@@ -1,8 +1,8 @@
-//! Says of a history that is not linearizable whether anything was lost for good.
+//! Says whether anything was lost for good: in a history that is not linearizable, and in one that ended too soon.
 
 use partita_history::History;
 
-use super::models::{QUEUE, REGISTER, weakening};
+use super::models::{QUEUE, REGISTER, named, weakening};
 use crate::specification::Options;
 use crate::verdict::{Analysis, Anomaly, Verdict};
 
@@ -62,6 +62,25 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
         _ => format!("{NOT_LOST}, and the final reads agree."),
     };
     analysis.reason = format!("{} {sentence}", analysis.reason);
+}
+
+/// For a test that knows that its system had not settled in the end; `why` says so, as a clause. Makes an invalid result of an
+/// eventual model *not exercised*, if waiting longer could have mended all that was found.
+pub fn doubt_loss(analysis: &mut Analysis, history: &History, options: &Options, why: &str) {
+    let model = named(&analysis.model).filter(|_| analysis.verdict == Verdict::Invalid);
+    let findings = model.and_then(|model| (model.find)(history, options).ok());
+    let Some(findings) = findings.filter(|findings| findings.may_be_late()) else {
+        return;
+    };
+    let found = findings.summary(true).or(findings.summary(false));
+    let found = found.unwrap_or_default();
+    analysis.reason = format!("Late can't be told from lost, because {why}: {found}.");
+    analysis.verdict = Verdict::NotExercised;
+    analysis.anomalies.clear();
+    let keys = analysis.keys.iter_mut();
+    for key in keys.filter(|key| key.verdict == Verdict::Invalid) {
+        key.verdict = Verdict::NotExercised;
+    }
 }
 
 /// The sentence that [`add_loss`] added.

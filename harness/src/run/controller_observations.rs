@@ -35,8 +35,8 @@ pub(super) struct Observations {
     pub(super) failed_reads: Option<FailedReads>,
     /// What was still unread when the final reads were given up, because the run was invalid anyway.
     pub(super) given_up: Option<String>,
-    /// What some nodes did not answer, if the final reads had to ask every node.
-    pub(super) silent_nodes: Option<String>,
+    /// Why what the last reads lack may only be late, as a clause.
+    pub(super) unsettled: Option<String>,
     /// The results of the checks that need the running nodes, where they apply.
     pub(super) replicas: Option<CheckOutcome>,
     pub(super) invariants: Option<CheckOutcome>,

@@ -3,7 +3,7 @@
 //! Nodes have converged when they agree and the run's own check finds nothing missing. Counters can agree by accident, and a
 //! write of unknown outcome can still be on its way, so one more round must show the same a little later.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::plan::Plan;
 
 /// The least patience with nodes that have not converged: what Maelstrom waits before its final reads.
 const PATIENCE_MIN: Duration = Duration::from_secs(10);
-/// Nodes whose answers keep changing get this many times the patience.
+/// Nodes that keep giving new answers get this many times the patience.
 const CHANGING_FACTOR: u32 = 3;
 /// The pause before the first round, and after a failed read. Pauses between rounds double, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -45,6 +45,8 @@ struct State {
     dequeued: u64,
     /// More than these can't have been put in, even if each node has a copy.
     enqueued_max: u64,
+    /// When a node last gave an answer that it had never given. Nodes that only go back and forth are not catching up.
+    progressed: Instant,
 }
 
 struct NodeState {
@@ -53,6 +55,8 @@ struct NodeState {
     unanswered: usize,
     /// The hash of the last answer to each read.
     answers: Vec<Option<u64>>,
+    /// Each read with the hash of each answer so far.
+    given: BTreeSet<(usize, u64)>,
     /// When it last answered, or the round began.
     heard: Instant,
     /// It is not asked before this time, because a read failed.
@@ -63,6 +67,17 @@ struct NodeState {
 
 /// All that a round saw: the answers of each node that still answers, and the number of items dequeued so far.
 type Seen = (Vec<Vec<Option<u64>>>, u64);
+
+/// Why the rounds ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum End {
+    /// The nodes that answer were first seen to have converged after this time.
+    Converged(Duration),
+    /// They have not, and show nothing new any more.
+    Apart,
+    /// They have not, and the last round still brought something new.
+    Changing,
+}
 
 impl Rounds {
     /// Rounds of the operations that a workload's final generator begins with, after a load of so many operations.
@@ -81,6 +96,7 @@ impl Rounds {
             left: VecDeque::new(),
             unanswered: 0,
             answers: vec![None; reads.len()],
+            given: BTreeSet::new(),
             heard: Instant::now(),
             rests_until: Instant::now(),
             is_silent: false,
@@ -90,6 +106,7 @@ impl Rounds {
             reads,
             begun: BTreeMap::new(),
             dequeued: 0,
+            progressed: Instant::now(),
             enqueued_max: operations.saturating_mul(nodes as u64),
         })))
     }
@@ -116,14 +133,9 @@ impl Rounds {
         }
     }
 
-    /// Repeats rounds until the nodes have converged, or have not changed for as long as `patience`. `is_complete` tells
-    /// whether the history so far lacks nothing. Returns the number of rounds, and when the nodes were first seen to have
-    /// converged.
-    async fn repeat(
-        &self,
-        patience: Duration,
-        mut is_complete: impl AsyncFnMut() -> bool,
-    ) -> (u32, Option<Duration>) {
+    /// Repeats rounds until the nodes have converged, or have shown nothing new for as long as `patience`. `is_complete` tells
+    /// whether the history so far lacks nothing. Returns the number of rounds, and how they ended.
+    async fn repeat(&self, patience: Duration, mut is_complete: impl AsyncFnMut() -> bool) -> (u32, End) {
         let start = Instant::now();
         let (mut before, mut changed, mut looks_converged) = (None, start, false);
         let (mut rounds, mut pause) = (0, PAUSE_MIN);
@@ -132,22 +144,26 @@ impl Rounds {
             (rounds, pause) = (rounds + 1, PAUSE_MAX.min(pause * 2));
             let began = Instant::now();
             let seen = self.round(patience).await;
+            if seen.0.is_empty() {
+                return (rounds, End::Apart);
+            }
             if before.as_ref() != Some(&seen) {
                 changed = Instant::now();
                 looks_converged = seen.0.windows(2).all(|pair| pair[0] == pair[1]) && is_complete().await;
             } else if looks_converged {
-                return (rounds, Some(changed - start));
+                return (rounds, End::Converged(changed - start));
             }
             // The round that decides must have begun after the time was up, or a node would get less than it is owed.
-            let is_late =
-                began - changed >= patience || began - start >= patience.saturating_mul(CHANGING_FACTOR);
-            if is_late || seen.0.is_empty() {
-                return (
-                    rounds,
-                    looks_converged.then(|| changed - start).filter(|_| is_late),
-                );
+            let progressed = lock(&self.0).progressed;
+            let end = match progressed > began {
+                true => (began - start >= patience.saturating_mul(CHANGING_FACTOR)).then_some(End::Changing),
+                false => (began - progressed >= patience).then_some(End::Apart),
+            };
+            match end {
+                Some(_) if looks_converged => return (rounds, End::Converged(changed - start)),
+                Some(end) => return (rounds, end),
+                None => before = Some(seen),
             }
-            before = Some(seen);
         }
     }
 }
@@ -189,11 +205,14 @@ impl Generator for Rounds {
             // A queue has answered once it is empty. One that never runs empty is given up like a silent node.
             state.dequeued += 1;
             if state.dequeued < state.enqueued_max {
-                node.heard = Instant::now();
+                (node.heard, state.progressed) = (Instant::now(), Instant::now());
             }
             return node.left.push_front(read);
         }
-        node.answers[read] = Some(hash(&event.value));
+        let answer = *node.answers[read].insert(hash(&event.value));
+        if node.given.insert((read, answer)) {
+            state.progressed = Instant::now();
+        }
         (node.unanswered, node.heard) = (node.unanswered - 1, Instant::now());
     }
 
@@ -215,13 +234,13 @@ fn hash(value: &Value) -> u64 {
     hasher.finish()
 }
 
-/// How the rounds ended.
+/// What the rounds showed.
 pub(super) struct Convergence {
     /// For the facts of the run.
     pub(super) description: String,
-    /// Why convergence can't be judged, if some nodes stopped answering.
-    pub(super) silent_nodes: Option<String>,
-    /// Whether all did.
+    /// Why what is missing may only be late, as a clause.
+    pub(super) unsettled: Option<String>,
+    /// Whether all nodes stopped answering.
     pub(super) is_unread: bool,
 }
 
@@ -230,7 +249,8 @@ pub(super) async fn wait(run: &RunContext<'_>, rounds: &Rounds) -> Convergence {
     let patience = run.target.convergence_limit().max(PATIENCE_MIN);
     let patience = patience.max(Duration::from_millis(run.plan.operation_timeout_ms).saturating_mul(2));
     let start = Instant::now();
-    let (count, converged) = rounds.repeat(patience, || is_complete(run)).await;
+    let (count, end) = rounds.repeat(patience, || is_complete(run)).await;
+    let seconds = start.elapsed().as_secs();
     let state = lock(&rounds.0);
     let silent = run
         .plan
@@ -241,20 +261,22 @@ pub(super) async fn wait(run: &RunContext<'_>, rounds: &Rounds) -> Convergence {
     let silent: Vec<&str> = silent.map(|(name, _)| name.as_str()).collect();
     let asked = partita_history::counted(count.into(), "round");
     Convergence {
-        description: match converged {
-            Some(time) => format!(
+        description: match end {
+            End::Converged(time) => format!(
                 "seen {} ms after the final reads began; {asked}",
                 time.as_millis()
             ),
-            None => format!("not seen in {} s; {asked}", start.elapsed().as_secs()),
+            End::Apart | End::Changing => format!("not seen in {seconds} s; {asked}"),
         },
-        silent_nodes: (!silent.is_empty()).then(|| {
-            format!(
-                "convergence could not be judged, because {} did not complete the final reads within {} s; if that was only slowness, what looks lost may be late",
+        unsettled: match silent.is_empty() {
+            true => (end == End::Changing)
+                .then(|| format!("the nodes were still catching up after {seconds} s of final reads")),
+            false => Some(format!(
+                "{} answered no final read for {} s",
                 silent.join(", "),
                 patience.as_secs()
-            )
-        }),
+            )),
+        },
         is_unread: silent.len() == state.nodes.len(),
     }
 }
@@ -277,7 +299,7 @@ mod tests {
     use super::*;
 
     /// Runs rounds of one read against nodes whose answers in turn are given; the last is repeated, and none is a failure.
-    async fn rounds(answers: &[&[Option<i64>]], complete: i64, patience: Duration) -> (Rounds, u32, bool) {
+    async fn rounds(answers: &[&[Option<i64>]], complete: i64, patience: Duration) -> (Rounds, u32, End) {
         let read = Op::new("read", "c".into(), Value::Null);
         let rounds = Rounds::of(vec![read], answers.len(), 0);
         let (mut generator, mut rng) = (rounds.clone(), random(0, ""));
@@ -295,19 +317,19 @@ mod tests {
                 sleep(Duration::from_millis(1)).await;
             }
         };
-        let (count, converged) = tokio::select! {
+        let (count, end) = tokio::select! {
             ended = rounds.repeat(patience, async || last.get() == Some(complete)) => ended,
             () = nodes => unreachable!("they answer for ever"),
         };
-        (rounds, count, converged.is_some())
+        (rounds, count, end)
     }
 
     #[tokio::test]
     async fn rounds_end_when_all_nodes_are_complete_and_stay_so() {
         let long = Duration::from_secs(600);
         let ended = async |answers| {
-            let (_, count, has_converged) = rounds(answers, 5, long).await;
-            (count, has_converged)
+            let (_, count, end) = rounds(answers, 5, long).await;
+            (count, matches!(end, End::Converged(_)))
         };
         let (quick, retried, incomplete, by_accident) = tokio::join!(
             ended(&[&[Some(5)], &[Some(5)]]),
@@ -324,11 +346,20 @@ mod tests {
     #[tokio::test]
     async fn nodes_that_never_agree_or_never_answer_are_given_up() {
         let short = Duration::from_millis(300);
-        let (apart, mute) = tokio::join!(
+        let slow = Vec::from_iter((10..99).map(Some));
+        let slow = [&[Some(5)][..], &slow[..]];
+        let swapping = [Some(3), Some(4)].repeat(50);
+        let swapping = [&[Some(5)][..], &swapping[..]];
+        let (swaps, behind, apart, mute) = tokio::join!(
+            rounds(&swapping, 6, short * 5),
+            rounds(&slow, 6, short),
             rounds(&[&[Some(5)], &[Some(4)]], 6, short),
             rounds(&[&[Some(5)], &[None]], 5, short)
         );
-        assert!(!apart.2);
+        assert_eq!(
+            [swaps.2, behind.2, apart.2],
+            [End::Apart, End::Changing, End::Apart]
+        );
         assert!(lock(&mute.0.0).nodes[1].is_silent);
     }
 }

@@ -142,8 +142,9 @@ async fn final_reads(
     let is_eventual = run.plan.models[0].level() == Some(ObjectLevel::Eventual);
     let rounds = (is_eventual && !generator.polls())
         .then(|| Rounds::new(&mut *generator, run.plan, live.recorder.counts().invoked));
-    if let Some(rounds) = &rounds {
-        generator = Box::new(rounds.clone());
+    match &rounds {
+        Some(rounds) => generator = Box::new(rounds.clone()),
+        None => observed.unsettled = None,
     }
     let polls = generator.polls();
     let rate = if polls {
@@ -200,7 +201,7 @@ async fn final_reads(
     let unread = operations.failed_reads(FailedReads::clone).unwrap_or_default();
     if let Some(outcome) = converged {
         observed.fact("convergence", outcome.description);
-        observed.silent_nodes = outcome.silent_nodes;
+        observed.unsettled = outcome.unsettled;
     }
     match unfinished {
         Unfinished::Polled => {}

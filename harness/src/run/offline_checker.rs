@@ -44,11 +44,12 @@ pub(crate) struct OfflineResult {
 }
 
 impl OfflineChecker {
-    /// Starts to judge the recorded history, which must be complete.
+    /// Starts to judge the recorded history, which must be complete. `unsettled` is why what its last reads lack may only be
+    /// late.
     ///
     /// # Errors
     /// When the thread can't be started.
-    pub(crate) fn begin(run: &RunContext<'_>) -> anyhow::Result<OfflineChecker> {
+    pub(crate) fn begin(run: &RunContext<'_>, unsettled: Option<String>) -> anyhow::Result<OfflineChecker> {
         let waiting = run.times.lap("verdict");
         let (send_judged, judged) = oneshot::channel();
         let (send_explained, explained) = oneshot::channel();
@@ -68,9 +69,15 @@ impl OfflineChecker {
             let in_time = until(limit);
             let stop = || !in_time();
             let judged = partita_checker::judge(&history, models[0], &options, &stop);
+            let doubted = |mut analysis| {
+                if let Some(why) = &unsettled {
+                    partita_checker::eventual::doubt_loss(&mut analysis, &history, &options, why);
+                }
+                analysis
+            };
             let first = judged
                 .as_ref()
-                .map(|judged| judged.analysis().clone())
+                .map(|judged| doubted(judged.analysis().clone()))
                 .map_err(Clone::clone);
             let extra = models[1..].iter().map(|model| {
                 // Each has the whole budget, so that a slow check does not leave the next undecided.
@@ -93,7 +100,7 @@ impl OfflineChecker {
             // A run that was interrupted earlier still explains what it found. Only a new interruption cuts that short.
             let was_interrupted = progress.is_interrupted();
             let stop = || !in_time() || (progress.is_interrupted() && !was_interrupted);
-            let mut analysis = judged.map_or(unexplained, |judged| judged.explain(&stop).0);
+            let mut analysis = judged.map_or(unexplained, |judged| doubted(judged.explain(&stop).0));
             partita_checker::eventual::add_loss(&mut analysis, &history, &options);
             drop(lap);
             drop(history);

@@ -94,6 +94,7 @@ async fn test(
     let next_process = load_phase::apply(run, &live, online, invariants, observed).await?;
 
     // 5. All faults are healed, and everything that was used is read once more.
+    observed.unsettled = Some("the run ended before its final reads were done".into());
     let remarks = || node_warnings::of(cluster, &*live.clients.factory.target);
     if observed.ended == EndReason::Violation || node_warnings::breach(&remarks()).is_some() {
         cluster.final_heal()?;
@@ -108,7 +109,7 @@ async fn test(
 
     // 6. The history is complete, so it is checked while the nodes are inspected and stopped.
     let tap = live.clients.operations.untap();
-    let offline = OfflineChecker::begin(run)?;
+    let offline = OfflineChecker::begin(run, observed.unsettled.clone())?;
     if observed.ended != EndReason::Violation && !run.deployment.is_shared() {
         let _lap = run.times.lap("comparison of the nodes");
         observed.replicas = replica_agreement::compare(&live.status, &run.plan.nodes).await;

@@ -119,3 +119,52 @@ fn final_reads_ask_every_node_even_with_one_client() {
         "the model `eventual-set` is that of the run",
     );
 }
+
+/// A node of a set that tells nobody. With an argument, n2 refuses all reads.
+const LONER: &str = r#"import json, sys
+elements = []
+for line in sys.stdin:
+    message = json.loads(line)
+    body, me = message["body"], message["dest"]
+    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    elements += [body["element"]] if body["type"] == "add" else []
+    if body["type"] == "read":
+        reply["value"] = list(set(elements))
+        if me == "n2" and sys.argv[1:]:
+            reply = {**reply, "type": "error", "code": 11}
+    print(json.dumps({"src": me, "dest": message["src"], "body": reply}), flush=True)
+"#;
+
+#[test]
+#[ignore = "tier 2: waits twice for convergence"]
+fn nothing_is_called_lost_while_a_node_does_not_answer() {
+    let _turn = turn();
+    let home = tempfile::tempdir().unwrap();
+    let node = home.path().join("loner.py");
+    std::fs::write(&node, LONER).unwrap();
+    let options = "--workload g-set --nodes 2 --concurrency 2 --nemesis none --time-limit 1s --min-ok 1";
+    for (more, code, text) in [
+        (None, 1, "is not eventually consistent"),
+        (
+            Some("--node-arg=mute"),
+            3,
+            "can't be told from lost, because n2 answered no final read",
+        ),
+    ] {
+        let words = [
+            "maelstrom",
+            "--binary",
+            "python3",
+            "--node-arg",
+            node.to_str().unwrap(),
+        ];
+        let words = words.into_iter().chain(more).chain(options.split(' '));
+        let output = run(home.path(), &words.collect::<Vec<_>>());
+        let is_told = json(&output)["reason"].as_str().unwrap().contains(text);
+        assert!(
+            output.status.code() == Some(code) && is_told,
+            "{}",
+            printed(&output)
+        );
+    }
+}

@@ -38,8 +38,10 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
             "not waited for, because a violation was certain: {unread}"
         )),
         (None, None) => {
-            if let Some(silent) = &observed.silent_nodes {
-                return Some(Undecided(silent.clone()));
+            if let Some(why) = &observed.unsettled {
+                return Some(Undecided(format!(
+                    "convergence could not be judged, because {why}"
+                )));
             }
             let agreed = if run.plan.target.has_leader() {
                 "all agreed on one leader, "

@@ -5,6 +5,7 @@ mod lag_and_loss;
 
 use std::collections::BTreeMap;
 
+use partita_checker::Verdict;
 use serde::Serialize;
 
 use self::lag_and_loss::{Loss, Samples};
@@ -67,7 +68,8 @@ pub(super) fn propagation(run: &Run, bands: &[Band], end_ns: u64) -> Option<Prop
         .checks
         .iter()
         .filter(|_| history_queries::is_timed(&run.history));
-    let samples = checks.find_map(|check| lag_and_loss::of(&check.model, &run.history))?;
+    let (check, samples) =
+        checks.find_map(|check| Some((check, lag_and_loss::of(&check.model, &run.history)?)))?;
     let lanes = lanes(&samples, end_ns);
     let mut losses = loss_rows(&samples, bands);
     let losses_left_out = losses
@@ -78,7 +80,10 @@ pub(super) fn propagation(run: &Run, bands: &[Band], end_ns: u64) -> Option<Prop
         title: samples.words.title,
         lead: samples.words.lead,
         is_time: samples.words.is_time,
-        loss: samples.words.loss,
+        loss: match check.verdict {
+            Verdict::NotExercised => "late or lost",
+            _ => samples.words.loss,
+        },
         to: seconds(end_ns),
         buckets: BUCKETS,
         lanes,
