@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
@@ -120,7 +120,11 @@ async fn worker(
             client.ready().await;
             match pause.take() {
                 Some(pause) => tokio::time::sleep(pause).await,
-                None => tokio::time::sleep_until(operations.next_begin().into()).await,
+                None => match operations.next_begin() {
+                    // A timer takes until its next millisecond, which would hold each client below 1000 operations a second.
+                    due if due <= Instant::now() => tokio::task::yield_now().await,
+                    begin => tokio::time::sleep_until(begin.into()).await,
+                },
             }
         };
         tokio::select! {
