@@ -4,7 +4,7 @@ mod pacer;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use partita_generator::faults::PlannedFault;
@@ -76,7 +76,9 @@ impl<'a> FaultDriver<'a> {
             injections: mpsc::unbounded_channel(),
             result: Ok(()),
         };
-        if driver.pacer.is_none() {
+        if plan.nemesis_flip_flop {
+            driver.spawn_in_turn();
+        } else if driver.pacer.is_none() {
             driver.spawn(0, driver.nemesis.clone(), plan.faults.clone());
         }
         driver
@@ -203,6 +205,27 @@ impl<'a> FaultDriver<'a> {
         self.stops.insert(position, stop);
         self.tasks
             .spawn(async move { (position, schedule::run(&nemesis, &faults, stopped).await) });
+    }
+
+    /// Has each fault wait until the last of its name is healed, which is later than planned if its injection took time.
+    fn spawn_in_turn(&mut self) {
+        let mut tracks: BTreeMap<&str, Vec<PlannedFault>> = BTreeMap::new();
+        for fault in &self.run.plan.faults {
+            tracks.entry(&fault.fault).or_default().push(fault.clone());
+        }
+        let start = Instant::now();
+        for (position, faults) in tracks.into_values().enumerate() {
+            let (nemesis, (stop, stopped)) = (self.nemesis.clone(), watch::channel(false));
+            self.stops.insert(position, stop);
+            let track = async move {
+                for mut fault in faults.into_iter().take_while(|_| !*stopped.borrow()) {
+                    fault.at_ms = fault.at_ms.saturating_sub(start.elapsed().as_millis() as u64);
+                    schedule::run(&nemesis, &[fault], stopped.clone()).await?;
+                }
+                Ok(())
+            };
+            self.tasks.spawn(async move { (position, track.await) });
+        }
     }
 
     /// Keeps the error of a task that has ended, and gives its position.
