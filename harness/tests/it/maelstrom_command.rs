@@ -85,6 +85,9 @@ fn flags_become_options_of_run() {
         ("--concurrency n2", "expected a number"),
         ("-w register", "possible values: broadcast"),
         ("--availability 2", "from 0 to 1"),
+        ("--bin absent", "--bin: there is no file"),
+        ("--node-count 101", "--node-count 101 is out of range"),
+        ("-w txn-list-append --max-txn-length 0", "'--max-txn-length"),
         ("--nodes ,", "no node is named"),
         (
             "-w txn-list-append --consistency-models prefix",

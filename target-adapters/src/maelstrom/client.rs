@@ -142,7 +142,7 @@ impl Rpc {
             Err(_) => {
                 let text = format!(
                     "answered `init`, but no node has answered a request in time. Nodes must reply to `{kind}`, and flush \
-                     standard output after each message; slow ones need a longer --operation-timeout."
+                     standard output after each message; slow ones need a longer --operation-timeout of `partita run`."
                 );
                 self.report(DiagnosticKind::Silent, text);
                 return Err(CallError::NoReply("timed out".into()));

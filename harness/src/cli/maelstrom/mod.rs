@@ -55,7 +55,7 @@ struct Ignored {
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     match &arguments.command {
-        Command::Test(flags) => test(flags),
+        Command::Test(flags) => test(flags).map_err(in_our_flags),
         Command::Serve { host, port } => {
             let address = (host.as_str(), *port).to_socket_addrs().ok();
             let address = address.and_then(|mut addresses| addresses.next());
@@ -73,6 +73,21 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             );
             Ok(Verdict::Valid)
         }
+    }
+}
+
+/// A complaint of `run`, with the flags that the user gave.
+fn in_our_flags(failure: Failure) -> Failure {
+    let Failure::Usage(_) = failure else {
+        return failure;
+    };
+    let text = failure
+        .message()
+        .replace("--binary:", "--bin:")
+        .replace("--txn-length", "--max-txn-length");
+    match text.strip_prefix("--nodes ") {
+        Some(rest) => usage!("--node-count {rest}"),
+        None => usage!("{text}"),
     }
 }
 

@@ -169,7 +169,13 @@ impl TestFlags {
 
         // For Maelstrom a bare name is a file here, and for `run` a program on the search path.
         let here = Path::new(".").join(&self.bin);
-        let program = if here.exists() { &here } else { &self.bin };
+        let folders = std::env::var_os("PATH").unwrap_or_default();
+        let is_installed = std::env::split_paths(&folders).any(|folder| folder.join(&self.bin).is_file());
+        let program = if is_installed && !here.exists() {
+            &self.bin
+        } else {
+            &here
+        };
         words.0.extend(["--binary".into(), program.into()]);
         for argument in &self.arguments {
             words.add("node-arg", argument);
