@@ -165,6 +165,8 @@ fn judge<'h>(
     let words = findings.words;
     let (mut begun, mut counts, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
     let (mut down, mut up, mut sum, mut acknowledged, mut last) = (0, 0, 0, 0, None);
+    // The acknowledged changes that may not have reached a final read, each with the time of its end.
+    let mut recent = Vec::new();
     for op in object.ops() {
         let Some(class) = object.classify(&op)? else {
             continue;
@@ -174,6 +176,10 @@ fn judge<'h>(
             (down, up) = (down + amount.min(0), up + amount.max(0));
             let position = op.invoked.position;
             begun.push(Begun { position, down, up });
+            let first = finals.certain.last().filter(|_| op.is_ok());
+            if first.is_some_and(|read| finals.is_too_soon(read, op.end_time())) {
+                recent.push((op.end_time(), amount));
+            }
             match op.is_ok() {
                 true => (sum, acknowledged, last) = (sum + amount, acknowledged + 1, Some(op)),
                 false => unknown.extend((amount != 0).then_some(amount)),
@@ -238,8 +244,21 @@ fn judge<'h>(
             let above = acceptable.get(acceptable.partition_point(|&(_, high)| high < count));
             above.is_none_or(|&(low, _)| count < low) && figures.errors.binary_search(&read.id).is_err()
         };
-        let wrong: Vec<&Op<'h>> = finals.certain.iter().rev().filter(is_wrong).collect();
-        if let Some(read) = finals.early.iter().find(is_wrong) {
+        let most = initial + sum + unknown.iter().map(|amount| *amount.max(&0)).sum::<i128>();
+        let may_be_late = |read: &&Op<'h>| {
+            let amounts = recent.iter().filter(|(end, _)| finals.is_too_soon(read, *end));
+            let (low, high) = amounts.fold((least, most), |(low, high), &(_, amount)| {
+                (low - amount.max(0), high - amount.min(0))
+            });
+            (low, high) != (least, most) && (low..=high).contains(&i128::from(count_of(read)))
+        };
+        let (late, wrong): (Vec<&Op<'h>>, Vec<_>) = finals
+            .certain
+            .iter()
+            .rev()
+            .filter(is_wrong)
+            .partition(may_be_late);
+        if let Some(read) = finals.early.iter().chain(late).find(is_wrong) {
             findings.doubt(|| format!("{} {}, which is not the sum", words.answer(read), said(read).1));
         }
         if let Some(read) = wrong.iter().min_by_key(|read| count_of(read)) {

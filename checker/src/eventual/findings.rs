@@ -80,6 +80,11 @@ impl<'h> Findings<'h> {
         self.final_reads += finals.certain.len();
         self.is_settled |= finals.is_settled;
         self.unanswered.extend(finals.unanswered.iter().map(reader));
+        if let ([], [], [read, ..]) = (&finals.certain[..], &finals.early[..], &finals.unanswered[..])
+            && let Some(key) = read.key
+        {
+            self.doubt(|| format!("none succeeded for key {}", shown(key)));
+        }
     }
 
     /// Adds so many violations of one key. `ops` show one of them, and the last is the culprit.
@@ -125,6 +130,12 @@ impl<'h> Findings<'h> {
         );
         if has_unknown && !finals.is_settled {
             return self.doubt(|| format!("{story}; a write of unknown outcome may have come between"));
+        }
+        if [a.0, b.0]
+            .iter()
+            .any(|read| finals.is_too_soon(read, finals.written))
+        {
+            return self.doubt(|| format!("{story}, just after the last write"));
         }
         let story = format!("{story}. Both are final reads, so the replicas did not converge.");
         self.violation(&DISAGREE, 1, &[a.0, b.0], story);

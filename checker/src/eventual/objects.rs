@@ -39,6 +39,11 @@ impl<'h> Op<'h> {
         self.completed.unwrap_or(self.invoked).position
     }
 
+    /// The time of its last event.
+    pub(super) fn end_time(&self) -> u64 {
+        self.completed.unwrap_or(self.invoked).time
+    }
+
     /// Whether it had certainly taken effect, if at all, before the other began.
     pub(super) fn precedes(&self, other: &Op<'_>) -> bool {
         self.deadline().is_some_and(|end| end < other.invoked.position)

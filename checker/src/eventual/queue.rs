@@ -120,12 +120,18 @@ fn judge<'h>(
     }
     // A dequeue that found nothing, if no later one found something.
     let (mut unknown, mut empty, mut written) = (0, None, None);
+    // A drain of unknown outcome stands for as many such dequeues as items are missing, all with its times.
+    let (mut of_drains, mut last_unknown) = (0, None);
     for op in object.ops() {
         let class = object.classify(&op)?;
         let effect = class.as_ref().map(effect);
         let value = if op.f == "enqueue" { op.input } else { op.output };
         match effect {
-            Some(Effect::Remove) => unknown += 1,
+            Some(Effect::Remove) => {
+                let times = (op.invoked.time, op.end_time());
+                unknown += 1;
+                of_drains += usize::from(last_unknown.replace(times) == Some(times));
+            }
             Some(Effect::Empty) => empty = Some(op),
             None if op.f != "enqueue" => {}
             _ => {
@@ -235,7 +241,13 @@ fn judge<'h>(
             });
             figures.unaccounted.extend(values);
         }
-        _ => figures.unaccounted.extend(values),
+        _ => {
+            if missing.len() > unknown - of_drains {
+                let items = counted(missing.len() as u64, "item");
+                findings.doubt(|| format!("{items} never came out, unless in a drain of unknown outcome"));
+            }
+            figures.unaccounted.extend(values);
+        }
     }
     Ok(())
 }

@@ -164,7 +164,9 @@ fn judge<'h>(object: &Object<'h, '_>, findings: &mut Findings<'h>) -> Result<boo
         .flatten()
         .find_map(|read| Some((read, overwriter(read.output)?)));
     match (lost, other) {
-        (Some((read, _)), _) if finals.certain.is_empty() => {
+        (Some((read, (_, by))), _)
+            if finals.certain.is_empty() || finals.is_too_soon(read, by.end_time()) =>
+        {
             findings.doubt(|| {
                 format!(
                     "{} {}, which had been overwritten",

@@ -85,9 +85,13 @@ fn find<'h>(
             "{late} of them late (stable after {median} ms at the median, {most} ms at most)"
         ));
     }
+    if unread > latencies.len() as u64 + removed && findings.is_exercised {
+        findings.doubt(|| format!("most acknowledged elements, {unread}, were never read"));
+    }
     parts.extend((unread > 0).then(|| format!("{unread} acknowledged and never read")));
     parts.extend((removed > 0).then(|| format!("{removed} with removals")));
-    findings.passed = format!("Nothing was lost: {}", parts.join(", "));
+    let lost = if unread > 0 { "is known to be" } else { "was" };
+    findings.passed = format!("Nothing {lost} lost: {}", parts.join(", "));
     Ok(findings)
 }
 
@@ -395,7 +399,12 @@ impl<'h, 'o> Set<'h, 'o> {
         };
         let is_after = |read: &Op<'_>| Some(read.invoked.position) > known;
         let misses = |read: &&Op<'h>| self.lacks(read, place) && (is_after(read) || self.finals.is_settled);
-        if let Some(&read) = self.finals.certain.iter().find(misses) {
+        let mut missing = self.finals.certain.iter().filter(misses);
+        let is_too_soon = |read: &Op<'_>| {
+            let since = it.known.filter(|_| known.is_some());
+            since.is_some_and(|(since, _)| self.finals.is_too_soon(read, since.time))
+        };
+        if let Some(&read) = missing.clone().find(|read| !is_too_soon(read)) {
             let earlier = it.add.map(|id| self.object.op(id));
             wrong.push((&LOST, Wrong { place, earlier, read }));
             return Fate::Lost;
@@ -403,7 +412,7 @@ impl<'h, 'o> Set<'h, 'o> {
         let is_stable = it.last_present > it.last_absent;
         let last_absent = it.last_absent.filter(|_| !is_stable).map(|id| self.object.op(id));
         let early = self.finals.early.iter().find(|read| self.lacks(read, place));
-        if let Some(read) = early.copied().or(last_absent).filter(is_after) {
+        if let Some(read) = missing.next().or(early).copied().or(last_absent).filter(is_after) {
             let read = findings.words.read(&read);
             findings.doubt(|| format!("{} is missing from the read of {read}", shown(it.value)));
         }
@@ -459,7 +468,7 @@ impl<'h, 'o> Set<'h, 'o> {
         let Some((_, undone)) = undoing.overwrote(&making, was_there != Some(!is_there)) else {
             return Fate::Removed;
         };
-        if self.finals.certain.is_empty() {
+        if self.finals.certain.is_empty() || self.finals.is_too_soon(&read, undone.end_time()) {
             let (answer, said) = (findings.words.answer(&read), said(&read).1);
             findings.doubt(|| format!("{answer} {said}"));
             return Fate::Removed;

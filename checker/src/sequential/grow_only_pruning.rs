@@ -67,6 +67,8 @@ impl Growth {
 pub(super) fn goes_back(objects: &Objects<'_>, ops: &[Op]) -> bool {
     // For each key and client, the least that it can find.
     let mut floors: FxHashMap<(usize, u64), Value> = FxHashMap::default();
+    // What it has added to a set since. To add each to the floor would copy that every time.
+    let mut added: FxHashMap<(usize, u64), Vec<Value>> = FxHashMap::default();
     let mut reports = Vec::new();
     for op in ops.iter().filter(|op| op.deadline.is_some()) {
         let (key, class) = (&objects.keys[op.key], objects.class(op));
@@ -77,12 +79,24 @@ pub(super) fn goes_back(objects: &Objects<'_>, ops: &[Op]) -> bool {
         match (growth.size(class), growth) {
             (Some(_), _) if !growth.may_reach(floor, class) => return true,
             (Some(size), _) => {
+                let own = added.remove(&(op.key, op.process)).unwrap_or_default();
+                if own
+                    .iter()
+                    .any(|it| items_of(&class.result).binary_search(it).is_err())
+                {
+                    return true;
+                }
                 floor.clone_from(&class.result);
                 reports.push((op.key, size, growth, class));
             }
             // Others may append in between.
             (None, Growth::List) => {}
-            (None, _) => {
+            (None, Growth::Set) => {
+                let alone = key.specification.step(&Value::List(Vec::new()), class);
+                let own = added.entry((op.key, op.process)).or_default();
+                own.extend(alone.iter().flat_map(items_of).cloned());
+            }
+            (None, Growth::Counter) => {
                 *floor = key
                     .specification
                     .step(floor, class)

@@ -30,6 +30,26 @@ fn checked(history: &History, model: &Model, options: &Options) -> Analysis {
     analysis
 }
 
+/// A check that copies the set for each addition would not end.
+#[test]
+fn a_client_that_misses_its_own_addition_is_found_in_a_large_set() {
+    const N: u64 = 50_000;
+    for (first, goes_back) in [(0, false), (1, true)] {
+        let adds = (0..N).map(|i| Call::new(0, 2 * i..2 * i + 1, "add", i as i64));
+        let found = Value::List((first..N as i64).map(Value::Int).collect());
+        let read = Call::new(0, 2 * N..2 * N + 1, "read", ()).returned(found);
+        let history = History::from_calls(adds.chain([read])).unwrap();
+        let by_key: Vec<_> = history.by_key().into_iter().collect();
+        let model = Model::by_name("grow-only-set").unwrap();
+        let specifications = KeySpecifications::new(&history, &by_key, model, &Options::default()).unwrap();
+        let objects = Objects::new(&history, &by_key, &specifications).unwrap();
+        assert_eq!(
+            super::growing_objects::goes_back(&objects, &objects.ops),
+            goes_back
+        );
+    }
+}
+
 /// Tries every order of these operations, straight from the definition.
 fn has_order(history: &History, model: &Model, left: &[OpId], states: &[(Option<&Value>, Value)]) -> bool {
     let specification = (model.specification)(&Options::default());

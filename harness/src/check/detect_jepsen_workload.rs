@@ -17,11 +17,12 @@ const RESULTS_BYTES_MAX: u64 = 64 << 20;
 const LOG_BYTES_MAX: u64 = 256 << 10;
 
 /// Maelstrom's workloads, which name the folders of its store, with their models.
-const WORKLOADS: [(&str, &str); 4] = [
+const WORKLOADS: [(&str, &str); 5] = [
     ("broadcast", "eventual-set"),
     ("g-set", "eventual-set"),
     ("g-counter", "eventual-counter"),
     ("pn-counter", "eventual-counter"),
+    ("txn-rw-register", "rw-register-wfr"),
 ];
 
 /// Jepsen's checkers, the keys by which their results are known, and their models. The first that fits counts.
@@ -108,15 +109,18 @@ impl StoredTest {
 
     /// A note on why this model or its level is used, if the store is the reason.
     pub(super) fn note(&self, used: &Model) -> Option<String> {
-        if let Some(level) = self.isolation.filter(|_| used.has_levels()) {
-            return Some(format!(
-                "the level `{level}` is that of the test, as jepsen.log says"
-            ));
+        let workload = self.workload.as_ref().filter(|(name, _)| *name == used.name);
+        let model = workload.map(|(name, evidence)| format!("checked as `{name}`, because {evidence}"));
+        if !used.has_levels() {
+            return model.map(|model| model + "; `--consistency linearizable` asks for more");
         }
-        let (name, evidence) = self.workload.as_ref().filter(|(name, _)| *name == used.name)?;
-        Some(format!(
-            "checked as `{name}`, because {evidence}; `--consistency linearizable` asks for more"
-        ))
+        let level = self
+            .isolation
+            .map(|level| format!("the level `{level}` is that of the test, as jepsen.log says"));
+        model
+            .into_iter()
+            .chain(level)
+            .reduce(|model, level| format!("{model}; {level}"))
     }
 }
 

@@ -125,7 +125,18 @@ fn a_store_of_maelstrom_is_judged_by_its_workload() {
             "{:args []\n :consistency-models (:read-committed)\n :rate 5}\n",
         )],
     );
-    expect(txn, &[], 0, &["`read-committed` is that of the test"]);
+    expect(
+        txn,
+        &[],
+        0,
+        &["`rw-register-wfr`", "`read-committed` is that of the test"],
+    );
+    // Each overwrote what it had read from the other.
+    let (first, second) = ("[[:r 1 2] [:w 1 1] [:w 2 1]]", "[[:w 1 2] [:r 2 1] [:w 2 2]]");
+    let cycle = edn(&[(0, "txn", first, first), (1, "txn", second, second)]);
+    let log = "{:args []\n :consistency-models (:read-uncommitted)}\n";
+    save(txn, &[("history.edn", &cycle), ("jepsen.log", log)]);
+    expect(txn, &[], 1, &["G0"]);
 }
 
 #[test]

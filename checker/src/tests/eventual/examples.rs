@@ -56,8 +56,67 @@ fn only_final_reads_show_a_loss() {
             "c1 add 1; pause; c2 read - []; c1 read - [1] => lost element",
             "c1 add 1; c2 final-read - []; c1 final-read - [1] => lost element",
             "c1 add 1; c2 read - []; c1 final-read - [1] => valid",
+            // A write that outlasts a marked read does not hide what that lacks.
+            "c1 add 1; c2 final-read - []; c3 add 2 ?; c1 final-read - [1,2] => lost element",
+            "c1 add 1; c2 final-read - [1]; c3 add 2 ?; c1 final-read - [1,2] => valid",
+            "c1 add 1; c2 final-read - []; c1 add 2; c1 final-read - [1,2] => not exercised",
+            "c1 add 1; c2 final-read - [1]; c1 add 2; c1 final-read - [1,2] => valid",
+            "n1 add 1; n1 read - [1]; n1 add 2 => valid",
+            "n1 add 1; n1 read - [1]; n1 add 2; n1 add 3 => not exercised",
         ],
     );
+}
+
+#[test]
+fn the_last_writes_of_a_history_that_just_ends_may_be_late() {
+    for (model, first, last, [late, lost], name) in [
+        ("eventual-set", "add 1", "add 2", ["[1]", "[2]"], "lost element"),
+        ("eventual-counter", "add 5", "add 2", ["5", "2"], "lost increment"),
+    ] {
+        let writes = format!("n1 {first}; pause; n1 {last}");
+        expect(
+            model,
+            &[
+                &format!("{writes}; n2 read - {late} => not exercised"),
+                &format!("{writes}; n2 read - {lost} => {name}"),
+                &format!("{writes}; pause; n2 read - {late} => {name}"),
+                &format!("{writes}; n2 final-read - {late} => {name}"),
+            ],
+        );
+    }
+    expect(
+        "eventual-register",
+        &[
+            "n1 write 1; pause; n1 write 2; n2 read - 1 => not exercised",
+            "n1 write 1; pause; n2 write 2; n1 read - 1; n2 read - 2 => not exercised",
+            "n1 write 1; pause; n1 write 2; pause; n2 read - 1 => lost write",
+        ],
+    );
+}
+
+#[test]
+fn a_key_without_a_final_answer_is_not_exercised() {
+    let verdict = |read: fn(Call) -> Call| {
+        let calls = [
+            Call::new(0, 0..1, "add", 1).on("a"),
+            Call::new(0, 2..3, "add", 1).on("b"),
+            Call::new(0, 4..5, "read", ()).on("a").returned(1),
+            read(Call::new(0, 6..7, "read", ()).on("b")),
+        ];
+        check("eventual-counter", &History::from_calls(calls).unwrap()).verdict
+    };
+    assert_eq!(verdict(|read| read.returned(1)), Verdict::Valid);
+    assert_eq!(verdict(Call::failed), Verdict::NotExercised);
+}
+
+#[test]
+fn a_drain_of_unknown_outcome_is_no_pass() {
+    let history = history("c1 enqueue 1; c1 enqueue 2; c1 enqueue 3; c2 drain - ?; c1 drain - [1]");
+    let model = Model::by_name("eventual-queue");
+    let history = crate::interpret::interpret(history, model, None, &Options::default())
+        .unwrap()
+        .history;
+    assert_eq!(check("eventual-queue", &history).verdict, Verdict::NotExercised);
 }
 
 #[test]
