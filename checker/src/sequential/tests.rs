@@ -44,7 +44,7 @@ fn a_client_that_misses_its_own_addition_is_found_in_a_large_set() {
         let specifications = KeySpecifications::new(&history, &by_key, model, &Options::default()).unwrap();
         let objects = Objects::new(&history, &by_key, &specifications).unwrap();
         assert_eq!(
-            super::growing_objects::goes_back(&objects, &objects.ops),
+            super::grow_only_pruning::goes_back(&objects, &objects.ops),
             goes_back
         );
     }
