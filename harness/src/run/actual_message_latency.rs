@@ -9,7 +9,7 @@ use super::controller_observations::Observations;
 /// The name of the fact.
 const CARRIED: &str = "carried latency";
 /// With more lateness at the 99th percentile, measured latencies say more about the machine than about the nodes.
-const LATENESS_MAX: Duration = Duration::from_millis(10);
+pub(super) const LATENESS_MAX: Duration = Duration::from_millis(10);
 
 /// Adds the fact and the warning, if Partita carried messages between servers.
 pub(super) fn record(latency_ms: u64, observed: &mut Observations) {

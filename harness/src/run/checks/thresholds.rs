@@ -1,16 +1,12 @@
 //! Checks the [figures](crate::run::figures) of a run against the thresholds in its plan.
 
-use std::time::Duration;
-
 use partita_history::object;
 
 use super::Evidence;
+use crate::run::actual_message_latency::LATENESS_MAX;
 use crate::run::figures::{Figures, StableLatency};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
 use crate::verdict::EndReason;
-
-/// If messages came later than this after their time, a latency may say more about the machine than about the nodes.
-const LATENESS_MAX: Duration = Duration::from_millis(10);
 
 pub(super) fn availability(run: &Evidence<'_>) -> Option<CheckOutcome> {
     let least = run.plan.availability?;
