@@ -64,7 +64,10 @@ fn schedule() -> String {
     let doctor = partita(&["doctor", "--json"]).output().unwrap();
     let report: serde_json::Value = serde_json::from_slice(&doctor.stdout).unwrap();
     let faults = report["faults"].as_array().unwrap();
-    let able = faults.iter().filter(|fault| fault["works"] == true);
+    // Only Maelstrom's nodes can have twins.
+    let able = faults
+        .iter()
+        .filter(|fault| fault["works"] == true && fault["fault"] != "twins");
     let table = |(number, fault): (usize, &serde_json::Value)| {
         let at_ms = 200 + 150 * number;
         format!(
