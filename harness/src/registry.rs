@@ -1,4 +1,4 @@
-//! The targets and faults, built in or added by the program. Other names are in [`names`](crate::names).
+//! The targets and faults, built in or added by the program. Other names are in [`name_lookup`](crate::name_lookup).
 
 use std::collections::BTreeSet;
 use std::mem;

@@ -36,10 +36,6 @@ pub type Run<'a, E> = dyn Fn(u64, &Options, Overrides) -> Result<Recorded, E> + 
 /// It first tries small clusters. Then it removes faults by halves, quarters and so on (delta debugging), shortens the
 /// rest, and removes clients and nodes. Finally it removes requests in the same way.
 ///
-/// It begins with fewer nodes and clients, if such a run fails alike. Faults are left out, by halves, quarters and so
-/// on (delta debugging), then lasting ones are made shorter, and there are fewer clients and nodes. Then what
-/// clients want is left out in the same way.
-///
 /// # Errors
 /// Those of `run`.
 pub fn minimize<E>(
