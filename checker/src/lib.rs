@@ -144,6 +144,7 @@ pub use checking::{Judged, check, check_with, check_with_witness, judge, lint, v
 pub use deprecated::{Before, Rung, Told};
 pub use history_checker::{CheckContext, CheckResult, HistoryChecker};
 pub use input_error::InputError;
+pub use isolation::strong_session_causal::STRONG_SESSION_CAUSAL;
 pub use lints::{Finding, FindingKind};
 pub use registry::levels::ObjectLevel;
 pub use severity::{Consistency, Extent, Holds, Level, Severity, StaleReads};

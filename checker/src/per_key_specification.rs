@@ -17,9 +17,9 @@ pub(crate) struct KeySpecifications {
 impl KeySpecifications {
     /// # Errors
     /// When the model can't tell what may have been there.
-    pub(crate) fn new(
+    pub(crate) fn new<'k>(
         history: &History,
-        keys: &[(Option<&Value>, Vec<OpId>)],
+        keys: impl Iterator<Item = (Option<&'k Value>, &'k [OpId])>,
         model: &Model,
         options: &Options,
     ) -> Result<KeySpecifications, InputError> {
@@ -28,7 +28,7 @@ impl KeySpecifications {
             shared: (model.specification)(options),
             own: FxHashMap::default(),
         };
-        for (place, (key, operations)) in keys.iter().enumerate() {
+        for (place, (key, operations)) in keys.enumerate() {
             let own = match (&options.before, key) {
                 (InitialState::Same, _) | (InitialState::Each(_), None) => continue,
                 (InitialState::Each(each), Some(key)) => match each.get(key) {

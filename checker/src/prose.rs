@@ -13,10 +13,14 @@ pub(crate) struct Clock {
 impl Clock {
     pub(crate) fn new(history: &History) -> Self {
         Clock {
-            has_times: history.operations().any(|operation| {
-                operation.invoked.time > 0 || operation.completed.is_some_and(|m| m.time > 0)
-            }),
+            has_times: history
+                .rows()
+                .any(|row| row.invoked().time > 0 || row.completed().is_some_and(|m| m.time > 0)),
         }
+    }
+
+    pub(crate) fn has_times(self) -> bool {
+        self.has_times
     }
 
     /// `12.402 s` or `event 15`.

@@ -17,6 +17,7 @@ use crate::history_checker::{HistoryChecker, UNSPECIFIED, unspecified};
 use crate::invariants::bank::BankChecker;
 use crate::invariants::echo::{self, EchoChecker};
 use crate::invariants::unique_ids::UniqueIdsChecker;
+use crate::isolation::strong_session_causal::{STRONG_SESSION_CAUSAL, SessionCausalChecker};
 use crate::isolation::{self, IsolationChecker};
 use crate::kafka_log::{self, KafkaLogChecker};
 use crate::lints::FindingKind::{
@@ -154,6 +155,7 @@ const BUILT_IN: &[Registration] = &[
             ..IsolationChecker::of(Objects::Registers)
         },
     ),
+    whole_history(STRONG_SESSION_CAUSAL, &SessionCausalChecker),
     with_own_rules!(kv),
     Registration {
         monitor: Some(monitor::counter::monitor),

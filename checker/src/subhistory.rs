@@ -100,7 +100,7 @@ pub(crate) fn classify(
     let mut classes = Classes::default();
     let mut entries = Vec::with_capacity(operations.len());
     for &id in operations {
-        let operation = history.operation(id);
+        let operation = history.row(id).operation();
         let class = specification
             .classify(&operation)
             .map_err(|message| InputError::new(id, &operation, message))?;

@@ -64,9 +64,9 @@ fn undecoded(result: &Value) -> Option<&str> {
     })
 }
 
-/// Whether a client says of any answer that it could not decode it.
+/// False if no client says of any answer that it could not decode it.
 pub(crate) fn has_undecoded(history: &History) -> bool {
-    history.values().any(|value| undecoded(value).is_some())
+    history.value_parts().any(|value| undecoded(value).is_some())
 }
 
 fn has_other_number(value: &Value) -> bool {

@@ -42,7 +42,12 @@ impl Witness {
             keys.entry(history.operation(id).key).or_default().push(id);
         }
         let keys: Vec<_> = keys.into_iter().collect();
-        let Ok(origins) = KeySpecifications::new(history, &keys, model, options) else {
+        let Ok(origins) = KeySpecifications::new(
+            history,
+            keys.iter().map(|(key, ids)| (*key, &ids[..])),
+            model,
+            options,
+        ) else {
             return Vec::new();
         };
         let from = |origin| {
@@ -169,7 +174,13 @@ pub(crate) fn verify_by_key(
         by_key.entry(witness.key.as_ref()).or_default().push(witness);
     }
     let keys: Vec<_> = history.by_key().into_iter().collect();
-    let origins = KeySpecifications::new(history, &keys, model, options).map_err(|_| WitnessError::Origin)?;
+    let origins = KeySpecifications::new(
+        history,
+        keys.iter().map(|(key, ids)| (*key, &ids[..])),
+        model,
+        options,
+    )
+    .map_err(|_| WitnessError::Origin)?;
     for (place, (key, operations)) in keys.iter().enumerate() {
         match by_key.remove(key).as_deref() {
             Some([witness]) => {

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use anyhow::bail;
 use partita_checker::transactions::Level;
-use partita_checker::{Model, ObjectLevel};
+use partita_checker::{Model, ObjectLevel, STRONG_SESSION_CAUSAL};
 use serde::{Deserialize, Serialize};
 
 use crate::name_lookup::unknown;
@@ -18,18 +18,23 @@ pub(crate) enum Consistency {
     Object(ObjectLevel),
     /// For transactions. It is an option of their model.
     Isolation(Level),
+    /// For transactions too, but it selects a model.
+    StrongSessionCausal,
 }
 
 impl Consistency {
     pub(crate) fn all() -> impl Iterator<Item = Consistency> {
         let of_objects = ObjectLevel::ALL.iter().copied().map(Self::Object);
-        of_objects.chain(Level::ALL.map(Self::Isolation))
+        of_objects
+            .chain(Level::ALL.map(Self::Isolation))
+            .chain([Self::StrongSessionCausal])
     }
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Object(level) => level.name(),
             Self::Isolation(level) => level.name(),
+            Self::StrongSessionCausal => STRONG_SESSION_CAUSAL.name,
         }
     }
 
@@ -37,12 +42,15 @@ impl Consistency {
         match self {
             Self::Object(level) => level.gloss(),
             Self::Isolation(level) => level.gloss(),
+            Self::StrongSessionCausal => {
+                "Causal, and a client always sees what it did and saw before. Most papers call this causal."
+            }
         }
     }
 
     pub(crate) fn isolation(self) -> Option<Level> {
         match self {
-            Self::Object(_) => None,
+            Self::Object(_) | Self::StrongSessionCausal => None,
             Self::Isolation(level) => Some(level),
         }
     }
@@ -52,6 +60,7 @@ impl Consistency {
         match self {
             Self::Object(_) => model.level().is_some(),
             Self::Isolation(_) => model.has_levels(),
+            Self::StrongSessionCausal => model.has_levels() || model.name == STRONG_SESSION_CAUSAL.name,
         }
     }
 
@@ -68,8 +77,8 @@ impl Consistency {
                     "has transactions: name an isolation level such as serializable (see `partita list levels`), or",
                 ),
                 (Self::Object(_), _) => ("single objects", "has a check without levels:"),
-                (Self::Isolation(_), None) => ("transactions", "has a check without levels:"),
-                (Self::Isolation(_), Some(model)) => {
+                (_, None) => ("transactions", "has a check without levels:"),
+                (_, Some(model)) => {
                     bail!(
                         "--consistency {self} is for transactions, and {what} has none: {}",
                         choices(model)
@@ -83,6 +92,7 @@ impl Consistency {
                 Some(model) => Ok(model),
                 None => bail!("{what} has no check of --consistency {level}: {}", choices(model)),
             },
+            Self::StrongSessionCausal if self.concerns(model) => Ok(&STRONG_SESSION_CAUSAL),
             _ => Ok(model),
         };
         models.iter().map(at).collect()

@@ -7,8 +7,6 @@ use partita_history::{Event, EventType, History, OpEvent, Value};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
-use crate::lists::Lists;
-
 /// What kind of object the clients use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Object {
@@ -28,8 +26,6 @@ pub enum Object {
     Stack,
     /// Puts, and takes of the largest.
     PriorityQueue,
-    /// Transactions that read lists and append to them.
-    Lists,
 }
 
 /// What history to make.
@@ -77,7 +73,6 @@ struct Generator {
     rng: ChaCha12Rng,
     shape: Shape,
     states: Vec<State>,
-    lists: Lists,
     last_value: i64,
 }
 
@@ -87,7 +82,6 @@ pub fn history(shape: Shape, seed: u64) -> History {
         rng: ChaCha12Rng::seed_from_u64(seed),
         shape,
         states: vec![State::default(); shape.keys],
-        lists: Lists::default(),
         last_value: 0,
     };
     let mut clients: Vec<(u64, Option<Open>)> = (0..shape.clients as u64).map(|id| (id, None)).collect();
@@ -231,7 +225,6 @@ impl Generator {
                 }
                 _ => ("poll", Value::Null),
             },
-            Object::Lists => ("txn", self.lists.next(&mut self.rng)),
         };
         Open {
             key,
@@ -254,11 +247,6 @@ impl Generator {
             (Object::Register, "read") => done(state.value.clone()),
             (Object::Strings, "read") => done(Value::Str(state.text.clone())),
             (Object::Counter, "read") => done(state.count.into()),
-            (Object::Lists, _) => {
-                let mut transaction = input;
-                self.lists.take_effect(&mut transaction);
-                done(transaction)
-            }
             (Object::Registers, f) => {
                 let Value::List(parts) = &input else {
                     return done(input);
@@ -341,17 +329,6 @@ impl Generator {
                 let first = parts.first_mut()?;
                 *first = Value::pair(first.as_pair()?.0.clone(), self.shape.values?.into());
                 (Value::List(parts.clone()) != *right).then_some(Value::List(parts))
-            }
-            (Object::Lists, _, Value::List(steps)) => {
-                let mut steps = steps.clone();
-                let shown = steps.iter_mut().find_map(|step| match step {
-                    Value::List(parts) => match parts.as_mut_slice() {
-                        [Value::Str(f), _, Value::List(read)] if f == "r" => read.pop(),
-                        _ => None,
-                    },
-                    _ => None,
-                });
-                shown.map(|_| Value::List(steps))
             }
             (Object::Queue, "dequeue", Value::Int(_)) => {
                 let other = *self.states[open.key].items.back()?;

@@ -1,4 +1,4 @@
-//! How fast the checker is, next to plain WGL, a plain search for cycles, and the checkers that others publish as Rust crates.
+//! How fast the checker is, next to plain WGL and the checkers that others publish as Rust crates.
 //!
 //! ```sh
 //! cd checker/benchmarks && cargo run --release        # the table, in Markdown; about ten minutes
@@ -7,9 +7,6 @@
 //! ```
 
 pub mod generate;
-#[path = "../../transactions/examples/lists/mod.rs"]
-mod lists;
 pub mod peers;
 pub mod plain;
 pub mod rows;
-pub mod tarjan;

@@ -59,7 +59,7 @@ fn one(row: &str, checker: &str, time: Duration) -> ExitCode {
         println!("{}\t{seconds}\t{kib}\t{configurations}", answer.verdict);
         std::process::exit(0);
     };
-    let recurses = matches!(checker, Checker::Peer(Peer::Stateright) | Checker::Tarjan);
+    let recurses = matches!(checker, Checker::Peer(Peer::Stateright));
     let stack = if recurses { STACK } else { 8 << 20 };
     match std::thread::Builder::new().stack_size(stack).spawn(work) {
         Ok(thread) => drop(thread.join()),

@@ -5,7 +5,7 @@ use partita_history::History;
 
 use crate::generate::{self, Object, Shape};
 use crate::peers::{self, Peer};
-use crate::{plain, tarjan};
+use crate::plain;
 
 /// A row: a history.
 #[derive(Clone, Copy, Debug)]
@@ -26,17 +26,15 @@ pub enum Checker {
     Partita,
     Plain,
     Peer(Peer),
-    Tarjan,
 }
 
 /// All checkers with their names.
-pub const CHECKERS: [(Checker, &str); 6] = [
+pub const CHECKERS: [(Checker, &str); 5] = [
     (Checker::Partita, "partita"),
     (Checker::Plain, "plain-wgl"),
     (Checker::Peer(Peer::Porcupine), "porcupine-rs"),
     (Checker::Peer(Peer::Todc), "todc-utils"),
     (Checker::Peer(Peer::Stateright), "stateright"),
-    (Checker::Tarjan, "plain-tarjan"),
 ];
 
 /// What came of one check.
@@ -52,10 +50,8 @@ impl Checker {
     /// Whether it can be asked about such objects.
     pub fn knows(self, object: Object) -> bool {
         match self {
-            Checker::Partita => true,
-            Checker::Plain => object != Object::Lists,
+            Checker::Partita | Checker::Plain => true,
             Checker::Peer(_) => object == Object::Register,
-            Checker::Tarjan => object == Object::Lists,
         }
     }
 
@@ -89,10 +85,6 @@ impl Checker {
                 verdict: word(peers::check(peer, history)),
                 configurations: None,
             },
-            Checker::Tarjan => Answer {
-                verdict: word(tarjan::check(history)),
-                configurations: None,
-            },
         }
     }
 }
@@ -114,7 +106,6 @@ impl Row {
             Object::Queue => "fifo-queue",
             Object::Stack => "stack",
             Object::PriorityQueue => "priority-queue",
-            Object::Lists => "list-append",
         };
         Model::by_name(name).expect("it is in the registry")
     }
@@ -211,10 +202,4 @@ pub const ROWS: &[Row] = &[
         Shape { keys: 1_000, operations: 100_000, ..BASE }),
     row("keys-10k", "10,000 keys of 100 operations, 5 values, 10 clients", Some("keys-1k"),
         Shape { keys: 10_000, operations: 1_000_000, ..BASE }),
-    row("transactions-100k", "transactions on lists, 100 clients, 100,000 of them", None,
-        Shape { object: Object::Lists, operations: 100_000, clients: 100, ..BASE }),
-    row("transactions-1m", "the same, 1,000,000 of them", Some("transactions-100k"),
-        Shape { object: Object::Lists, operations: 1_000_000, clients: 100, ..BASE }),
-    row("transactions-100k-wrong", "the same, 100,000 of them, 5 wrong reads", Some("transactions-100k"),
-        Shape { object: Object::Lists, operations: 100_000, clients: 100, wrong: 5, ..BASE }),
 ];

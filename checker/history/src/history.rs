@@ -5,8 +5,13 @@ pub(crate) mod edit_operations;
 pub(crate) mod final_marks;
 mod independent_keys;
 mod interner;
+mod key_groups;
+mod micro_op;
 mod operation;
 mod pairing_error;
+mod row;
+pub(crate) mod tokens;
+mod value_store;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,10 +21,15 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use crate::{Event, EventType, FaultEvent, OpEvent, Value};
 
 pub use call_and_return::Call;
+pub use key_groups::KeyGroups;
+pub use micro_op::{MicroOp, MicroOps};
 pub use operation::{Moment, Operation, Outcome};
 pub use pairing_error::PairingError;
+pub use row::Row;
 
 use interner::{ABSENT, Interner, NULL};
+use tokens::Tokens;
+use value_store::ValueStore;
 
 /// The number of an operation, in the order of their invocations, from 0.
 pub type OpId = usize;
@@ -27,18 +37,47 @@ pub type OpId = usize;
 /// The name of an operation that has no node.
 const NO_NAME: u16 = u16::MAX;
 
-/// What a client's event says, borrowed. As [`OpEvent`], but for the index, which nothing depends on.
+/// What a client's event says, borrowed. As [`OpEvent`], but for the index, which nothing depends on. Its values
+/// may also be tokens.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Record<'a> {
+pub(crate) struct Record<'a, V = &'a Value> {
     pub(crate) time: u64,
     pub(crate) process: u64,
     pub(crate) kind: EventType,
     pub(crate) f: &'a str,
-    pub(crate) key: Option<&'a Value>,
-    pub(crate) value: &'a Value,
-    pub(crate) observed: Option<&'a Value>,
+    pub(crate) key: Option<V>,
+    pub(crate) value: V,
+    pub(crate) observed: Option<V>,
     pub(crate) node: Option<&'a str>,
     pub(crate) error: Option<&'a str>,
+}
+
+/// A form in which a value can be put into a history.
+pub(crate) trait Storable: Copy {
+    /// Its number, which equal values share.
+    fn intern(self, history: &mut History) -> Option<u32>;
+    /// Its number as an argument or a result.
+    fn store(self, history: &mut History) -> Option<u32>;
+}
+
+impl Storable for &Value {
+    fn intern(self, history: &mut History) -> Option<u32> {
+        history.values.interner.number(self)
+    }
+
+    fn store(self, history: &mut History) -> Option<u32> {
+        history.values.store(self)
+    }
+}
+
+impl Storable for Tokens<'_> {
+    fn intern(mut self, history: &mut History) -> Option<u32> {
+        history.values.intern_tokens(&mut self)
+    }
+
+    fn store(self, history: &mut History) -> Option<u32> {
+        history.values.store_tokens(self)
+    }
 }
 
 impl<'a> From<&'a OpEvent> for Record<'a> {
@@ -82,8 +121,8 @@ struct Client {
 
 /// Operations, in the order of their invocations, and the faults between them.
 ///
-/// It is stored in columns, with each distinct value stored once. An operation takes about fifty bytes, plus its new
-/// values.
+/// It is stored in columns, with each distinct value stored once, and transactions packed. An operation takes about fifty
+/// bytes, plus its new values.
 #[derive(Clone, Default)]
 pub struct History {
     /// All phases of all faults, in order.
@@ -98,7 +137,7 @@ pub struct History {
     /// What the columns know by number.
     processes: Vec<u64>,
     names: Interner,
-    values: Interner,
+    values: ValueStore,
     // The columns, each with one entry an operation.
     process: Vec<u32>,
     f: Vec<u16>,
@@ -153,7 +192,7 @@ impl History {
     }
 
     /// Adds what a client did next; as [`History::push`].
-    pub(crate) fn record(&mut self, record: Record<'_>) -> Result<(), PairingError> {
+    pub(crate) fn record(&mut self, record: Record<'_, impl Storable>) -> Result<(), PairingError> {
         let position = self.next_position()?;
         match record.kind {
             EventType::Invoke => self.invoke(record, position)?,
@@ -172,13 +211,13 @@ impl History {
         }
     }
 
-    fn invoke(&mut self, record: Record<'_>, position: u32) -> Result<(), PairingError> {
+    fn invoke(&mut self, record: Record<'_, impl Storable>, position: u32) -> Result<(), PairingError> {
         let client = self.clients.get(&record.process).copied();
         if let Some(open) = client.and_then(Client::open) {
             return Err(PairingError::StillOpen {
                 process: record.process,
                 f: record.f.to_owned(),
-                open: self.operation(open).f.to_owned(),
+                open: self.row(open).f().to_owned(),
             });
         }
         let f = self.name(record.f)?;
@@ -212,7 +251,12 @@ impl History {
         Ok(())
     }
 
-    fn complete(&mut self, record: Record<'_>, outcome: Outcome, position: u32) -> Result<(), PairingError> {
+    fn complete(
+        &mut self,
+        record: Record<'_, impl Storable>,
+        outcome: Outcome,
+        position: u32,
+    ) -> Result<(), PairingError> {
         let client = self.clients.get(&record.process).copied();
         let Some(id) = client.and_then(Client::open) else {
             return Err(PairingError::NotInvoked {
@@ -220,23 +264,24 @@ impl History {
                 f: record.f.to_owned(),
             });
         };
-        let open = self.operation(id);
-        if open.f != record.f {
+        let open = self.row(id).f();
+        if open != record.f {
             return Err(PairingError::OtherFunction {
                 process: record.process,
                 f: record.f.to_owned(),
-                open: open.f.to_owned(),
+                open: open.to_owned(),
             });
         }
-        // Mostly what was invoked.
-        let output = match open.input == record.value {
-            true => self.input[id],
-            false => self.value(record.value)?,
-        };
+        let output = self.value(record.value)?;
+        let output = self.values.merge_last(output, self.input[id]);
         let observed = self.value_if_present(record.observed)?;
         let node = self.name_if_present(record.node)?;
         if let Some(error) = record.error {
-            let error = self.values.number_of_text(error).ok_or(PairingError::TooLong)?;
+            let error = self
+                .values
+                .interner
+                .number_of_text(error)
+                .ok_or(PairingError::TooLong)?;
             self.error.insert(id as u32, error);
         }
         self.outcome[id] = outcome;
@@ -256,12 +301,14 @@ impl History {
         Ok(())
     }
 
-    fn value(&mut self, value: &Value) -> Result<u32, PairingError> {
-        self.values.number(value).ok_or(PairingError::TooLong)
+    fn value(&mut self, value: impl Storable) -> Result<u32, PairingError> {
+        value.store(self).ok_or(PairingError::TooLong)
     }
 
-    fn value_if_present(&mut self, value: Option<&Value>) -> Result<u32, PairingError> {
-        value.map_or(Ok(ABSENT), |value| self.value(value))
+    fn value_if_present(&mut self, value: Option<impl Storable>) -> Result<u32, PairingError> {
+        value.map_or(Ok(ABSENT), |value| {
+            value.intern(self).ok_or(PairingError::TooLong)
+        })
     }
 
     fn name(&mut self, name: &str) -> Result<u16, PairingError> {
@@ -277,9 +324,19 @@ impl History {
     }
 
     /// The operation that a process has open.
-    pub(crate) fn open_operation(&self, process: u64) -> Option<Operation<'_>> {
+    pub(crate) fn open_operation(&self, process: u64) -> Option<Row<'_>> {
         let id = self.clients.get(&process)?.open()?;
-        Some(self.operation(id))
+        Some(self.row(id))
+    }
+
+    /// The key of a completion, if it is not that of the operation that it completes.
+    pub(crate) fn other_key(&mut self, record: &Record<'_, impl Storable>) -> Option<(Row<'_>, &Value)> {
+        let key = record
+            .key
+            .filter(|_| record.kind != EventType::Invoke)?
+            .intern(self)?;
+        let open = self.open_operation(record.process)?;
+        (self.key[open.id()] != key && open.f() == record.f).then(|| (open, self.values.get(key)))
     }
 
     /// The name of a process that had one in the input, such as `alice`.
@@ -294,9 +351,20 @@ impl History {
             .map(|(&process, name)| (process, name.as_str()))
     }
 
-    /// All distinct values, in arbitrary order.
+    /// All values, in arbitrary order; each once, except for transactions.
     pub fn values(&self) -> impl Iterator<Item = &Value> {
         self.values.all()
+    }
+
+    /// As [`History::values`], but in place of each transaction its keys, its values, and the elements that it read. That is
+    /// much cheaper.
+    pub fn value_parts(&self) -> impl Iterator<Item = &Value> {
+        self.values.parts()
+    }
+
+    /// All numbers of [`MicroOp::key_number`] and [`MicroOp::value_number`] are below this.
+    pub fn value_numbers(&self) -> u32 {
+        self.values.interner.len()
     }
 
     /// Replaces the placeholder numbers of named processes by numbers above all others.
@@ -337,6 +405,7 @@ impl History {
     }
 
     /// How many operations there are.
+    #[inline]
     pub fn len(&self) -> usize {
         self.f.len()
     }
@@ -351,32 +420,7 @@ impl History {
     /// # Panics
     /// If there is none.
     pub fn operation(&self, id: OpId) -> Operation<'_> {
-        Operation {
-            process: self.processes[self.process[id] as usize],
-            f: self.names.text(self.f[id].into()),
-            key: self.values.get_if_present(self.key[id]),
-            input: self.values.get(self.input[id]),
-            outcome: self.outcome[id],
-            output: self.values.get(self.output[id]),
-            observed: self.values.get_if_present(self.observed[id]),
-            invoked: Moment {
-                position: self.invoked[id],
-                time: self.invoked_at[id],
-            },
-            completed: (self.completed[id] > 0).then(|| Moment {
-                position: self.completed[id],
-                time: self.completed_at[id],
-            }),
-            node: (self.node[id] != NO_NAME).then(|| self.names.text(self.node[id].into())),
-            error: self.error_of(id),
-        }
-    }
-
-    fn error_of(&self, id: OpId) -> Option<&str> {
-        if self.outcome[id] == Outcome::Ok && self.error.is_empty() {
-            return None;
-        }
-        self.error.get(&(id as u32)).map(|&error| self.values.text(error))
+        self.row(id).operation()
     }
 
     /// The operation of that number, if there is one.
@@ -387,23 +431,6 @@ impl History {
     /// All operations, in the order of their invocations. An operation's position is its [`OpId`].
     pub fn operations(&self) -> impl ExactSizeIterator<Item = Operation<'_>> + DoubleEndedIterator + Clone {
         (0..self.len()).map(|id| self.operation(id))
-    }
-
-    /// The keys that occur, each with its operations in the order of their invocations. Operations without a
-    /// key share the key `None`.
-    pub fn by_key(&self) -> BTreeMap<Option<&Value>, Vec<OpId>> {
-        let mut places: FxHashMap<u32, usize> = FxHashMap::default();
-        let mut keys: Vec<(u32, Vec<OpId>)> = Vec::new();
-        for (id, &key) in self.key.iter().enumerate() {
-            let place = *places.entry(key).or_insert(keys.len());
-            if place == keys.len() {
-                keys.push((key, Vec::new()));
-            }
-            keys[place].1.push(id);
-        }
-        keys.into_iter()
-            .map(|(key, operations)| (self.values.get_if_present(key), operations))
-            .collect()
     }
 }
 
@@ -434,160 +461,4 @@ impl fmt::Debug for History {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn event(process: u64, kind: EventType, f: &str, value: Value) -> Event {
-        Event::Op(OpEvent {
-            index: 0,
-            time: 0,
-            process,
-            kind,
-            f: f.into(),
-            key: None,
-            value,
-            observed: None,
-            node: None,
-            error: None,
-        })
-    }
-
-    #[test]
-    fn pairs_by_process_and_leaves_the_rest_unknown() {
-        let history = History::from_events([
-            event(0, EventType::Invoke, "write", 1.into()),
-            event(1, EventType::Invoke, "read", Value::Null),
-            Event::Other,
-            event(1, EventType::Ok, "read", 1.into()),
-        ])
-        .unwrap();
-        let [write, read] = history.operations().collect::<Vec<_>>()[..] else {
-            panic!("two operations")
-        };
-        assert_eq!((write.outcome, write.deadline()), (Outcome::Info, None));
-        assert_eq!(
-            (read.outcome, read.deadline(), read.output),
-            (Outcome::Ok, Some(3), &Value::Int(1))
-        );
-        assert_eq!((history.get(1), history.get(2)), (Some(read), None));
-    }
-
-    #[test]
-    fn refuses_what_no_client_can_have_done() {
-        let twice = [
-            event(0, EventType::Invoke, "read", Value::Null),
-            event(0, EventType::Invoke, "read", Value::Null),
-        ];
-        assert!(matches!(
-            History::from_events(twice),
-            Err(PairingError::StillOpen { .. })
-        ));
-        let from_nothing = [event(0, EventType::Ok, "read", Value::Null)];
-        assert!(matches!(
-            History::from_events(from_nothing),
-            Err(PairingError::NotInvoked { .. })
-        ));
-        let other = [
-            event(0, EventType::Invoke, "read", Value::Null),
-            event(0, EventType::Ok, "write", Value::Null),
-        ];
-        assert!(matches!(
-            History::from_events(other),
-            Err(PairingError::OtherFunction { .. })
-        ));
-    }
-
-    /// Everything that an event may say comes back, and an event that is refused leaves no trace.
-    #[test]
-    fn an_operation_is_what_its_events_said() {
-        let said = |kind, time, value: Value| OpEvent {
-            index: 0,
-            time,
-            process: u64::MAX,
-            kind,
-            f: "cas".into(),
-            key: Some("x".into()),
-            value,
-            observed: None,
-            node: Some("n1".into()),
-            error: None,
-        };
-        let pair = Value::pair(1.into(), "two".into());
-        let mut history = History::default();
-        let invoked = said(EventType::Invoke, 5, pair.clone());
-        history.push(Event::Op(invoked.clone())).unwrap();
-        let before = history.clone();
-        assert!(history.push(Event::Op(invoked)).is_err());
-        assert_eq!(history, before);
-        let refused = OpEvent {
-            observed: Some(3.into()),
-            node: Some("n2".into()),
-            error: Some("compare failed".into()),
-            ..said(EventType::Fail, 9, pair.clone())
-        };
-        history.push(Event::Op(refused)).unwrap();
-        assert_ne!(history, before);
-        let expected = Operation {
-            process: u64::MAX,
-            f: "cas",
-            key: Some(&"x".into()),
-            input: &pair,
-            outcome: Outcome::Fail,
-            output: &pair,
-            observed: Some(&3.into()),
-            invoked: Moment { position: 0, time: 5 },
-            completed: Some(Moment { position: 1, time: 9 }),
-            node: Some("n2"),
-            error: Some("compare failed"),
-        };
-        assert_eq!(history.operation(0), expected);
-        assert!(format!("{history:?}").contains("compare failed"));
-    }
-
-    #[test]
-    fn processes_that_are_retired_are_forgotten() {
-        let mut history = History::default();
-        for process in 0..1_000 {
-            history
-                .push(event(process, EventType::Invoke, "read", Value::Null))
-                .unwrap();
-            history
-                .push(event(process, EventType::Info, "read", Value::Null))
-                .unwrap();
-        }
-        assert!(history.clients.is_empty());
-        let processes: Vec<u64> = history.operations().map(|it| it.process).collect();
-        assert_eq!(processes, Vec::from_iter(0..1_000));
-    }
-
-    #[test]
-    fn there_are_so_many_events_and_no_more() {
-        let mut history = History {
-            events: u32::MAX - 1,
-            ..History::default()
-        };
-        history
-            .push(event(0, EventType::Invoke, "read", Value::Null))
-            .unwrap();
-        for one_more in [event(1, EventType::Invoke, "read", Value::Null), Event::Other] {
-            assert_eq!(history.push(one_more), Err(PairingError::TooLong));
-        }
-        assert_eq!((history.events(), history.len()), (u32::MAX, 1));
-    }
-
-    #[test]
-    fn there_are_so_many_names_and_no_more() {
-        let mut history = History::default();
-        for process in 0..u64::from(u16::MAX) - 1 {
-            let f = process.to_string();
-            history
-                .push(event(process, EventType::Invoke, &f, Value::Null))
-                .unwrap();
-        }
-        let one_more = event(u64::MAX, EventType::Invoke, "one more", Value::Null);
-        assert_eq!(history.push(one_more), Err(PairingError::TooManyNames));
-        let known = event(u64::MAX, EventType::Invoke, "7", Value::Null);
-        history.push(known).unwrap();
-        assert_eq!(history.operations().next_back().map(|it| it.f), Some("7"));
-    }
-}
+mod tests;

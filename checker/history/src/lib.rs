@@ -4,7 +4,7 @@
 //! - [`Event`]: one line of a history: a client's invocation or completion ([`OpEvent`]), or a phase of a
 //!   fault ([`FaultEvent`]).
 //! - [`History`]: the events paired into operations, stored in columns. An [`Operation`] is a view of one, and a
-//!   [`Call`] describes one to add.
+//!   [`Call`] describes one to add. A [`Row`] is a lighter view, which shows a transaction as [`MicroOp`]s.
 //! - [`object`]: the types of objects that operations act on, and their functions.
 //! - [`jsonl`]: our file format, one event per line.
 //! - [`mod@format`]: readers for all supported formats, with format detection; and a writer of Jepsen's EDN
@@ -30,5 +30,7 @@ pub use event::{
     FaultValue, OpEvent,
 };
 pub use format::{ReadError, jsonl};
-pub use history::{Call, Dialect, History, Moment, OpId, Operation, Outcome, PairingError};
+pub use history::{
+    Call, Dialect, History, KeyGroups, MicroOp, MicroOps, Moment, OpId, Operation, Outcome, PairingError, Row,
+};
 pub use value::Value;

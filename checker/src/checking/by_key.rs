@@ -1,7 +1,7 @@
 //! Checks each key separately: first the verdict, then minimal counterexamples and their explanations.
 
-use partita_history::{History, OpId, Value};
-use rayon::iter::{IntoParallelIterator, ParallelIterator};
+use partita_history::{History, KeyGroups};
+use rayon::iter::{IntoParallelIterator, IntoParallelRefIterator, ParallelIterator};
 
 use super::verdict_sentence;
 use crate::engine::one_key::{self, Judgement, KeyOutcome, Violation};
@@ -12,7 +12,7 @@ use crate::monitor::Monitor;
 use crate::per_key_specification::KeySpecifications;
 use crate::registry::{self, Registration};
 use crate::search::Budget;
-use crate::specification::{InitialState, Model, Options, Specification};
+use crate::specification::{InitialState, Model, Options};
 use crate::subhistory::{Classes, Entry};
 use crate::verdict::anomaly_operations::Involved;
 use crate::verdict::severity::Severity;
@@ -26,13 +26,19 @@ const LATE: u64 = 100_000;
 /// Added to that, for each operation on the key.
 const LATE_ROUNDS: u64 = 4;
 
+/// A key with at most so many operations is judged as soon as it is set up. If it is linearizable, only that is kept: there may
+/// be millions of them.
+const SMALL: usize = 1_000;
+
 /// A history whose keys were judged by themselves, and not yet explained.
 pub(super) struct ByKey<'h> {
     history: &'h History,
     origins: KeySpecifications,
     options: Options,
     registration: &'static Registration,
-    keys: Vec<Key<'h>>,
+    groups: KeyGroups<'h>,
+    /// By their places: the keys that were not settled at once.
+    kept: Vec<Key>,
     judgements: Vec<Judgement>,
     /// Why nothing could have failed, if that is so.
     unexercised: Option<&'static str>,
@@ -40,8 +46,8 @@ pub(super) struct ByKey<'h> {
 }
 
 /// An [`Object`] without what it borrows of its specification.
-struct Key<'h> {
-    key: Option<&'h Value>,
+struct Key {
+    place: usize,
     /// Which of its origins it is judged from.
     origin: usize,
     classes: Classes,
@@ -59,43 +65,69 @@ pub(super) fn judge<'h>(
     options: &Options,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<ByKey<'h>, InputError> {
-    let by_key: Vec<(Option<&'h Value>, Vec<OpId>)> = history.by_key().into_iter().collect();
-    let origins = KeySpecifications::new(history, &by_key, model, options)?;
+    let groups = history.key_groups();
+    let origins = KeySpecifications::new(history, groups.iter(), model, options)?;
     let registration = registry::of(model, options);
     let algorithms = registration.algorithms(options.engine);
     let object = |place: usize, specification| {
-        let (key, operations) = &by_key[place];
-        Object::new(history, *key, operations, specification, algorithms)
+        let (key, operations) = groups.get(place);
+        Object::new(history, key, operations, specification, algorithms)
     };
     let first = |place| object(place, origins.first(place));
-    let objects: Vec<Result<Object<'_>, InputError>> = match by_key.len() {
-        1 => vec![first(0)],
-        all => (0..all).into_par_iter().map(first).collect(),
-    };
-    // The error of the first key that has one, whichever was found first.
-    let mut objects: Vec<Object<'_>> = objects.into_iter().collect::<Result<_, _>>()?;
     // Where nobody knows how a key began, its first violation need not be one.
     let first_only = options.first_violation_only && options.before != InitialState::Any;
     let budget = budget(options, stop);
-    let mut judgements = all_keys::judge_all(&objects, budget, first_only);
-    let chosen = try_others(&origins, &mut objects, &mut judgements, object, budget)?;
-    let results: Vec<KeyResult> = objects
-        .iter()
-        .zip(&judgements)
-        .map(verdict_sentence::key_result)
+    let at_once = |place: usize| {
+        let (key, operations) = groups.get(place);
+        let small = (operations.len() <= SMALL && !first_only)
+            .then(|| first(place).ok())
+            .flatten();
+        let configurations = all_keys::FIRST_ROUND.min(budget.configurations);
+        let judged = small.map(|it| {
+            (
+                it.entries.len(),
+                one_key::judge_within(&it, budget, configurations),
+            )
+        });
+        let judged = judged.filter(|(_, judgement)| is_linearizable(judgement));
+        let (operations, judgement) = judged.unwrap_or((0, Judgement::none()));
+        (
+            verdict_sentence::key_result(key, operations, &judgement),
+            judgement,
+        )
+    };
+    let (mut results, mut judgements): (Vec<KeyResult>, Vec<Judgement>) = match groups.len() {
+        1 => std::iter::once(0).map(at_once).unzip(),
+        all => (0..all).into_par_iter().map(at_once).unzip(),
+    };
+    let open: Vec<usize> = (0..groups.len())
+        .filter(|&place| !is_linearizable(&judgements[place]))
         .collect();
-    let keys = objects
-        .into_iter()
-        .zip(&by_key)
-        .zip(chosen)
-        .map(|((object, &(key, _)), origin)| Key {
-            key,
+    let objects: Vec<Result<Object<'_>, InputError>> = match open[..] {
+        [] | [_] => open.iter().copied().map(first).collect(),
+        _ => open.par_iter().copied().map(first).collect(),
+    };
+    // The error of the first key that has one, whichever was found first.
+    let objects: Vec<Object<'_>> = objects.into_iter().collect::<Result<_, _>>()?;
+    let judged = all_keys::judge_all(&objects, budget, first_only);
+    let mut kept = Vec::new();
+    for ((place, mut judged_object), mut judgement) in open.into_iter().zip(objects).zip(judged) {
+        let others = origins
+            .of(place)
+            .skip(1)
+            .map(|specification| object(place, specification));
+        let origin = try_others(&mut judged_object, &mut judgement, others, budget)?;
+        results[place] =
+            verdict_sentence::key_result(judged_object.key, judged_object.entries.len(), &judgement);
+        judgements[place] = judgement;
+        kept.push(Key {
+            place,
             origin,
-            classes: object.classes,
-            monitor: object.monitor,
-            entries: object.entries,
-        })
-        .collect();
+            classes: judged_object.classes,
+            monitor: judged_object.monitor,
+            entries: judged_object.entries,
+        });
+    }
     let unexercised = verdict_sentence::unexercised(history, origins.first(0));
     let verdict = results
         .iter()
@@ -106,14 +138,14 @@ pub(super) fn judge<'h>(
         history,
         options: options.clone(),
         registration,
-        keys,
+        groups,
+        kept,
         judgements,
         unexercised,
         analysis: Analysis {
             checker: "linearizability".to_owned(),
             model: model.name.to_owned(),
             verdict,
-
             keys: results,
             assumptions: options.assumptions(),
             ..Analysis::default()
@@ -122,6 +154,10 @@ pub(super) fn judge<'h>(
     };
     judged.analysis.reason = judged.reason(&[]);
     Ok(judged)
+}
+
+fn is_linearizable(judgement: &Judgement) -> bool {
+    matches!(judgement.outcome, KeyOutcome::Linearizable(_))
 }
 
 fn budget<'a>(options: &Options, stop: &'a (dyn Fn() -> bool + Sync)) -> Budget<'a> {
@@ -160,20 +196,58 @@ impl ByKey<'_> {
 
     /// Explains the violations, and gives for each linearizable key the linearization found.
     pub(super) fn explain(mut self, stop: &(dyn Fn() -> bool + Sync)) -> (Analysis, Vec<Witness>) {
+        let is_violated = |judgement: &Judgement| matches!(judgement.outcome, KeyOutcome::Violated(_));
+        let anomalies = match self.judgements.iter().any(is_violated) && self.options.explained_max > 0 {
+            true => self.anomalies(stop),
+            false => Vec::new(),
+        };
+        let reason = self.reason(&anomalies);
+        let witnesses = self
+            .groups
+            .iter()
+            .zip(self.judgements)
+            .filter_map(|((key, _), judgement)| match judgement.outcome {
+                KeyOutcome::Linearizable(order) => Some(Witness {
+                    key: key.cloned(),
+                    order: order?,
+                }),
+                _ => None,
+            });
+        let analysis = Analysis {
+            anomalies,
+            reason,
+            ..self.analysis
+        };
+        (analysis, witnesses.collect())
+    }
+
+    fn anomalies(&mut self, stop: &(dyn Fn() -> bool + Sync)) -> Vec<Anomaly> {
         let budget = budget(&self.options, stop);
-        let mut objects: Vec<Object<'_>> = std::mem::take(&mut self.keys)
-            .into_iter()
-            .enumerate()
-            .map(|(place, key)| Object {
+        let algorithms = self.registration.algorithms(self.options.engine);
+        let mut kept = std::mem::take(&mut self.kept).into_iter().peekable();
+        // The severity of a violation depends on all keys.
+        let objects = self.groups.iter().enumerate().map(|(place, (key, operations))| {
+            let Some(kept) = kept.next_if(|kept| kept.place == place) else {
+                let again = Object::new(
+                    self.history,
+                    key,
+                    operations,
+                    self.origins.first(place),
+                    algorithms,
+                );
+                return again.expect("it was made before");
+            };
+            Object {
                 history: self.history,
-                specification: self.origins.nth(place, key.origin),
-                key: key.key,
-                classes: key.classes,
-                monitor: key.monitor,
-                algorithms: self.registration.algorithms(self.options.engine),
-                entries: key.entries,
-            })
-            .collect();
+                specification: self.origins.nth(place, kept.origin),
+                key,
+                classes: kept.classes,
+                monitor: kept.monitor,
+                algorithms,
+                entries: kept.entries,
+            }
+        });
+        let mut objects: Vec<Object<'_>> = objects.collect();
         let is_late = stop();
         let violated = clearest(&objects, &self.judgements, self.options.explained_max);
         let together = match violated.is_empty() {
@@ -219,25 +293,7 @@ impl ByKey<'_> {
         for anomaly in &mut anomalies {
             anomaly.involved = Involved::of(self.history, anomaly);
         }
-        let witnesses = objects
-            .iter()
-            .zip(&mut self.judgements)
-            .filter_map(|(object, judgement)| match &mut judgement.outcome {
-                KeyOutcome::Linearizable(order) => Some(Witness {
-                    key: object.key.cloned(),
-                    order: order.take()?,
-                }),
-                _ => None,
-            })
-            .collect();
-        drop(objects);
-        let reason = self.reason(&anomalies);
-        let analysis = Analysis {
-            anomalies,
-            reason,
-            ..self.analysis
-        };
-        (analysis, witnesses)
+        anomalies
     }
 }
 
@@ -264,36 +320,29 @@ fn clearest<'j>(
     violated
 }
 
-/// Tries the other origins of objects that are not linearizable from their first one, and tells for each object which
+/// Tries the same key from its other origins, unless it is linearizable from the first. Returns the number of the origin that
 /// it is judged from. Where none will do, that is the one from which most can be explained.
 fn try_others<'a>(
-    origins: &'a KeySpecifications,
-    objects: &mut [Object<'a>],
-    judgements: &mut [Judgement],
-    make: impl Fn(usize, &'a dyn Specification) -> Result<Object<'a>, InputError>,
+    object: &mut Object<'a>,
+    judgement: &mut Judgement,
+    mut others: impl Iterator<Item = Result<Object<'a>, InputError>>,
     budget: Budget<'_>,
-) -> Result<Vec<usize>, InputError> {
-    let mut chosen = vec![0; objects.len()];
-    for (place, (object, judgement)) in objects.iter_mut().zip(judgements).enumerate() {
-        for (origin, specification) in origins.of(place).enumerate().skip(1) {
-            if matches!(judgement.outcome, KeyOutcome::Linearizable(_)) {
-                break;
-            }
-            let other = make(place, specification)?;
-            let second = one_key::judge(&other, budget);
-            // As long as one of them may do, there is no violation.
-            let is_better = match (&judgement.outcome, &second.outcome) {
-                (_, KeyOutcome::Linearizable(_)) => true,
-                (KeyOutcome::Violated(first), KeyOutcome::Violated(second)) => {
-                    second.position > first.position
-                }
-                (KeyOutcome::Violated(_), _) => true,
-                _ => false,
-            };
-            if is_better {
-                (*object, *judgement) = (other, second);
-                chosen[place] = origin;
-            }
+) -> Result<usize, InputError> {
+    let (mut origin, mut chosen) = (0, 0);
+    while !is_linearizable(judgement)
+        && let Some(other) = others.next().transpose()?
+    {
+        origin += 1;
+        let second = one_key::judge(&other, budget);
+        // As long as one of them may do, there is no violation.
+        let is_better = match (&judgement.outcome, &second.outcome) {
+            (_, KeyOutcome::Linearizable(_)) => true,
+            (KeyOutcome::Violated(first), KeyOutcome::Violated(second)) => second.position > first.position,
+            (KeyOutcome::Violated(_), _) => true,
+            _ => false,
+        };
+        if is_better {
+            (*object, *judgement, chosen) = (other, second, origin);
         }
     }
     Ok(chosen)

@@ -87,7 +87,12 @@ impl Sequential<'_> {
         }
         let is_stale = linearized.analysis().verdict == Verdict::Invalid;
         drop(linearized);
-        let specifications = KeySpecifications::new(history, &by_key, self.0, options)?;
+        let specifications = KeySpecifications::new(
+            history,
+            by_key.iter().map(|(key, ids)| (*key, &ids[..])),
+            self.0,
+            options,
+        )?;
         let budget = Budget {
             configurations: options.configurations_max,
             bytes: options.memory_bytes_max,

@@ -1,8 +1,7 @@
 //! The one-sentence reason for the verdict on a history.
 
-use partita_history::{History, Operation, Outcome, counted, printable};
+use partita_history::{History, Operation, Outcome, Value, counted, printable};
 
-use crate::engine::Object;
 use crate::engine::one_key::{Judgement, KeyOutcome};
 use crate::history_checker::UNSPECIFIED;
 use crate::prose::list;
@@ -13,15 +12,15 @@ use crate::verdict::{Anomaly, KeyResult, Verdict};
 const NAMED_MAX: usize = 5;
 
 /// The result for one key.
-pub(crate) fn key_result((object, judgement): (&Object<'_>, &Judgement)) -> KeyResult {
+pub(crate) fn key_result(key: Option<&Value>, operations: usize, judgement: &Judgement) -> KeyResult {
     KeyResult {
-        key: object.key.cloned(),
+        key: key.cloned(),
         verdict: match judgement.outcome {
             KeyOutcome::Linearizable(_) => Verdict::Valid,
             KeyOutcome::Violated(_) => Verdict::Invalid,
             KeyOutcome::Unknown | KeyOutcome::NotApplicable(_) => Verdict::Unknown,
         },
-        operations: object.entries.len(),
+        operations,
         verified_events: judgement.verified_events,
         configurations: judgement.configurations,
     }
@@ -77,7 +76,7 @@ fn valid(judged: usize, history: &History, keys: usize) -> String {
     } else {
         String::new()
     };
-    let ended = |outcome| history.operations().filter(|it| it.outcome == outcome).count();
+    let ended = |outcome| history.rows().filter(|it| it.outcome() == outcome).count();
     let outcomes = match [Outcome::Ok, Outcome::Fail, Outcome::Info].map(ended) {
         [_, 0, 0] => String::new(),
         [ok, fail, info] => format!(" ({ok} ok, {fail} failed, {info} unknown)"),
@@ -147,10 +146,7 @@ fn names(keys: &[&KeyResult]) -> String {
 
 /// Why nothing in a history could have failed; none if something could.
 pub(crate) fn unexercised(history: &History, specification: &dyn Specification) -> Option<&'static str> {
-    if !history
-        .operations()
-        .any(|operation| operation.outcome == Outcome::Ok)
-    {
+    if !history.rows().any(|row| row.outcome() == Outcome::Ok) {
         return Some("No operation completed ok, so nothing could be judged.");
     }
     let could_fail = |operation: Operation<'_>| {

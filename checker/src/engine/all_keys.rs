@@ -16,7 +16,7 @@ use super::one_key::{self, Judgement, KeyOutcome, Shortage};
 use crate::search::Budget;
 
 /// How many configurations a key may visit in the first round: a few milliseconds.
-const FIRST_ROUND: u64 = 20_000;
+pub(crate) const FIRST_ROUND: u64 = 20_000;
 /// How many times as many in each further one.
 const GROWTH: u64 = 8;
 

@@ -1,6 +1,6 @@
 //! Rejects a history in which a call and its completion disagree about the key or the argument.
 
-use partita_history::{History, OpId, Operation, Outcome, Value};
+use partita_history::{History, MicroOp, OpId, Operation, Outcome, Row, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::model_choice::ModelMismatch;
@@ -54,15 +54,21 @@ pub(super) fn keys(history: &History, said: bool) -> Result<(), ModelMismatch> {
 pub(super) fn values(history: &History, specification: &dyn Specification) -> Result<(), ModelMismatch> {
     // How many completions of each function repeat the argument, and those that say something else in its place.
     let mut functions: FxHashMap<&str, (usize, Vec<OpId>)> = FxHashMap::default();
-    for (id, operation) in completed(history).filter(|(_, it)| !it.input.is_null()) {
-        if operation.f == TXN {
-            if !is_same_transaction(operation.input, operation.output) {
-                return Err(disagree(id, &operation, "are not the same transaction"));
+    for row in history.rows().filter(|row| row.outcome() == Outcome::Ok) {
+        if row.f() == TXN {
+            if !repeats_its_steps(row) && !is_same_transaction(row.input(), row.output()) {
+                return Err(disagree(
+                    row.id(),
+                    &row.operation(),
+                    "are not the same transaction",
+                ));
             }
-        } else if operation.input == operation.output {
-            functions.entry(operation.f).or_default().0 += 1;
-        } else if says_other_argument(specification, &operation) {
-            functions.entry(operation.f).or_default().1.push(id);
+        } else if row.input().is_null() {
+            // There is no argument to repeat.
+        } else if row.input() == row.output() {
+            functions.entry(row.f()).or_default().0 += 1;
+        } else if says_other_argument(specification, &row.operation()) {
+            functions.entry(row.f()).or_default().1.push(row.id());
         }
     }
     if functions.values().all(|(_, others)| others.is_empty()) {
@@ -108,6 +114,15 @@ fn says_other_argument(specification: &dyn Specification, operation: &Operation<
         }
         _ => false,
     }
+}
+
+/// The usual case of [`is_same_transaction`], which needs no trees of values.
+fn repeats_its_steps(row: Row<'_>) -> bool {
+    let (Some(asked), Some(told)) = (row.input_micro_ops(), row.output_micro_ops()) else {
+        return false;
+    };
+    let gist = |step: MicroOp<'_>| (step.key_number(), step.value_number().filter(|_| !step.is_read()));
+    asked.map(gist).eq(told.map(gist))
 }
 
 /// The same steps on the same keys, but for what was read. A result that is no transaction at all is unreadable instead.

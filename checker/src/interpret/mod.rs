@@ -16,7 +16,7 @@ mod valid_if_hints;
 
 use std::collections::BTreeSet;
 
-use partita_history::{EventType, History, Operation, Outcome, PairingError, Value};
+use partita_history::{EventType, History, Operation, Outcome, PairingError, Row, Value};
 
 use crate::registry::DEFAULT;
 use crate::specification::{Function, Model, Options};
@@ -82,11 +82,17 @@ pub struct Interpreted {
 
 /// All keys of a history, those that transactions name among them.
 pub fn keys(history: &History) -> BTreeSet<&Value> {
-    let inner = history
-        .operations()
-        .filter(|operation| transaction_model_choice::has_only(&[operation.f]))
-        .flat_map(|operation| transaction_model_choice::keys(operation.input));
-    history.by_key().into_keys().flatten().chain(inner).collect()
+    let mut keys: BTreeSet<&Value> = history.rows().filter_map(Row::key).collect();
+    for row in history
+        .rows()
+        .filter(|row| transaction_model_choice::has_only(&[row.f()]))
+    {
+        match row.input_micro_ops() {
+            Some(steps) => keys.extend(steps.map(|step| step.key())),
+            None => keys.extend(transaction_model_choice::keys(row.input())),
+        }
+    }
+    keys
 }
 
 /// Normalises a history. `model` is the one that the user named, if any. `keys_in_values` says whether values have their
@@ -148,7 +154,7 @@ fn normalise(
         call_mismatch::keys(&history, keys_in_values.is_some())?;
         history.take_keys_out_of_values()?;
         if keys_in_values.is_none() {
-            let keys = history.by_key().len();
+            let keys = history.key_groups().len();
             notes.push(Note::KeysInValues { keys });
         }
     }

@@ -164,11 +164,11 @@ fn reads_many_at_once(history: &History) -> bool {
     };
     let results = || {
         let read = history
-            .operations()
-            .filter(|it| it.outcome == Outcome::Ok && it.input.is_null());
-        read.map(|it| it.output)
+            .rows()
+            .filter(|it| it.outcome() == Outcome::Ok && it.input().is_null());
+        read.map(|it| it.output())
     };
-    if !results().any(is_pairs) || !results().all(|it| is_pairs(it) || it.as_unreadable().is_some()) {
+    if !results().all(|it| is_pairs(it) || it.as_unreadable().is_some()) || !results().any(is_pairs) {
         return false;
     }
     let written: FxHashSet<&Value> = history.operations().map(|it| it.input).collect();

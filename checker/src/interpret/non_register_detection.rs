@@ -1,10 +1,10 @@
 //! Recognises histories of `read` and `write` whose values show that they are not of plain registers.
 
-use partita_history::{EventType, History, Operation, Outcome, Value};
+use partita_history::{EventType, History, Operation, Outcome, Row, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::Note;
 use super::model_choice::ModelMismatch;
-use super::{Note, transaction_model_choice};
 use crate::checking::check;
 use crate::models::transaction::{TXN, is_transaction};
 use crate::registry::{ALL, DEFAULT};
@@ -38,17 +38,13 @@ pub(super) fn transactions(
             .iter()
             .any(|it| it.name == TXN)
     };
-    let is_step = |step: &Value| {
-        transaction_model_choice::part(step)
-            .is_some_and(|(f, ..)| matches!(f, "r" | "read" | "w" | "write" | "append"))
-    };
-    let has_steps = |it: Operation<'_>| matches!(it.input, Value::List(steps) if !steps.is_empty() && steps.iter().all(is_step));
+    let has_steps = |it: Row<'_>| it.input_micro_ops().is_some_and(|steps| steps.len() > 0);
     let others: Vec<&str> = history
         .functions()
         .into_iter()
         .filter(|f| !is_transaction(f))
         .collect();
-    if others.is_empty() || !named.is_none_or(knows) || !history.operations().all(has_steps) {
+    if others.is_empty() || !named.is_none_or(knows) || !history.rows().all(has_steps) {
         return Ok(());
     }
     notes.extend(others.into_iter().map(|f| Note::Function {
@@ -138,13 +134,13 @@ pub(super) fn versions(
 /// Refuses a history whose values were lost on the way: whatever the system did, null would be read where null was written.
 pub(super) fn has_values(history: &History, model: &Model, options: &Options) -> Result<(), ModelMismatch> {
     let mut changes = history
-        .operations()
-        .filter(|it| matches!(it.f, "write" | "append" | "add" | "cas"))
+        .rows()
+        .filter(|it| matches!(it.f(), "write" | "append" | "add" | "cas"))
         .peekable();
     let is_empty = options.initial.is_null()
         && (options.before == InitialState::Same || options.before == InitialState::nothing());
     let is_ours = ALL.iter().any(|ours| ours.name == model.name);
-    if is_ours && is_empty && changes.peek().is_some() && changes.all(|it| it.input.is_null()) {
+    if is_ours && is_empty && changes.peek().is_some() && changes.all(|it| it.input().is_null()) {
         let why = "no write has a value: put it into `value`, or name its column, as in --columns value=NAME";
         return Err(misfit(history, model.name, why.to_owned()));
     }
@@ -167,18 +163,26 @@ pub(super) fn registers(
     options: &Options,
     notes: &mut Vec<Note>,
 ) -> Result<&'static Model, ModelMismatch> {
-    let written = history.operations().filter_map(|it| match it.f {
-        "write" => Some(it.input),
-        "cas" => it.input.as_pair().map(|(_, to)| to),
+    let written = history.rows().filter_map(|it| match it.f() {
+        "write" => Some(it.input()),
+        "cas" => it.input().as_pair().map(|(_, to)| to),
         _ => None,
     });
-    let written: FxHashSet<&Value> = written.collect();
     let reads = history
-        .operations()
-        .filter(|it| it.f == "read" && it.outcome == Outcome::Ok);
+        .rows()
+        .filter(|it| it.f() == "read" && it.outcome() == Outcome::Ok);
     let is_value =
         |value: &&Value| !value.is_null() && **value != Value::from("") && value.as_unreadable().is_none();
-    let mut results = reads.map(|it| it.output).filter(is_value);
+    let mut results = reads.map(Row::output).filter(is_value);
+    // Mostly the first result settles it, and the set is not needed.
+    if results
+        .clone()
+        .next()
+        .is_none_or(|first| written.clone().any(|value| value == first))
+    {
+        return Ok(DEFAULT);
+    }
+    let written: FxHashSet<&Value> = written.collect();
     let is_known = matches!(&options.before, InitialState::Each(each) if !each.is_empty())
         || options.before == InitialState::Any;
     if written.is_empty() || results.clone().any(|result| written.contains(result)) {

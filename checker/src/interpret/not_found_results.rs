@@ -1,7 +1,7 @@
 //! Reads "no such key" errors, deletes and a language's zero values as a missing key.
 
 use partita_history::format::is_no_such_key;
-use partita_history::{EventType, History, Operation, Outcome, PairingError, Value, counted};
+use partita_history::{EventType, History, Operation, Outcome, PairingError, Row, Value, counted};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Note;
@@ -17,7 +17,9 @@ pub(super) fn settle(
     let is_nothing = |text: &str| matches!(text, "nil" | "(nil)" | "<nil>" | "None" | "null" | "NULL");
     let mut is_missing: FxHashMap<&str, bool> = FxHashMap::default();
     let mut found = Vec::new();
-    for (id, operation) in history.operations().enumerate().filter(|(_, it)| it.f == "read") {
+    let is_suspect = |it: &Row<'_>| it.outcome() != Outcome::Ok || matches!(it.output(), Value::Str(_));
+    for row in history.rows().filter(|it| it.f() == "read" && is_suspect(it)) {
+        let (id, operation) = (row.id(), row.operation());
         let words = match (operation.outcome, operation.output, operation.error) {
             (Outcome::Ok, Value::Str(text), _) => {
                 // A number is a value, though it be 404.
@@ -117,7 +119,7 @@ pub(super) fn deletes(
 
 /// Says so if only some operations have keys: the others are judged apart from them.
 pub(super) fn note_keyless(history: &mut History) {
-    let keyless = history.operations().filter(|it| it.key.is_none()).count();
+    let keyless = history.rows().filter(|it| it.key().is_none()).count();
     if (1..history.len()).contains(&keyless) {
         history.notes.push(format!(
             "{} without a key, though others have one: taken to be on an object of their own",
@@ -134,10 +136,10 @@ pub fn zero_value(history: &History, model: &Model, options: &Options) -> Option
         return None;
     }
     let is_found = |value: &Value| {
-        let mut ended = history.operations().filter(|it| it.outcome == Outcome::Ok);
-        ended.any(|it| match it.f {
-            "read" => it.output == value,
-            "cas" => it.input.as_pair().is_some_and(|(from, _)| from == value),
+        let mut ended = history.rows().filter(|it| it.outcome() == Outcome::Ok);
+        ended.any(|it| match it.f() {
+            "read" => it.output() == value,
+            "cas" => it.input().as_pair().is_some_and(|(from, _)| from == value),
             _ => false,
         })
     };

@@ -1,6 +1,6 @@
 //! Chooses the model for a history of transactions.
 
-use partita_history::{History, Outcome, Value};
+use partita_history::{History, MicroOp, Outcome, Value};
 use partita_transactions::Objects;
 use rustc_hash::FxHashSet;
 
@@ -18,12 +18,11 @@ pub(super) fn has_only(functions: &[&str]) -> bool {
 /// search can: where a value was written that had been there before.
 pub(super) fn choose(history: &History, options: &Options) -> Result<&'static Model, ModelMismatch> {
     let name = match objects(history)? {
-        Some(Objects::Lists) => "list-append",
-        None if reads_a_list(history) => "list-append",
-        Some(Objects::Registers) | None => {
+        Objects::Lists => "list-append",
+        Objects::Registers => {
             let by_levels = options.engine != Engine::Search
                 && refusal(options).is_none()
-                && history.operations().all(|it| it.key.is_none())
+                && history.rows().all(|it| it.key().is_none())
                 && writes_once(history, options);
             if by_levels {
                 "rw-register"
@@ -56,38 +55,64 @@ pub(super) fn part(part: &Value) -> Option<(&str, &Value, &Value)> {
     }
 }
 
-fn objects(history: &History) -> Result<Option<Objects>, ModelMismatch> {
+/// What the transactions are about.
+fn objects(history: &History) -> Result<Objects, ModelMismatch> {
     let mut found = None;
-    for (operation, it) in history.operations().enumerate() {
-        for (f, ..) in parts(it.input) {
+    for row in history.rows() {
+        let mut add = |f: &str| {
             let object = match f {
-                "r" | "read" => continue,
+                "r" | "read" => return Ok(()),
                 "append" => Some(Objects::Lists),
                 "w" | "write" => Some(Objects::Registers),
                 _ => None,
             };
             if object.is_none() || found.is_some() && found != object {
-                let part = f.to_owned();
+                let (operation, part) = (row.id(), f.to_owned());
                 return Err(ModelMismatch::Transactions { operation, part });
             }
             found = object;
+            Ok(())
+        };
+        match row.input_micro_ops() {
+            Some(steps) => steps
+                .filter(|step| !step.is_read())
+                .try_for_each(|step| add(step.f()))?,
+            None => parts(row.input()).try_for_each(|(f, ..)| add(f))?,
         }
     }
-    Ok(found)
-}
-
-fn reads_a_list(history: &History) -> bool {
-    let mut ended = history.operations().filter(|it| it.outcome == Outcome::Ok);
-    ended.any(|it| parts(it.output).any(|(_, _, value)| matches!(value, Value::List(_))))
+    let reads_a_list = || {
+        let ended = history.rows().filter(|it| it.outcome() == Outcome::Ok);
+        ended
+            .filter_map(|it| it.output_micro_ops())
+            .flatten()
+            .any(|step| step.elements().is_some())
+    };
+    Ok(found.unwrap_or_else(|| {
+        if reads_a_list() {
+            Objects::Lists
+        } else {
+            Objects::Registers
+        }
+    }))
 }
 
 fn writes_once(history: &History, options: &Options) -> bool {
     let initial = initial(Objects::Registers, options);
-    let mut written: FxHashSet<(&Value, &Value)> = FxHashSet::default();
-    let mut writes = history
-        .operations()
-        .filter(|it| it.outcome != Outcome::Fail)
-        .flat_map(|it| parts(it.input))
-        .filter(|(f, ..)| matches!(*f, "w" | "write"));
-    writes.all(|(_, key, value)| initial.of(key) != Some(value) && written.insert((key, value)))
+    // Most values are written to one key only, and need no hashing.
+    let mut first_keys = vec![None; history.value_numbers() as usize];
+    let mut further: FxHashSet<(u32, u32)> = FxHashSet::default();
+    let mut is_new = |write: MicroOp<'_>| {
+        let (key, value) = (write.key_number(), write.value_number().unwrap_or_default());
+        let first = &mut first_keys[value as usize];
+        match *first {
+            None => first.replace(key).is_none(),
+            Some(first) => first != key && further.insert((key, value)),
+        }
+    };
+    let happened = history.rows().filter(|it| it.outcome() != Outcome::Fail);
+    let mut writes = happened
+        .filter_map(|it| it.input_micro_ops())
+        .flatten()
+        .filter(|step| !step.is_read());
+    writes.all(|write| initial.of(write.key()) != write.written() && is_new(write))
 }

@@ -61,8 +61,8 @@ pub(super) fn settle(history: &mut History, options: &Options) -> Result<Option<
         InitialState::Same | InitialState::Any => vec![&options.initial],
     };
     // Mostly there is only one type, and nothing to do.
-    let values = || history.values().chain(started.iter().copied());
-    if !values().any(has_number) || !values().any(is_text_of_other) {
+    let values = || history.value_parts().chain(started.iter().copied());
+    if !values().any(is_text_of_other) || !values().any(has_number) {
         return Ok(None);
     }
     let mut written = FxHashSet::default();

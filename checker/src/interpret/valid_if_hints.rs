@@ -3,6 +3,7 @@
 use partita_history::{History, Value};
 
 use crate::checking::check;
+use crate::isolation::strong_session_causal::STRONG_SESSION_CAUSAL;
 use crate::specification::{InitialState, Model, Options};
 use crate::verdict::Verdict;
 
@@ -36,7 +37,7 @@ pub fn alternatives(
     // What was there before a transaction is found out anyway.
     let is_empty = options.before == InitialState::Same || options.before == InitialState::nothing();
     let is_given = !is_empty || options.initial != Value::Null;
-    if !is_given && !model.has_levels() {
+    if !is_given && !model.has_levels() && model.name != STRONG_SESSION_CAUSAL.name {
         let any = Options {
             before: InitialState::Any,
             ..options.clone()

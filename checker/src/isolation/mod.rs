@@ -1,5 +1,6 @@
 //! Checks the isolation of transactions: calls `partita-transactions`, and converts its report.
 
+pub(crate) mod strong_session_causal;
 #[cfg(test)]
 mod tests;
 mod verdict_sentence;
@@ -46,7 +47,8 @@ impl IsolationChecker {
                 ..transactions::Sources::default()
             },
             consistency: options.consistency,
-            ..transactions::Options::default()
+            configurations_max: options.configurations_max,
+            order: false,
         }
     }
 }
@@ -61,22 +63,42 @@ impl HistoryChecker for IsolationChecker {
     }
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
-        let options = context.options;
-        if let (Some(why), Some(first)) = (refusal(options), history.get(0)) {
-            return Err(InputError::new(0, &first, why.to_owned()));
-        }
-        let mut asked = self.options(options);
-        asked.configurations_max = asked.configurations_max.min(options.configurations_max);
+        let mut asked = self.options(context.options);
         asked.order = true;
-        let report = transactions::check(history, &asked, context.stop).map_err(|error| {
-            let operation = history.operation(error.operation);
-            InputError::new(error.operation, &operation, error.message)
+        let report = run(history, context, || {
+            transactions::check(history, &asked, context.stop)
         })?;
-        Ok(found(history, options, report))
+        Ok(found(history, context.options, report))
     }
 
     fn verify(&self, history: &History, options: &Options, order: &[OpId]) -> Result<(), WitnessError> {
         transactions::verify_with(history, &self.options(options), order).map_err(WitnessError::Transactions)
+    }
+}
+
+/// Runs a check of transactions, if the options allow one.
+fn run<T>(
+    history: &History,
+    context: &CheckContext<'_>,
+    check: impl FnOnce() -> Result<T, transactions::InputError>,
+) -> Result<T, InputError> {
+    if let (Some(why), Some(first)) = (refusal(context.options), history.get(0)) {
+        return Err(InputError::new(0, &first, why.to_owned()));
+    }
+    check().map_err(|error| {
+        InputError::new(
+            error.operation,
+            &history.operation(error.operation),
+            error.message,
+        )
+    })
+}
+
+/// Adds the cause of an unknown verdict to its reason. The cause is the last note.
+fn with_cause(reason: String, verdict: Verdict, notes: &mut Vec<String>) -> String {
+    match notes.pop_if(|_| verdict == Verdict::Unknown) {
+        Some(cause) => format!("{reason} {cause}"),
+        None => reason,
     }
 }
 
@@ -88,7 +110,7 @@ fn verdict(holds: Holds) -> Verdict {
     }
 }
 
-fn found(history: &History, options: &Options, report: Report) -> CheckResult {
+fn found(history: &History, options: &Options, mut report: Report) -> CheckResult {
     let name = |at: usize| {
         report
             .anomalies
@@ -126,7 +148,11 @@ fn found(history: &History, options: &Options, report: Report) -> CheckResult {
     let verdict = verdict(report.verdict);
     CheckResult {
         verdict,
-        reason: verdict_sentence::reason(verdict, &isolation, &anomalies),
+        reason: with_cause(
+            verdict_sentence::reason(verdict, &isolation, &anomalies),
+            verdict,
+            &mut report.notes,
+        ),
         anomalies,
         assumptions: report.notes,
         operations: Some(report.transactions),

@@ -9,8 +9,24 @@ use crate::verdict::{Anomaly, Verdict};
 
 /// Why the verdict is what it is.
 pub(super) fn reason(verdict: Verdict, isolation: &Isolation, anomalies: &[Anomaly]) -> String {
-    let level = isolation.consistency;
     let beside = beside(isolation).map_or(String::new(), |beside| format!("; {beside}"));
+    at_level(
+        verdict,
+        isolation.consistency.name(),
+        isolation.transactions,
+        anomalies,
+        &beside,
+    )
+}
+
+/// The same for the level of this name. `beside` ends the sentence.
+pub(super) fn at_level(
+    verdict: Verdict,
+    level: &str,
+    transactions: usize,
+    anomalies: &[Anomaly],
+    beside: &str,
+) -> String {
     match verdict {
         Verdict::Invalid => {
             let what = anomalies.first().map_or(String::new(), |anomaly| {
@@ -25,7 +41,7 @@ pub(super) fn reason(verdict: Verdict, isolation: &Isolation, anomalies: &[Anoma
         Verdict::Unknown => {
             format!("It could not be decided whether the transactions keep to {level}{beside}.")
         }
-        _ => match isolation.transactions {
+        _ => match transactions {
             1 => format!("The only transaction keeps to {level}{beside}."),
             several => {
                 let transactions = counted(several as u64, "transaction");

@@ -76,9 +76,12 @@ pub fn analyse(history: &History) -> Result<LogAnalysis<'_>, InputError> {
 
 /// Whether a history that names no model is one of logs.
 pub(crate) fn fits(history: &History) -> bool {
+    if !history.functions().into_iter().any(index::has_steps) {
+        return false;
+    }
     let is_step = |step: &Value| matches!(step, Value::List(step) if matches!(step.first(), Some(Value::Str(f)) if f == "send" || f == "poll"));
-    let mut transfers = history.operations().filter(|it| index::has_steps(it.f));
-    let first: Option<&Value> = transfers.next().map(|it| it.input);
+    let mut transfers = history.rows().filter(|it| index::has_steps(it.f()));
+    let first: Option<&Value> = transfers.next().map(|it| it.input());
     matches!(first, Some(Value::List(steps)) if steps.first().is_some_and(is_step))
 }
 

@@ -1,6 +1,6 @@
 //! Lints for clients that record a wrong outcome, and for clocks that run backwards.
 
-use partita_history::{Moment, OpId, Operation, Outcome};
+use partita_history::{Moment, OpId, Outcome};
 use rustc_hash::FxHashMap;
 
 use super::{Finding, FindingKind, LintContext, about};
@@ -44,12 +44,14 @@ const DEFINITE: &[&str] = &[
 ];
 
 pub(super) fn indeterminate_fail(test: &LintContext<'_>) -> Option<Finding> {
-    let is_open = |operation: &Operation<'_>| {
-        let error = operation.error.unwrap_or_default().to_lowercase();
+    let is_open = |error: &str| {
+        let error = error.to_lowercase();
         let says = |patterns: &[&str]| patterns.iter().any(|pattern| error.contains(pattern));
         says(INDETERMINATE) && !says(NOT_SENT) && !says(DEFINITE)
     };
-    let found = test.ids(|op| op.outcome == Outcome::Fail && is_open(op) && test.may_change(*op));
+    let found = test.ids(|op| {
+        op.outcome() == Outcome::Fail && op.error().is_some_and(is_open) && test.may_change(op.operation())
+    });
     about(FindingKind::IndeterminateFail, found, |first, others| {
         let operation = test.operation(first);
         format!(
@@ -63,14 +65,19 @@ pub(super) fn indeterminate_fail(test: &LintContext<'_>) -> Option<Finding> {
 }
 
 pub(super) fn goes_on_after_info(test: &LintContext<'_>) -> Option<Finding> {
+    // The processes whose last operation ended in `info`, each with that.
     let mut last: FxHashMap<u64, OpId> = FxHashMap::default();
     let mut found = Vec::new();
     let mut crashed = None;
-    for (id, operation) in test.operations() {
-        let before = last.insert(operation.process, id);
-        if let Some(before) = before.filter(|&before| test.operation(before).outcome == Outcome::Info) {
+    for row in test.rows() {
+        if !last.is_empty()
+            && let Some(before) = last.remove(&row.process())
+        {
             crashed = crashed.or(Some(before));
-            found.push(id);
+            found.push(row.id());
+        }
+        if row.outcome() == Outcome::Info {
+            last.insert(row.process(), row.id());
         }
     }
     let crashed = test.operation(crashed?);
@@ -90,19 +97,27 @@ pub(super) fn goes_on_after_info(test: &LintContext<'_>) -> Option<Finding> {
 }
 
 pub(super) fn time_backwards(test: &LintContext<'_>) -> Option<Finding> {
-    let mut moments: Vec<(Moment, OpId)> = test
-        .operations()
-        .flat_map(|(id, operation)| {
-            let end = operation.completed.map(|end| (end, id));
-            std::iter::once((operation.invoked, id)).chain(end)
-        })
-        .collect();
-    moments.sort_unstable_by_key(|(moment, _)| moment.position);
-    let back: Vec<(Moment, Moment, OpId)> = moments
-        .windows(2)
-        .filter(|pair| pair[1].0.time < pair[0].0.time)
-        .map(|pair| (pair[0].0, pair[1].0, pair[1].1))
-        .collect();
+    if !test.clock.has_times() {
+        return None;
+    }
+    // The operation of each event of a client.
+    let mut events = vec![None; test.history.events() as usize];
+    for row in test.rows() {
+        for moment in std::iter::once(row.invoked()).chain(row.completed()) {
+            events[moment.position as usize] = Some(row.id() as u32);
+        }
+    }
+    let moments = events.into_iter().zip(0..).filter_map(|(id, position)| {
+        let row = test.history.row(id? as OpId);
+        let end = row.completed().filter(|end| end.position == position);
+        Some((end.unwrap_or(row.invoked()), row.id()))
+    });
+    let mut last = None;
+    let back = moments.filter_map(|(after, id)| {
+        let before: Moment = last.replace(after)?;
+        (after.time < before.time).then_some((before, after, id))
+    });
+    let back: Vec<(Moment, Moment, OpId)> = back.collect();
     let &(before, after, _) = back.first()?;
     let worst = back
         .iter()

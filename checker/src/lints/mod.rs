@@ -8,7 +8,7 @@ mod written_vs_read_values;
 
 use std::fmt;
 
-use partita_history::{History, OpId, Operation, Outcome};
+use partita_history::{History, KeyGroups, OpId, Operation, Outcome, Row};
 use serde::{Deserialize, Serialize};
 
 use crate::prose::{Clock, client_via};
@@ -103,6 +103,7 @@ pub(crate) fn findings(
         specification: &*specification,
         options,
         clock: Clock::new(history),
+        keys: history.key_groups(),
     };
     let only = |kind, lint: fn(&LintContext<'_>) -> Option<Finding>| {
         applicable.contains(&kind).then(|| lint(&test))?
@@ -151,19 +152,17 @@ struct LintContext<'a> {
     history: &'a History,
     specification: &'a dyn Specification,
     options: &'a Options,
-
     clock: Clock,
+    keys: KeyGroups<'a>,
 }
 
 impl<'a> LintContext<'a> {
-    fn operations(&self) -> impl Iterator<Item = (OpId, Operation<'a>)> {
-        self.history.operations().enumerate()
+    fn rows(&self) -> impl Iterator<Item = Row<'a>> + use<'a> {
+        self.history.rows()
     }
 
-    fn ids(&self, is_meant: impl Fn(&Operation<'a>) -> bool) -> Vec<OpId> {
-        self.operations()
-            .filter_map(|(id, operation)| is_meant(&operation).then_some(id))
-            .collect()
+    fn ids(&self, is_meant: impl Fn(Row<'a>) -> bool) -> Vec<OpId> {
+        self.rows().filter(|&row| is_meant(row)).map(Row::id).collect()
     }
 
     fn operation(&self, id: OpId) -> Operation<'a> {

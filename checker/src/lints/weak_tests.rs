@@ -1,6 +1,6 @@
 //! Lints for tests that are too weak to find much.
 
-use partita_history::{OpId, Operation, Outcome};
+use partita_history::{OpId, Operation, Outcome, Row};
 
 use super::{Finding, FindingKind, LintContext, NAMED_MAX};
 use crate::prose::list_first;
@@ -22,18 +22,24 @@ fn of_whole(kind: FindingKind, text: String) -> Finding {
 }
 
 pub(super) fn only_null_reads(test: &LintContext<'_>) -> Option<Finding> {
-    let is_read = |operation: &Operation<'_>| operation.f == "read" && operation.outcome == Outcome::Ok;
+    let is_ok = |row: &Row<'_>, f: &str| row.outcome() == Outcome::Ok && row.f() == f;
+    if !test.history.functions().contains(&"read") {
+        return None;
+    }
     let mut keys = Vec::new();
     let mut shown: Vec<OpId> = Vec::new();
-    for (key, ids) in test.history.by_key() {
-        let operations = || ids.iter().map(|&id| test.operation(id));
-        let mut reads = operations().filter(is_read).peekable();
-        let is_written = operations().any(|op| op.f == "write" && op.outcome == Outcome::Ok);
-        if is_written && reads.peek().is_some() && reads.all(|read| read.output.is_null()) {
-            keys.push(key.map_or_else(|| "the register".to_owned(), |key| format!("key {key}")));
-            shown.extend(ids.iter().copied().find(|&id| is_read(&test.operation(id))));
+    for (key, ids) in test.keys.iter() {
+        let rows = || ids.iter().map(|&id| test.history.row(id));
+        let mut reads = rows().filter(|row| is_ok(row, "read")).peekable();
+        if let Some(first) = reads.peek().map(|read| read.id())
+            && reads.all(|read| read.output().is_null())
+            && rows().any(|row| is_ok(&row, "write"))
+        {
+            keys.push(key);
+            shown.push(first);
         }
     }
+    let name = |key: Option<_>| key.map_or_else(|| "the register".to_owned(), |key| format!("key {key}"));
     let count = keys.len();
     (count > 0).then(|| Finding {
         kind: FindingKind::OnlyNullReads,
@@ -42,7 +48,7 @@ pub(super) fn only_null_reads(test: &LintContext<'_>) -> Option<Finding> {
         text: format!(
             "Every read of {} found null, although writes to it had been acknowledged. Perhaps the client does not \
              record what it reads, or reads from another place than it writes to.",
-            list_first(keys.into_iter(), NAMED_MAX)
+            list_first(keys.into_iter().map(name), NAMED_MAX)
         ),
     })
 }
@@ -53,12 +59,9 @@ pub(super) fn nothing_seen(test: &LintContext<'_>) -> Option<Finding> {
         class.is_some_and(|class| test.specification.is_observer(&class) || !class.result.is_null())
             || (operation.f == "cas" && operation.outcome == Outcome::Ok)
     };
-    let mut ok = test
-        .operations()
-        .filter(|(_, op)| op.outcome == Outcome::Ok)
-        .peekable();
+    let mut ok = test.rows().filter(|row| row.outcome() == Outcome::Ok).peekable();
     ok.peek()?;
-    if ok.any(|(_, operation)| sees(&operation)) {
+    if ok.any(|row| sees(&row.operation())) {
         return None;
     }
     Some(of_whole(
@@ -72,14 +75,14 @@ pub(super) fn no_concurrency(test: &LintContext<'_>) -> Option<Finding> {
     let mut end = None;
     let (mut processes, mut completed) = (None, 0);
     let mut one_process = true;
-    for (_, operation) in test.operations() {
-        if end.is_some_and(|end| operation.invoked.position < end) {
+    for operation in test.rows() {
+        if end.is_some_and(|end| operation.invoked().position < end) {
             return None;
         }
         // An operation that never ended overlaps with all that come after it.
         end = Some(operation.deadline().unwrap_or(u32::MAX));
-        one_process &= *processes.get_or_insert(operation.process) == operation.process;
-        completed += usize::from(operation.outcome != Outcome::Info);
+        one_process &= *processes.get_or_insert(operation.process()) == operation.process();
+        completed += usize::from(operation.outcome() != Outcome::Info);
     }
     let clients = if one_process {
         "All by one client, each"
@@ -98,8 +101,8 @@ pub(super) fn no_concurrency(test: &LintContext<'_>) -> Option<Finding> {
 }
 
 pub(super) fn mostly_unknown(test: &LintContext<'_>) -> Option<Finding> {
-    let all = test.operations().count();
-    let unknown = test.ids(|op| op.outcome == Outcome::Info).len();
+    let all = test.history.len();
+    let unknown = test.ids(|op| op.outcome() == Outcome::Info).len();
     (all >= BY_HAND_MAX && unknown * UNKNOWN_SHARE > all).then(|| {
         of_whole(
             FindingKind::MostlyUnknown,
@@ -113,13 +116,13 @@ pub(super) fn mostly_unknown(test: &LintContext<'_>) -> Option<Finding> {
 }
 
 pub(super) fn hardly_used_keys(test: &LintContext<'_>) -> Option<Finding> {
-    let all = test.operations().count();
-    let keys = test.history.by_key();
-    let is_ok = |id: &&OpId| test.operation(**id).outcome == Outcome::Ok;
-    let rare: Vec<String> = keys
+    let all = test.history.len();
+    let keys = &test.keys;
+    let is_ok = |id: &&OpId| test.history.row(**id).outcome() == Outcome::Ok;
+    let is_rare = |ids: &[OpId]| ids.iter().filter(is_ok).nth(PER_KEY_MIN - 1).is_none();
+    let rare: Vec<_> = keys
         .iter()
-        .filter(|(_, ids)| ids.iter().filter(is_ok).count() < PER_KEY_MIN)
-        .filter_map(|(key, _)| key.map(|key| key.to_string()))
+        .filter_map(|(key, ids)| key.filter(|_| is_rare(ids)))
         .collect();
     let (count, of) = (rare.len(), keys.len());
     (all >= BY_HAND_MAX && count > 0).then(|| Finding {
@@ -129,7 +132,7 @@ pub(super) fn hardly_used_keys(test: &LintContext<'_>) -> Option<Finding> {
         text: format!(
             "{count} of {of} keys have fewer than {PER_KEY_MIN} operations that ended ok ({}): violations on them \
              are unlikely to show. Use fewer keys, or more operations.",
-            list_first(rare.into_iter(), NAMED_MAX)
+            list_first(rare.into_iter().map(ToString::to_string), NAMED_MAX)
         ),
     })
 }

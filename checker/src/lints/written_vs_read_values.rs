@@ -1,6 +1,6 @@
 //! Lints that compare the written values with the values that were read.
 
-use partita_history::{OpId, Operation, Outcome, Value};
+use partita_history::{OpId, Operation, Outcome, Row, Value};
 use rustc_hash::FxHashMap;
 
 use super::{Finding, FindingKind, LintContext, about};
@@ -10,54 +10,42 @@ use crate::specification::{FailMeaning, InitialState};
 type KeyedValue<'a> = (Option<&'a Value>, &'a Value);
 
 /// The value that an operation leaves, or the item that it puts in, if it happens.
-fn left(operation: Operation<'_>) -> Option<KeyedValue<'_>> {
-    let value = match operation.f {
-        "write" | "append" | "add" | "enqueue" | "push" | "insert" => operation.input,
-        "cas" => operation.input.as_pair()?.1,
+fn left(row: Row<'_>) -> Option<KeyedValue<'_>> {
+    let value = match row.f() {
+        "write" | "append" | "add" | "enqueue" | "push" | "insert" => row.input(),
+        "cas" => row.input().as_pair()?.1,
         _ => return None,
     };
-    Some((operation.key, value))
+    Some((row.key(), value))
 }
 
 /// The values that an operation says it saw.
-fn seen(operation: Operation<'_>) -> Vec<KeyedValue<'_>> {
-    let at_key = |value| (operation.key, value);
-    match (operation.outcome, operation.f) {
-        (Outcome::Ok, "read" | "dequeue" | "pop" | "poll" | "peek") => match operation.output {
-            Value::List(items) => {
-                let whole = std::iter::once(operation.output);
-                whole.chain(items).map(at_key).collect()
-            }
-            value => vec![at_key(value)],
-        },
-        (Outcome::Ok, "cas") => operation
-            .input
-            .as_pair()
-            .map(|(from, _)| at_key(from))
-            .into_iter()
-            .collect(),
-        (Outcome::Fail, "cas") => operation.observed.map(at_key).into_iter().collect(),
-        _ => Vec::new(),
-    }
-}
-
-/// For each value, the first operation that would leave it, among the failed ones or among all others.
-fn writers<'a>(test: &LintContext<'a>, failed: bool) -> FxHashMap<KeyedValue<'a>, OpId> {
-    let mut writers = FxHashMap::default();
-    for (id, operation) in test.operations() {
-        if let Some(place) = left(operation).filter(|_| (operation.outcome == Outcome::Fail) == failed) {
-            writers.entry(place).or_insert(id);
+fn seen(row: Row<'_>) -> impl Iterator<Item = KeyedValue<'_>> {
+    let (value, items) = match (row.outcome(), row.f()) {
+        (Outcome::Ok, "read" | "dequeue" | "pop" | "poll" | "peek") => {
+            (Some(row.output()), row.output().items())
         }
-    }
-    writers
+        (Outcome::Ok, "cas") => (row.input().as_pair().map(|(from, _)| from), &[][..]),
+        (Outcome::Fail, "cas") => (row.operation().observed, &[][..]),
+        _ => (None, &[][..]),
+    };
+    value
+        .into_iter()
+        .chain(items)
+        .map(move |value| (row.key(), value))
 }
 
 pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
-    let mut failed = writers(test, true);
+    // For each value, the first failed operation that would have left it.
+    let mut failed: FxHashMap<KeyedValue<'_>, OpId> = FxHashMap::default();
+    for row in test.rows().filter(|row| row.outcome() == Outcome::Fail) {
+        if let Some(place) = left(row) {
+            failed.entry(place).or_insert(row.id());
+        }
+    }
     if failed.is_empty() {
         return None;
     }
-    let writers = writers(test, false);
     let initial = test.specification.initial();
     let is_initial = |(key, value): &KeyedValue<'_>| {
         let initial = match (&test.options.before, key) {
@@ -68,27 +56,35 @@ pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
         };
         *value == initial || matches!(initial, Value::List(items) if items.contains(value))
     };
-    // For each failed operation, the first that saw what it would have left.
-    let mut found: Vec<(OpId, OpId)> = Vec::new();
-    for (reader, operation) in test.operations() {
-        for place in seen(operation) {
-            if writers.contains_key(&place) || is_initial(&place) {
-                continue;
-            }
-            let writer = failed.get(&place).copied();
-            let writer = writer.filter(|&w| test.operation(w).invoked.position < end(operation));
-            if let Some(writer) = writer {
-                found.push((writer, reader));
-                failed.remove(&place);
+    // For each such value, its failed operation and the first that saw it.
+    let mut suspects: FxHashMap<KeyedValue<'_>, (OpId, OpId)> = FxHashMap::default();
+    for reader in test.rows() {
+        let end = reader.completed().map_or(u32::MAX, |end| end.position);
+        for place in seen(reader) {
+            let writer = failed
+                .get(&place)
+                .filter(|&&writer| test.history.row(writer).invoked().position < end);
+            if let Some(&writer) = writer.filter(|_| !is_initial(&place)) {
+                suspects.entry(place).or_insert((writer, reader.id()));
             }
         }
     }
+    if suspects.is_empty() {
+        return None;
+    }
+    for place in test
+        .rows()
+        .filter(|row| row.outcome() != Outcome::Fail)
+        .filter_map(left)
+    {
+        suspects.remove(&place);
+    }
+    let mut found: Vec<(OpId, OpId)> = suspects.into_values().collect();
     found.sort_unstable();
-    let readers: FxHashMap<OpId, OpId> = found.iter().copied().collect();
+    let reader = test.operation(found.first()?.1);
     let ids = found.into_iter().map(|(writer, _)| writer).collect();
     about(FindingKind::FailedButSeen, ids, |first, others| {
         let writer = test.operation(first);
-        let reader = test.operation(readers[&first]);
         let error = writer
             .error
             .map_or(String::new(), |error| format!(" (\"{error}\")"));
@@ -97,23 +93,19 @@ pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
              nobody else wrote it. Either the system does what it says it has not done, or the client says `fail` \
              where it should say `info`.{others}",
             writer.f,
-            left(writer).map_or_else(String::new, |(_, value)| value.to_string()),
+            left(test.history.row(first)).map_or_else(String::new, |(_, value)| value.to_string()),
             test.who_and_when(writer),
             test.who_and_when(reader),
         )
     })
 }
 
-fn end(operation: Operation<'_>) -> u32 {
-    operation.completed.map_or(u32::MAX, |end| end.position)
-}
-
 pub(super) fn other_value_completed(test: &LintContext<'_>) -> Option<Finding> {
-    let is_other = |operation: &Operation<'_>| {
-        matches!(operation.f, "write" | "cas")
-            && operation.outcome == Outcome::Ok
-            && matches!(operation.output, Value::Int(_) | Value::List(_))
-            && operation.output != operation.input
+    let is_other = |row: Row<'_>| {
+        matches!(row.f(), "write" | "cas")
+            && row.outcome() == Outcome::Ok
+            && matches!(row.output(), Value::Int(_) | Value::List(_))
+            && row.output() != row.input()
     };
     let ids = test.ids(is_other);
     about(FindingKind::OtherValueCompleted, ids, |first, others| {
@@ -130,26 +122,28 @@ pub(super) fn other_value_completed(test: &LintContext<'_>) -> Option<Finding> {
 }
 
 pub(super) fn repeated_values(test: &LintContext<'_>) -> Option<Finding> {
-    let mut writers: FxHashMap<KeyedValue<'_>, (OpId, usize)> = FxHashMap::default();
-    let mut repeated = Vec::new();
-    for (id, operation) in test.operations().filter(|(_, op)| op.outcome != Outcome::Fail) {
-        let Some(place) = left(operation) else { continue };
-        let (_, count) = writers
-            .entry(place)
-            .and_modify(|(_, count)| *count += 1)
-            .or_insert((id, 1));
-        if *count == 2 {
-            repeated.push(id);
+    // The second operation that leaves a value, and the first.
+    let mut repeated: Vec<(OpId, OpId)> = Vec::new();
+    let (mut values, mut written) = (0, Vec::new());
+    for (_, ids) in test.keys.iter() {
+        let rows = ids
+            .iter()
+            .map(|&id| test.history.row(id))
+            .filter(|row| row.outcome() != Outcome::Fail);
+        written.clear();
+        written.extend(rows.filter_map(|row| Some((left(row)?.1, row.id()))));
+        // Values that count up are sorted already.
+        written.sort_by_key(|&(value, _)| value);
+        for same in written.chunk_by(|a, b| a.0 == b.0) {
+            values += 1;
+            repeated.extend(same.get(1).map(|second| (second.1, same[0].1)));
         }
     }
-    let values = writers.len();
-    let repeats = repeated.len();
+    repeated.sort_unstable();
+    let (repeats, first) = (repeated.len(), repeated.first()?.1);
+    let repeated = repeated.into_iter().map(|(second, _)| second).collect();
     about(FindingKind::RepeatedValues, repeated, |second, _| {
-        let again = test.operation(second);
-        let place = left(again);
-        let first = place
-            .and_then(|place| writers.get(&place))
-            .map_or(second, |&(first, _)| first);
+        let (again, place) = (test.operation(second), left(test.history.row(second)));
         format!(
             "{repeats} of {values} values come from more than one operation: {} from {} and from {}. Unique values are \
              judged in near-linear time, and show more: it is then known which operation each was read from. Let every \
@@ -163,15 +157,14 @@ pub(super) fn repeated_values(test: &LintContext<'_>) -> Option<Finding> {
 
 pub(super) fn refused_without_observed(test: &LintContext<'_>) -> Option<Finding> {
     let is_silent = |operation: &Operation<'_>| {
-        operation.f == "cas"
-            && operation.outcome == Outcome::Fail
-            && operation.observed.is_none()
+        operation.observed.is_none()
             && !operation
                 .error
                 .is_some_and(|error| error.starts_with(partita_history::object::OTHER_VALUE))
             && test.specification.classify(operation).is_ok()
     };
-    let ids = test.ids(is_silent);
+    let ids =
+        test.ids(|row| row.outcome() == Outcome::Fail && row.f() == "cas" && is_silent(&row.operation()));
     about(FindingKind::RefusedWithoutObserved, ids, |first, others| {
         let costs = match test.options.fail {
             FailMeaning::Dropped => "so as it stands they prove nothing",

@@ -76,11 +76,12 @@ pub(crate) fn model_for(history: &History, named: Option<&'static Model>) -> Opt
             .then_some(named);
     }
     let (mut has_revisions, mut has_watches) = (false, false);
-    for op in history.operations() {
-        match op.f {
-            "put" | "delete" | "range" if op.input.get("key").is_none() => return None,
-            "put" | "delete" | "range" | "txn" => has_revisions |= op.output.get("revision").is_some(),
-            "watch" => has_watches |= op.input.get("watch").is_some(),
+    for op in history.rows() {
+        match op.f() {
+            "put" | "delete" | "range" if op.input().get("key").is_none() => return None,
+            "txn" if op.output_micro_ops().is_some() => {}
+            "put" | "delete" | "range" | "txn" => has_revisions |= op.output().get("revision").is_some(),
+            "watch" => has_watches |= op.input().get("watch").is_some(),
             "compact" | "grant" | "revoke" | "progress" | "cancel" | "poll" => {}
             _ => return None,
         }

@@ -41,7 +41,13 @@ fn a_client_that_misses_its_own_addition_is_found_in_a_large_set() {
         let history = History::from_calls(adds.chain([read])).unwrap();
         let by_key: Vec<_> = history.by_key().into_iter().collect();
         let model = Model::by_name("grow-only-set").unwrap();
-        let specifications = KeySpecifications::new(&history, &by_key, model, &Options::default()).unwrap();
+        let specifications = KeySpecifications::new(
+            &history,
+            by_key.iter().map(|(key, ids)| (*key, &ids[..])),
+            model,
+            &Options::default(),
+        )
+        .unwrap();
         let objects = Objects::new(&history, &by_key, &specifications).unwrap();
         assert_eq!(
             super::grow_only_pruning::goes_back(&objects, &objects.ops),
@@ -155,7 +161,13 @@ fn compare(name: &str, count: u64, key: impl Fn(&mut ChaCha8Rng, usize) -> Histo
         );
         // The whole check stops at the first method that decides, so each is also asked by itself.
         let by_key: Vec<_> = history.by_key().into_iter().collect();
-        let specifications = KeySpecifications::new(&history, &by_key, model, &Options::default()).unwrap();
+        let specifications = KeySpecifications::new(
+            &history,
+            by_key.iter().map(|(key, ids)| (*key, &ids[..])),
+            model,
+            &Options::default(),
+        )
+        .unwrap();
         let objects = Objects::new(&history, &by_key, &specifications).unwrap();
         let budget = Budget {
             configurations: u64::MAX,

@@ -31,7 +31,13 @@ pub(crate) fn verify(
         by_key.entry(operation.key).or_default().push(id);
     }
     let keys: Vec<_> = history.by_key().into_iter().collect();
-    let origins = KeySpecifications::new(history, &keys, model, options).map_err(|_| WitnessError::Origin)?;
+    let origins = KeySpecifications::new(
+        history,
+        keys.iter().map(|(key, ids)| (*key, &ids[..])),
+        model,
+        options,
+    )
+    .map_err(|_| WitnessError::Origin)?;
     for (place, (key, operations)) in keys.iter().enumerate() {
         let replay = |specification: &dyn Specification| {
             let class = |id| specification.classify(&history.operation(id));

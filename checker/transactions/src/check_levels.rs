@@ -1,80 +1,49 @@
-//! Decides which isolation levels hold, and finds an example anomaly for each of the others.
+//! Decides which isolation levels hold. The level that was asked for comes first, and has the whole budget.
+
+mod evidence;
+mod strong_session_causal;
+
+use std::cell::OnceCell;
 
 use partita_history::{OpId, Outcome};
 
-use crate::atomic_causal_visibility::{self, Miss, VisibilityRule};
-use crate::cycle::{self, Link};
-use crate::display::name_and_client;
+use crate::budget::{Budget, Spent};
+use crate::cycle::Link;
 use crate::found_anomalies::Findings;
 use crate::graph::Graph;
-use crate::level_subgraph::{Shape, View, components};
-use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
-use crate::version_order::{self, Decision};
-use crate::{
-    AnomalyKind, Cycle, ExtraOrder, Holds, Level, LevelResult, Objects, Options, Report, explain_cycle,
-    explain_edge, g_single,
-};
+use crate::level_subgraph::{Shape, Suspects, View, components};
+use crate::likely_order::Guess;
+use crate::version_index::{NONE, Txn, VersionIndex};
+use crate::version_order::{self, Decision, Refutation};
+use crate::visibility::{self, Violation};
+use crate::{Holds, Level, LevelResult, Objects, Options, Report, g_single};
 
-const WRITES: u8 = Dependency::Ww.bit();
-const READS: u8 = WRITES | Dependency::Wr.bit();
-const UPDATES: u8 = READS | Dependency::CursorWw.bit();
-const ALL: u8 = UPDATES | Dependency::Rw.bit() | Dependency::Helper.bit();
-const SESSIONS: u8 = ALL | Dependency::Process.bit();
+pub(crate) use strong_session_causal::check as check_strong_session_causal;
 
-/// The limits of a search whose result can't change the verdict, because the level that was asked for needs none.
-const BRIEF_PAIRS: usize = 5_000;
-const BRIEF_STEPS: u64 = 200_000;
+/// The steps of a first attempt that serves the level asked for: so many in all, and so many for each transaction and each
+/// access. Easy histories are decided with that at any size.
+const FOR_ASKED: [u64; 2] = [10_000_000, 200];
+/// The same for any other level.
+const FOR_OTHERS: [u64; 2] = [20_000_000, 25];
+/// The same if the level asked for takes linear time, and the others may need a search: a few milliseconds.
+const FOR_OTHERS_BRIEFLY: [u64; 2] = [1_000_000, 0];
+/// How many times as long each further attempt may take.
+const GROWTH: u64 = 4;
 
-/// The view of the graph in which a level forbids every cycle; `None` for levels that are not defined that way.
-fn view(graph: &Graph, level: Level) -> Option<View<'_>> {
-    let (kinds, shape, real_time) = match level {
-        Level::ReadUncommitted => (WRITES, Shape::Whole, false),
-        Level::ReadCommitted => (READS, Shape::Whole, false),
-        Level::CursorStability => (UPDATES, Shape::Whole, false),
-        Level::RepeatableRead | Level::Serializable => (ALL, Shape::Whole, false),
-        Level::SnapshotIsolation => (ALL, Shape::Split, false),
-        Level::StrongSessionSerializable => (SESSIONS, Shape::Whole, false),
-        Level::StrongSessionSnapshotIsolation => (SESSIONS, Shape::Split, false),
-        Level::StrictSerializable => (ALL, Shape::Whole, true),
-        Level::StrongSnapshotIsolation => (ALL, Shape::Split, true),
-        Level::MonotonicAtomicView | Level::ReadAtomic | Level::Causal | Level::ParallelSnapshotIsolation => {
-            return None;
-        }
-    };
-    Some(View {
-        graph,
-        kinds,
-        shape,
-        real_time,
-    })
-}
+/// The levels whose search is guided by real time or by sessions. That often decides a weaker level sooner than its own
+/// search, which has little to go by.
+const GUIDED: [Level; 4] = [
+    Level::StrictSerializable,
+    Level::StrongSnapshotIsolation,
+    Level::StrongSessionSerializable,
+    Level::StrongSessionSnapshotIsolation,
+];
 
-/// Classifies a cycle that violates `level`: by its edges, unless that kind would violate too many levels or too few. Some
-/// edges may exist only because no update is lost, or because the opposite order is impossible.
-fn kind_for(level: Level, links: &[Link], holds: &[Option<Holds>]) -> AnomalyKind {
-    let kind = cycle::classify(links);
-    let is_held = |level: Level| holds[level as usize] == Some(Holds::Yes);
-    if kind.breaks(level)
-        && !Level::ALL
-            .into_iter()
-            .any(|level| kind.breaks(level) && is_held(level))
-    {
-        return kind;
-    }
-    use {Cycle::*, ExtraOrder::*};
-    match level {
-        Level::CursorStability => AnomalyKind::LostUpdate,
-        Level::MonotonicAtomicView => AnomalyKind::NonMonotonicRead,
-        Level::ReadAtomic => AnomalyKind::FracturedRead,
-        Level::Causal => AnomalyKind::CausalityViolation,
-        Level::ParallelSnapshotIsolation => AnomalyKind::Cycle(GSingle, Data),
-        Level::SnapshotIsolation => AnomalyKind::Cycle(GNonadjacent, Data),
-        Level::StrongSessionSnapshotIsolation => AnomalyKind::Cycle(GNonadjacent, Process),
-        Level::StrongSnapshotIsolation => AnomalyKind::Cycle(GNonadjacent, RealTime),
-        Level::StrongSessionSerializable => AnomalyKind::Cycle(G2Item, Process),
-        Level::StrictSerializable => AnomalyKind::Cycle(G2Item, RealTime),
-        _ => AnomalyKind::Cycle(G2Item, Data),
-    }
+/// Why a level is broken, if no cycle of its view shows that.
+enum Evidence {
+    Visibility(Violation),
+    Skew(Vec<Link>),
+    NoOrder(Refutation),
 }
 
 struct LevelChecker<'s, 'a> {
@@ -83,14 +52,18 @@ struct LevelChecker<'s, 'a> {
     options: &'s Options,
     stop: &'s (dyn Fn() -> bool + Sync),
     findings: Findings,
+    suspects: Suspects,
+    /// The order of some writes is unknown, and may matter.
+    is_open: bool,
+    /// Where the next search begins.
+    guess: OnceCell<Guess>,
     /// By level.
     holds: [Option<Holds>; Level::ALL.len()],
-    /// The order of some writes is unknown.
-    is_open: bool,
-    /// Serializable levels that hold, each with a version order that proves it.
-    decided: Vec<(Level, Box<VersionIndex<'a>>)>,
-    /// Levels that no version order satisfies, each with a cycle from the likeliest order.
-    no_order: Vec<(Level, Vec<Link>)>,
+    /// By level: the steps of the last attempt that gave up, and why it did.
+    attempts: [Option<(u64, Spent)>; Level::ALL.len()],
+    evidence: Vec<(Level, Evidence)>,
+    /// Serializable levels that hold, each with an order of their vertices that proves it.
+    proofs: Vec<(Level, Vec<Txn>)>,
 }
 
 /// Checks all levels.
@@ -100,23 +73,87 @@ pub(crate) fn check(
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Report {
     let findings = std::mem::take(&mut index.findings);
-    let notes = std::mem::take(&mut index.notes);
-    let mut checker = LevelChecker {
-        graph: Graph::new(&index),
-        index: &index,
-        options,
-        stop,
-        findings,
-        holds: [None; Level::ALL.len()],
-        is_open: version_order::is_open(&index),
-        decided: Vec::new(),
-        no_order: Vec::new(),
-    };
-    checker.decide_all();
-    checker.report(notes)
+    let mut checker = LevelChecker::new(&index, findings, options, stop);
+    checker.decide_asked(options.consistency);
+    checker.decide_others();
+    checker.report()
 }
 
-impl LevelChecker<'_, '_> {
+/// Whether a level is decided in polynomial time.
+fn is_weak(level: Level) -> bool {
+    Level::Causal.implies(level)
+}
+
+/// The level whose search decides this one. Serializability adds only internal consistency to repeatable read.
+fn searched(level: Level) -> Level {
+    match level {
+        Level::Serializable => Level::RepeatableRead,
+        other => other,
+    }
+}
+
+impl<'s, 'a> LevelChecker<'s, 'a> {
+    /// Decides all that takes linear time: which levels the known edges break.
+    fn new(
+        index: &'s VersionIndex<'a>,
+        findings: Findings,
+        options: &'s Options,
+        stop: &'s (dyn Fn() -> bool + Sync),
+    ) -> LevelChecker<'s, 'a> {
+        let graph = Graph::new(index);
+        let strictest = View::of(&graph, Level::StrictSerializable);
+        let mut found = components(&strictest, options.order && index.objects == Objects::Lists);
+        let suspects = Suspects::new(&strictest, &found.cyclic);
+        found.backwards.reverse();
+        let is_proof = found.cyclic.is_empty() && !found.backwards.is_empty();
+        // Nobody read a loose append. So those that are in no cycle can go in the order of the graph.
+        let matters = |&writer: &Txn| index.objects == Objects::Registers || suspects.contains(writer);
+        let is_open =
+            (0..index.keys.len() as u32).any(|key| index.loose_writers(key).filter(matters).nth(1).is_some());
+        let mut checker = LevelChecker {
+            index,
+            graph,
+            options,
+            stop,
+            findings,
+            suspects,
+            is_open,
+            guess: OnceCell::new(),
+            holds: [None; Level::ALL.len()],
+            attempts: [None; Level::ALL.len()],
+            evidence: Vec::new(),
+            proofs: Vec::from_iter(is_proof.then_some((Level::StrictSerializable, found.backwards))),
+        };
+        for level in Level::ALL {
+            if checker.is_known(level) {
+                continue;
+            }
+            if checker.findings.kinds().any(|kind| kind.breaks(level)) || !checker.cyclic(level).is_empty() {
+                checker.note(level, Holds::No);
+            }
+        }
+        for level in Level::ALL {
+            if !checker.is_known(level) && checker.is_decided_by_view(level) {
+                checker.note(level, Holds::Yes);
+            }
+        }
+        checker
+    }
+
+    /// Whether a level holds if the known edges of its view have no cycle.
+    fn is_decided_by_view(&self, level: Level) -> bool {
+        match level {
+            Level::ReadUncommitted | Level::ReadCommitted => true,
+            Level::MonotonicAtomicView
+            | Level::ReadAtomic
+            | Level::Causal
+            | Level::ParallelSnapshotIsolation => false,
+            _ if !self.is_open => true,
+            // If transactions are single points, unread appends can go in any order, since all others precede them.
+            _ => self.index.objects == Objects::Lists && View::of(&self.graph, level).shape == Shape::Whole,
+        }
+    }
+
     fn is_known(&self, level: Level) -> bool {
         self.holds[level as usize].is_some()
     }
@@ -124,248 +161,145 @@ impl LevelChecker<'_, '_> {
     /// Records a result, and what it implies for other levels.
     fn note(&mut self, level: Level, holds: Holds) {
         for other in Level::ALL {
-            let follows = match holds {
-                Holds::Yes => level.implies(other),
-                Holds::No => other.implies(level),
-                Holds::Unknown => level == other,
-            };
-            if follows && self.holds[other as usize].is_none_or(|known| known == Holds::Unknown) {
-                self.holds[other as usize] = Some(holds);
+            if holds == Holds::Yes && level.implies(other) || holds == Holds::No && other.implies(level) {
+                self.holds[other as usize].get_or_insert(holds);
             }
         }
     }
 
-    fn decide_all(&mut self) {
-        let kinds: Vec<AnomalyKind> = self.findings.kinds().collect();
-        for level in Level::ALL {
-            if kinds.iter().any(|kind| kind.breaks(level)) {
-                self.note(level, Holds::No);
-            }
-        }
-        // Usually the strongest level holds, which settles all others.
-        let strongest = [Level::StrictSerializable, Level::Serializable];
-        for level in strongest.into_iter().chain(Level::ALL) {
-            if !self.is_known(level) {
-                let holds = self.decide(level);
-                self.note(level, holds);
-            }
-        }
-    }
-
-    fn decide(&mut self, level: Level) -> Holds {
-        match level {
-            Level::MonotonicAtomicView => self.sees_all(level, VisibilityRule::Monotonic),
-            Level::ReadAtomic => self.sees_all(level, VisibilityRule::Atomic),
-            Level::Causal => self.sees_all(level, VisibilityRule::Causal),
-            Level::ParallelSnapshotIsolation => match self.has_no_skew() {
-                Holds::Yes => self.order(level),
-                holds => holds,
-            },
-            _ => {
-                let Some(view) = view(&self.graph, level) else {
-                    return Holds::Unknown;
-                };
-                match components(&view, false).cyclic.is_empty() {
-                    true => self.order(level),
-                    false => Holds::No,
-                }
-            }
-        }
-    }
-
-    /// The known edges satisfy the level. Is there an order of the remaining writes that satisfies it too?
-    fn order(&mut self, level: Level) -> Holds {
-        let is_ordered = match (level, self.index.objects) {
-            (Level::ReadUncommitted | Level::ReadCommitted, _) => true,
-            // If transactions are single points, unread appends can go in any order, since all others precede them.
-            (Level::SnapshotIsolation | Level::ParallelSnapshotIsolation, _) => false,
-            (Level::StrongSnapshotIsolation | Level::StrongSessionSnapshotIsolation, _) => false,
-            (_, objects) => objects == Objects::Lists,
-        };
-        if is_ordered || !self.is_open {
-            return Holds::Yes;
-        }
-        let only_skew = level == Level::ParallelSnapshotIsolation;
-        let base = if only_skew {
-            Level::SnapshotIsolation
-        } else {
-            level
-        };
-        let Some(view) = view(&self.graph, base) else {
-            return Holds::Unknown;
-        };
-        let (steps_max, stop) = (self.options.configurations_max, self.stop);
-        let limits = match self.options.consistency {
-            Level::ReadUncommitted | Level::ReadCommitted => (BRIEF_PAIRS, steps_max.min(BRIEF_STEPS)),
-            _ => (version_order::PAIRS_MAX, steps_max),
-        };
-        match version_order::decide(self.index, view, only_skew, limits, &|| stop()) {
-            Decision::Yes(decided) => {
-                if self.options.order && level.implies(Level::Serializable) {
-                    self.decided.push((level, decided));
-                }
-                Holds::Yes
-            }
-            Decision::No(links) => {
-                self.no_order.push((level, links));
-                Holds::No
-            }
-            Decision::Unknown => Holds::Unknown,
-        }
-    }
-
-    /// The strongly connected components of a level's view.
+    /// The strongly connected components of a level's view, the smallest first.
     fn cyclic(&self, level: Level) -> Vec<Vec<u32>> {
-        let mut cyclic =
-            view(&self.graph, level).map_or_else(Vec::new, |view| components(&view, false).cyclic);
-        cyclic.sort_by_key(Vec::len);
-        cyclic
+        self.suspects.cyclic(&View::of(&self.graph, level))
     }
 
-    /// The transactions that can be in a cycle that snapshot isolation forbids.
-    fn suspects(&self) -> Vec<Txn> {
-        let components = self.cyclic(Level::SnapshotIsolation).concat();
-        view(&self.graph, Level::SnapshotIsolation).map_or_else(Vec::new, |view| view.txns(&components))
+    fn guess(&self) -> &Guess {
+        self.guess.get_or_init(|| Guess::new(self.index, &self.graph))
     }
 
-    fn sees_all(&mut self, level: Level, rule: VisibilityRule) -> Holds {
-        let suspects = match self.index.objects {
-            Objects::Lists => self.suspects(),
-            Objects::Registers => (0..self.graph.txns).collect(),
-        };
-        let steps_max = self.options.configurations_max;
-        let Ok(found) =
-            atomic_causal_visibility::consequences(self.index, rule, suspects.into_iter(), steps_max)
-        else {
-            return Holds::Unknown;
-        };
-        if let Some(miss) = found.miss {
-            self.missed(level, miss);
-            return Holds::No;
-        }
-        if let Some(pair) = self.contradiction(&found.order) {
-            self.no_order.push((level, pair));
-            return Holds::No;
-        }
-        Holds::Yes
+    fn steps(&self, [in_all, each]: [u64; 2]) -> u64 {
+        in_all + each * (self.index.len() + self.index.accesses.len()) as u64
     }
 
-    /// A cycle in the order of writes that visibility implies, if there is one.
-    fn contradiction(&self, order: &[(Txn, Txn)]) -> Option<Vec<Link>> {
-        if order.is_empty() {
-            return None;
-        }
-        let extra = order
-            .iter()
-            .map(|&(first, second)| (first, second, Dependency::Ww));
-        let mut known = self.index.in_order(&|_, _| 0);
-        known.ordered.clone_from(&self.index.ordered);
-        known.extra.extend(extra);
-        let graph = Graph::new(&known);
-        let view = view(&graph, Level::ReadCommitted)?;
-        let cyclic = components(&view, false).cyclic;
-        let least = cyclic.iter().min_by_key(|component| component.len())?;
-        Some(cycle::shortest(&view, least))
-    }
-
-    fn missed(&mut self, level: Level, miss: Miss) {
-        let index = self.index;
-        let kind = match level {
-            Level::MonotonicAtomicView => AnomalyKind::NonMonotonicRead,
-            Level::ReadAtomic => AnomalyKind::FracturedRead,
-            _ => AnomalyKind::CausalityViolation,
-        };
-        let key = index.keys[miss.old.key() as usize];
-        self.findings.add(kind, key, &[miss.reader, miss.writer], || {
-            let [reader, writer] = [miss.reader, miss.writer].map(|txn| name_and_client(index.history, txn));
-            let old = explain_edge::found(index, miss.reader, miss.old);
-            let write = explain_edge::wrote(index, miss.writer, miss.write);
-            match miss.seen {
-                Some(seen) => format!(
-                    "{reader} saw one part of what {writer} did, and missed another: it read {}, and it read {old}, although {write}.",
-                    explain_edge::found(index, miss.reader, seen)
-                ),
-                None => format!(
-                    "{reader} saw what depends on {writer}, but not that itself: it read {old}, although {write}."
-                ),
+    fn decide_asked(&mut self, asked: Level) {
+        let usual = self.steps(FOR_ASKED);
+        if is_weak(asked) {
+            // The sweeps of causal consistency take longer than an easy search.
+            let stronger = [GUIDED[0], GUIDED[1], Level::ParallelSnapshotIsolation];
+            for level in stronger.into_iter().filter(|_| asked == Level::Causal) {
+                self.attempt(level, usual, asked);
             }
-        });
+            return self.attempt(asked, u64::MAX, asked);
+        }
+        let steps_max = self
+            .options
+            .configurations_max
+            .saturating_add(self.steps([0, FOR_ASKED[1]]));
+        let mut steps = usual.min(steps_max);
+        loop {
+            let stronger = GUIDED.into_iter().filter(|level| level.implies(asked));
+            for level in stronger.chain([asked]) {
+                self.attempt(level, steps, asked);
+            }
+            // A violation of these needs no search.
+            for level in [Level::ReadAtomic, Level::Causal]
+                .into_iter()
+                .filter(|&level| asked.implies(level))
+            {
+                self.attempt(level, steps, asked);
+            }
+            let can_go_on = matches!(self.attempts[searched(asked) as usize], Some((_, Spent::Steps)));
+            if self.is_known(asked) || !can_go_on || steps == steps_max {
+                return;
+            }
+            steps = steps.saturating_mul(GROWTH).min(steps_max);
+        }
     }
 
-    fn has_no_skew(&mut self) -> Holds {
-        let Some(view) = view(&self.graph, Level::SnapshotIsolation) else {
-            return Holds::Unknown;
+    /// Decides the other levels as far as that takes no longer than an easy verdict does.
+    fn decide_others(&mut self) {
+        let is_quick =
+            self.index.objects == Objects::Registers && Level::ReadAtomic.implies(self.options.consistency);
+        let steps = self.steps(if is_quick { FOR_OTHERS_BRIEFLY } else { FOR_OTHERS });
+        // Usually the strongest level holds, which settles all others.
+        let first = [
+            Level::StrictSerializable,
+            Level::StrongSnapshotIsolation,
+            Level::ReadAtomic,
+        ];
+        for level in first.into_iter().chain(Level::ALL.into_iter().rev()) {
+            self.attempt(level, steps, level);
+        }
+    }
+
+    /// Tries to decide a level within so many steps, for the sake of one that is still open.
+    fn attempt(&mut self, level: Level, steps: u64, sake: Level) {
+        let level = if self.is_known(level) {
+            level
+        } else {
+            searched(level)
         };
-        let stop = self.stop;
-        match g_single::single(&view, &self.cyclic(Level::SnapshotIsolation), &|| stop()) {
-            Ok(None) => Holds::Yes,
-            Ok(Some(cycle)) => {
-                self.add_cycle(Level::ParallelSnapshotIsolation, cycle);
-                Holds::No
-            }
-            Err(()) => Holds::Unknown,
-        }
-    }
-
-    fn add_cycle(&mut self, level: Level, links: Vec<Link>) {
-        let kind = kind_for(level, &links, &self.holds);
-        if self.findings.count(kind) == 0 {
-            let anomaly = explain_cycle::explain(self.index, links, kind);
-            if let Some(skew) = explain_cycle::as_write_skew(&anomaly) {
-                self.findings.add_cycle(skew);
-            }
-            self.findings.add_cycle(anomaly);
-        }
-    }
-
-    /// Looks for a cycle in the view of a level.
-    fn show(&mut self, level: Level) {
-        if let Some(at) = self.no_order.iter().position(|(other, _)| *other == level) {
-            let (_, links) = self.no_order.swap_remove(at);
-            let kind = kind_for(level, &links, &self.holds);
-            if self.findings.count(kind) == 0 {
-                let anomaly = explain_cycle::explain_without_order(self.index, links, kind);
-                self.findings.add_cycle(anomaly);
-            }
+        let is_tried = self.attempts[level as usize].is_some_and(|(before, _)| before >= steps);
+        if is_tried || self.is_known(level) || self.is_known(sake) {
             return;
         }
-        let components = self.cyclic(level);
-        if let (Some(view), Some(least)) = (view(&self.graph, level), components.first()) {
-            let links = cycle::shortest(&view, least);
-            self.add_cycle(level, links);
+        let stop = self.stop;
+        match self.decide(level, &mut Budget::new(steps, &|| stop())) {
+            Ok(None) if level == Level::RepeatableRead && !self.is_known(Level::Serializable) => {
+                self.note(Level::Serializable, Holds::Yes);
+            }
+            Ok(None) => self.note(level, Holds::Yes),
+            Ok(Some(evidence)) => {
+                self.evidence.push((level, evidence));
+                self.note(level, Holds::No);
+            }
+            Err(spent) => self.attempts[level as usize] = Some((steps, spent)),
         }
     }
 
-    /// Finds an example for each violated level, and tries to show both a cycle of writes and one with anti-dependencies.
-    fn show_all(&mut self) {
-        for level in Level::ALL {
-            let is_broken = self.holds[level as usize] == Some(Holds::No);
-            let is_shown = self.findings.kinds().any(|kind| kind.breaks(level));
-            if is_broken && !is_shown {
-                self.show(level);
+    /// Whether a read of this transaction can be too old. In a list, that would be a cycle of known edges.
+    fn may_miss(&self, reader: Txn) -> bool {
+        self.index.objects == Objects::Registers || self.suspects.contains(reader)
+    }
+
+    /// What breaks a level whose view has no cycle; none if it holds.
+    fn decide(&mut self, level: Level, budget: &mut Budget<'_>) -> Result<Option<Evidence>, Spent> {
+        let (index, view) = (self.index, View::of(&self.graph, level));
+        if is_weak(level) {
+            budget.spend(4 * index.accesses.len())?;
+            let consequences = if level == Level::Causal {
+                visibility::causal::consequences(
+                    index,
+                    &view,
+                    self.guess(),
+                    |txn| self.may_miss(txn),
+                    budget,
+                )?
+            } else {
+                let readers = (0..self.graph.txns).filter(|&txn| self.may_miss(txn));
+                visibility::atomic::consequences(index, level == Level::MonotonicAtomicView, readers, budget)?
+            };
+            return Ok(consequences.violation(&view).map(Evidence::Visibility));
+        }
+        if level == Level::ParallelSnapshotIsolation {
+            let split = View::of(&self.graph, Level::SnapshotIsolation);
+            let skew = g_single::single(&split, &self.suspects.cyclic(&split), budget)?;
+            if skew.is_some() || !self.is_open {
+                return Ok(skew.map(Evidence::Skew));
             }
         }
-        let has = |findings: &Findings, cycles: &[Cycle]| {
-            cycles
-                .iter()
-                .any(|&cycle| findings.count(AnomalyKind::Cycle(cycle, ExtraOrder::Data)) > 0)
+        let times = match version_order::decide(index, &self.graph, level, || self.guess(), budget)? {
+            Decision::Yes(times) => times,
+            Decision::No(refutation) => return Ok(Some(Evidence::NoOrder(refutation))),
         };
-        if self.holds[Level::ReadCommitted as usize] == Some(Holds::No)
-            && !has(&self.findings, &[Cycle::G0, Cycle::G1c])
-        {
-            self.show(Level::ReadCommitted);
+        if self.options.order && level.implies(Level::RepeatableRead) {
+            let mut order: Vec<Txn> = (0..self.graph.txns).collect();
+            order.sort_unstable_by_key(|&txn| times.0[txn as usize]);
+            self.proofs.push((level.max(Level::Serializable), order));
         }
-        if self.holds[Level::RepeatableRead as usize] == Some(Holds::No)
-            && !has(
-                &self.findings,
-                &[Cycle::GSingle, Cycle::GNonadjacent, Cycle::G2Item],
-            )
-        {
-            self.show(Level::SnapshotIsolation);
-            if !has(&self.findings, &[Cycle::GSingle, Cycle::GNonadjacent]) {
-                self.show(Level::RepeatableRead);
-            }
+        if GUIDED.contains(&level) {
+            self.guess = times.into();
         }
+        Ok(None)
     }
 
     /// A serial order that proves the requested level, or else serializability.
@@ -377,23 +311,49 @@ impl LevelChecker<'_, '_> {
         if !self.options.order || self.holds[asked as usize] != Some(Holds::Yes) {
             return None;
         }
-        let decided = self.decided.iter().find(|(level, _)| level.implies(asked));
-        let graph = decided.map(|(_, index)| Graph::new(index));
-        let view = view(graph.as_ref().unwrap_or(&self.graph), asked)?;
+        let order = match self.proofs.iter().find(|(level, _)| level.implies(asked)) {
+            Some((_, order)) => order.clone(),
+            None => {
+                let backwards = components(&View::of(&self.graph, asked), true).backwards;
+                backwards.into_iter().rev().collect()
+            }
+        };
         let happened = |txn: Txn| {
-            let outcome = self.index.history.operation(txn as OpId).outcome;
+            let outcome = self.index.history.row(txn as OpId).outcome();
             let mut accesses = self.index.accesses_of(txn).iter();
             outcome == Outcome::Ok || outcome == Outcome::Info && accesses.any(|access| access.at != NONE)
         };
-        let order = components(&view, true).backwards.into_iter().rev();
-        let order = order.filter(|&vertex| vertex < self.graph.txns && happened(vertex));
+        let order = order
+            .into_iter()
+            .filter(|&vertex| vertex < self.graph.txns && happened(vertex));
         Some(order.map(|txn| txn as OpId).collect())
     }
 
-    fn report(mut self, mut notes: Vec<String>) -> Report {
+    /// Why levels are unknown, and what would decide them.
+    fn note_on_unknown(&self, unknown: &[Level]) -> Option<String> {
+        let asked = self.options.consistency;
+        if let Some((_, spent)) = self.attempts[searched(asked) as usize].filter(|_| unknown.contains(&asked))
+        {
+            return Some(spent.explanation(!is_weak(asked)));
+        }
+        let names: Vec<&str> = Level::weakest(unknown).into_iter().map(Level::name).collect();
+        let names = Some(names.join(", ")).filter(|names| !names.is_empty())?;
+        Some(format!(
+            "Not decided: {names} and stronger levels, except those that are broken. Only the level that is asked for has the \
+             whole time."
+        ))
+    }
+
+    /// How many transactions count: all but the failed ones.
+    fn transactions(&self) -> usize {
+        (0..self.graph.txns)
+            .filter(|&txn| !self.index.is_failed(txn))
+            .count()
+    }
+
+    fn report(mut self) -> Report {
         self.show_all();
-        let mut anomalies = std::mem::take(&mut self.findings.anomalies);
-        anomalies.sort_by_key(|anomaly| anomaly.kind);
+        let (anomalies, counts) = std::mem::take(&mut self.findings).finish();
         let holds = |level: Level| self.holds[level as usize].unwrap_or(Holds::Unknown);
         let ladder = Level::ALL.map(|level| LevelResult {
             level,
@@ -406,16 +366,7 @@ impl LevelChecker<'_, '_> {
             let levels = Level::ALL.into_iter();
             levels.filter(|&level| holds(level) == wanted).collect()
         };
-        notes.extend(self.findings.kinds().filter_map(|kind| {
-            let (count, shown) = (
-                self.findings.count(kind),
-                anomalies.iter().filter(|it| it.kind == kind).count(),
-            );
-            (count > shown).then(|| format!("There are {count} cases of {}; {shown} are shown.", kind.name()))
-        }));
-        let failed = (0..self.graph.txns)
-            .filter(|&txn| self.index.is_failed(txn))
-            .count();
+        let unknown = self.note_on_unknown(&those(Holds::Unknown));
         Report {
             verdict: holds(self.options.consistency),
             strongest: Level::strongest(&those(Holds::Yes)),
@@ -423,8 +374,15 @@ impl LevelChecker<'_, '_> {
             ladder: ladder.into(),
             anomalies,
             order: self.serial_order(),
-            notes,
-            transactions: self.index.len() - failed,
+            notes: self
+                .index
+                .notes
+                .iter()
+                .cloned()
+                .chain(counts)
+                .chain(unknown)
+                .collect(),
+            transactions: self.transactions(),
         }
     }
 }

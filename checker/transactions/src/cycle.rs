@@ -1,5 +1,9 @@
 //! Finds a short cycle in a strongly connected component, and classifies it.
 
+use std::collections::VecDeque;
+
+use rustc_hash::FxHashMap;
+
 use crate::level_subgraph::{Shape, View};
 use crate::version_index::{Dependency, Txn};
 use crate::{AnomalyKind, Cycle, EdgeKind, ExtraOrder};
@@ -16,6 +20,10 @@ pub(crate) struct Link {
     /// The edge assumes that no update is lost: both transactions changed a key, and the earlier one read it without seeing the
     /// later one's change. So it can be shown as `ww` or as `rw`.
     pub(crate) is_update: bool,
+    /// The key, if the edge follows from an order of writes that the graph does not have.
+    pub(crate) key: Option<u32>,
+    /// The reader from which that order follows: it saw the earlier transaction, and read the later one's write.
+    pub(crate) reader: Option<Txn>,
 }
 
 impl Link {
@@ -32,6 +40,8 @@ impl Link {
                 None => EdgeKind::RealTime,
             },
             is_update: kind == Some(Dependency::CursorWw),
+            key: None,
+            reader: None,
         }
     }
 }
@@ -61,6 +71,28 @@ pub(crate) fn shortest(view: &View<'_>, component: &[u32]) -> Vec<Link> {
     }
     let links = links(view, &best.unwrap_or_default(), &|_| None);
     simplify(links, view.shape)
+}
+
+/// A shortest path between two transactions in a view of whole transactions; empty if there is none.
+pub(crate) fn path(view: &View<'_>, from: Txn, to: Txn) -> Vec<Link> {
+    let mut parents = FxHashMap::from_iter([(from, from)]);
+    let mut open = VecDeque::from([from]);
+    while let Some(vertex) = open.pop_front().filter(|_| !parents.contains_key(&to)) {
+        let mut cursor = 0;
+        while let Some(next) = view.successor(vertex, &mut cursor) {
+            parents.entry(next).or_insert_with(|| {
+                open.push_back(next);
+                vertex
+            });
+        }
+    }
+    let (mut links, mut after) = (Vec::new(), to);
+    while let Some(&before) = parents.get(&after).filter(|_| after != from) {
+        links.push(Link::new(before, after, view.kind(before, after)));
+        after = before;
+    }
+    links.reverse();
+    join_orders(links)
 }
 
 struct Search<'v, 'g> {
@@ -115,15 +147,19 @@ impl Search<'_, '_> {
     }
 }
 
-/// The dependencies between transactions along a closed walk, without helpers and barriers. `kind` gives the edges that are not
-/// in the view, by the index of their source in the walk.
-pub(crate) fn links(view: &View<'_>, cycle: &[u32], kind: &dyn Fn(usize) -> Option<Dependency>) -> Vec<Link> {
+/// The dependencies between transactions along a closed walk, without helpers and barriers. `added` gives the edges that are not
+/// in the view, with their keys, by the index of their source in the walk.
+pub(crate) fn links(
+    view: &View<'_>,
+    cycle: &[u32],
+    added: &dyn Fn(usize) -> Option<(Dependency, u32)>,
+) -> Vec<Link> {
     let txn = |number| view.txn(number);
     let Some(&first) = cycle.first() else {
         return Vec::new();
     };
     let mut links = Vec::new();
-    let mut open: Option<(Txn, Option<Dependency>)> = None;
+    let mut open: Option<(Txn, Option<Dependency>, Option<u32>)> = None;
     // Start at a transaction.
     let begin = cycle
         .iter()
@@ -132,12 +168,16 @@ pub(crate) fn links(view: &View<'_>, cycle: &[u32], kind: &dyn Fn(usize) -> Opti
     for at in (begin..cycle.len()).chain(0..begin) {
         let (from, to) = (cycle[at], cycle.get(at + 1).copied().unwrap_or(first));
         if let Some(txn) = txn(from) {
-            open = Some((txn, kind(at).or_else(|| view.kind(from, to))));
+            let (kind, key) = added(at).unzip();
+            open = Some((txn, kind.or_else(|| view.kind(from, to)), key));
         }
-        if let (Some((before, kind)), Some(after)) = (open, txn(to))
+        if let (Some((before, kind, key)), Some(after)) = (open, txn(to))
             && before != after
         {
-            links.push(Link::new(before, after, kind));
+            links.push(Link {
+                key,
+                ..Link::new(before, after, kind)
+            });
             open = None;
         }
     }
@@ -147,7 +187,7 @@ pub(crate) fn links(view: &View<'_>, cycle: &[u32], kind: &dyn Fn(usize) -> Opti
 /// The cycle as it is shown: without detours, and with an `rw` edge if possible, which explains a lost update better than `ww`.
 /// But a second `rw` edge could turn it into a cycle that the level allows.
 pub(crate) fn simplify(links: Vec<Link>, shape: Shape) -> Vec<Link> {
-    let mut links = without_detours(links, shape);
+    let mut links = join_orders(without_detours(links, shape));
     if links.iter().all(|link| link.kind != EdgeKind::ReadWrite)
         && let Some(update) = links.iter_mut().find(|link| link.is_update)
     {
@@ -156,13 +196,30 @@ pub(crate) fn simplify(links: Vec<Link>, shape: Shape) -> Vec<Link> {
     links
 }
 
+/// Makes one edge of each run of process edges, and of each run of real-time edges: these orders are transitive.
+fn join_orders(mut links: Vec<Link>) -> Vec<Link> {
+    let are_one =
+        |a: &Link, b: &Link| a.kind == b.kind && matches!(a.kind, EdgeKind::Process | EdgeKind::RealTime);
+    if links.first().map(|first| first.before) == links.last().map(|last| last.after) {
+        // A run may go through the cycle's beginning.
+        let last_run = links.chunk_by(are_one).next_back().map_or(0, <[Link]>::len);
+        if links.len() > last_run && are_one(&links[links.len() - 1], &links[0]) {
+            links.rotate_right(last_run);
+        }
+    }
+    let join = |run: &[Link]| Link {
+        after: run[run.len() - 1].after,
+        ..run[0]
+    };
+    links.chunk_by(are_one).map(join).collect()
+}
+
 /// A part of a closed walk that visits no transaction twice, and is still forbidden.
 fn without_detours(mut links: Vec<Link>, shape: Shape) -> Vec<Link> {
     let twice = |links: &[Link]| {
-        (0..links.len()).find_map(|first| {
-            let again = (first + 1..links.len()).find(|&again| links[again].before == links[first].before)?;
-            Some((first, again))
-        })
+        let mut seen = FxHashMap::default();
+        let mut links = links.iter().enumerate();
+        links.find_map(|(again, link)| Some((seen.insert(link.before, again)?, again)))
     };
     while let Some((first, again)) = twice(&links) {
         let inner = links[first..again].to_vec();

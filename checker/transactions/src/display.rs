@@ -20,9 +20,9 @@ pub(crate) fn client(history: &History, process: u64) -> String {
 
 /// `T17 (client 3 via n1)`.
 pub(crate) fn name_and_client(history: &History, id: u32) -> String {
-    let operation = history.operation(id as OpId);
-    let client = client(history, operation.process);
-    match operation.node {
+    let operation = history.row(id as OpId);
+    let client = client(history, operation.process());
+    match operation.node() {
         Some(node) => format!("T{id} ({client} via {node})"),
         None => format!("T{id} ({client})"),
     }

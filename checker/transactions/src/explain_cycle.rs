@@ -1,11 +1,43 @@
 //! Turns a cycle into an [`Anomaly`], with a reason for each edge and an explanation of the whole.
 
 use partita_history::OpId;
+use rustc_hash::FxHashSet;
 
 use crate::cycle::Link;
 use crate::display::{name, name_and_client};
 use crate::version_index::VersionIndex;
+use crate::version_order::Refutation;
 use crate::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder, explain_edge};
+
+/// A story tells so many of a cycle's first edges, and so many of its last. [`Anomaly::cycle`] has all.
+const TOLD_FIRST: usize = 6;
+const TOLD_LAST: usize = 3;
+
+/// The reasons for these edges, a sentence each. Of many, the middle is left out.
+pub(crate) fn reasons(index: &VersionIndex<'_>, links: &[Link]) -> String {
+    let tell = |links: &[Link]| -> Vec<String> {
+        links
+            .iter()
+            .map(|&link| explain_edge::edge(index, link).why)
+            .collect()
+    };
+    if links.len() <= TOLD_FIRST + TOLD_LAST + 1 {
+        return tell(links).join(". ");
+    }
+    let (first, last) = (&links[..TOLD_FIRST], &links[links.len() - TOLD_LAST..]);
+    let (from, to) = (name(links[TOLD_FIRST].before), name(last[0].before));
+    let middle = format!(
+        "From {from}, {} more such steps lead to {to}",
+        links.len() - TOLD_FIRST - TOLD_LAST
+    );
+    [tell(first), vec![middle], tell(last)].concat().join(". ")
+}
+
+/// The transactions, each once, in the order in which they first occur.
+fn once_each(txns: impl Iterator<Item = OpId>) -> Vec<OpId> {
+    let mut seen = FxHashSet::default();
+    txns.filter(|&txn| seen.insert(txn)).collect()
+}
 
 /// Explains a cycle as an anomaly of this kind.
 pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: AnomalyKind) -> Anomaly {
@@ -19,7 +51,7 @@ pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: Anom
     let keys: Vec<_> = cycle.iter().filter_map(|edge| edge.key.as_ref()).collect();
     let is_one = keys.windows(2).all(|pair| pair[0] == pair[1]);
     let key = keys.first().filter(|_| is_one).map(|&key| key.clone());
-    let reasons: Vec<&str> = cycle.iter().map(|edge| edge.why.as_str()).collect();
+    let readers = links.iter().filter_map(|link| link.reader);
     let order = match links.as_slice() {
         [one, _] => format!(
             "So {} came both before and after {}.",
@@ -31,11 +63,15 @@ pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: Anom
     Anomaly {
         kind,
         key,
-        operations: links.iter().map(|link| link.before as OpId).collect(),
+        operations: once_each(
+            readers
+                .chain(links.iter().map(|link| link.before))
+                .map(|txn| txn as OpId),
+        ),
         story: format!(
             "{} {}. {order}",
             headline(index, kind, &links),
-            reasons.join(". ")
+            reasons(index, &links)
         ),
         cycle,
     }
@@ -44,18 +80,23 @@ pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: Anom
 /// Explains a cycle in which some edges are only likely. The order of some writes is unknown, but every order has a cycle.
 pub(crate) fn explain_without_order(
     index: &VersionIndex<'_>,
-    links: Vec<Link>,
+    refutation: Refutation,
     kind: AnomalyKind,
 ) -> Anomaly {
-    let anomaly = explain(index, links, kind);
-    let story = match anomaly.cycle.is_empty() {
-        true => format!("{} No order of the writes fits what was read.", kind.gloss()),
-        false => format!(
-            "{} The reads do not show the order of all writes, but no order of them fits what was read.",
-            anomaly.story
-        ),
-    };
-    Anomaly { story, ..anomaly }
+    let mut anomaly = explain(index, refutation.cycle, kind);
+    anomaly.story +=
+        " The reads do not show the order of all writes, but no order of them fits what was read.";
+    for other in refutation.alternatives {
+        let ([first, second], key) = (other.writers.map(name), index.keys[other.key as usize]);
+        let reasons = reasons(index, &other.cycle);
+        anomaly.story +=
+            &format!(" If {first} wrote {key} before {second}, there is another cycle: {reasons}.");
+        anomaly
+            .operations
+            .extend(other.cycle.iter().map(|link| link.before as OpId));
+    }
+    anomaly.operations = once_each(anomaly.operations.into_iter());
+    anomaly
 }
 
 /// A one-sentence summary.

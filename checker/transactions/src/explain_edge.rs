@@ -3,8 +3,8 @@
 use partita_history::{OpId, Value, clock};
 
 use crate::cycle::Link;
-use crate::display::{client, list, name, short};
-use crate::micro_ops::{MicroOp, elements, micros};
+use crate::display::{client, list, name, name_and_client, short};
+use crate::micro_ops::{elements, micros};
 use crate::version_index::{Access, Txn, VersionIndex};
 use crate::{Edge, EdgeKind, Objects};
 
@@ -12,6 +12,7 @@ use crate::{Edge, EdgeKind, Objects};
 pub(crate) fn edge(index: &VersionIndex<'_>, link: Link) -> Edge {
     let (key, why) = match link.kind {
         EdgeKind::WriteWrite if link.is_update => updated(index, link),
+        EdgeKind::WriteWrite if link.reader.is_some() => inferred(index, link),
         EdgeKind::WriteWrite => overwrote(index, link),
         EdgeKind::WriteRead => read_it(index, link),
         EdgeKind::ReadWrite => missed(index, link),
@@ -28,16 +29,16 @@ pub(crate) fn edge(index: &VersionIndex<'_>, link: Link) -> Edge {
 }
 
 fn in_process(index: &VersionIndex<'_>, link: Link) -> String {
-    let process = index.history.operation(link.after as OpId).process;
+    let process = index.history.row(link.after as OpId).process();
     let client = client(index.history, process);
     format!("{client} did {} before {}", name(link.before), name(link.after))
 }
 
 fn in_time(index: &VersionIndex<'_>, link: Link) -> String {
-    let [before, after] = [link.before, link.after].map(|txn| index.history.operation(txn as OpId));
-    let ended = before.completed.map_or(0, |moment| moment.time);
+    let [before, after] = [link.before, link.after].map(|txn| index.history.row(txn as OpId));
+    let ended = before.completed().map_or(0, |moment| moment.time);
     let (before, after_name) = (name(link.before), name(link.after));
-    match after.invoked.time.checked_sub(ended) {
+    match after.invoked().time.checked_sub(ended) {
         Some(gap) if gap > 0 => format!("{before} had ended {} before {after_name} began", span(gap)),
         _ => format!("{before} had ended when {after_name} began"),
     }
@@ -55,11 +56,8 @@ fn span(time: u64) -> String {
 
 /// The value of a write.
 pub(crate) fn written<'a>(index: &VersionIndex<'a>, txn: Txn, write: Access) -> &'a Value {
-    let operation = index.history.operation(txn as OpId);
-    let mut writes = micros(&operation, index.objects).filter_map(|step| match step {
-        MicroOp::Write(key, value) => Some((key, value)),
-        MicroOp::Read(..) => None,
-    });
+    let steps = micros(index.history.row(txn as OpId));
+    let mut writes = steps.filter_map(|step| Some((step.key(), step.written()?)));
     let found = match index.objects {
         Objects::Lists => writes.nth(index.writes(txn).position(|access| access == write).unwrap_or(0)),
         // Only the last write of a register is a version.
@@ -71,11 +69,8 @@ pub(crate) fn written<'a>(index: &VersionIndex<'a>, txn: Txn, write: Access) -> 
 /// What a transaction found, as `x = [1, 2]`.
 pub(crate) fn found(index: &VersionIndex<'_>, txn: Txn, read: Access) -> String {
     let key = index.keys[read.key() as usize];
-    let operation = index.history.operation(txn as OpId);
-    let mut values = micros(&operation, index.objects).filter_map(|step| match step {
-        MicroOp::Read(name, value) if name == key => Some(value),
-        _ => None,
-    });
+    let mut values =
+        micros(index.history.row(txn as OpId)).filter(|step| step.is_read() && step.key() == key);
     let shown = match index.objects {
         Objects::Lists => {
             let mut lists = values.filter_map(elements);
@@ -90,7 +85,9 @@ pub(crate) fn found(index: &VersionIndex<'_>, txn: Txn, read: Access) -> String 
                     .find(|access| access.key() == read.key() && access.at + 1 == read.at)?;
                 Some(written(index, writer, write))
             });
-            value.or_else(|| values.next_back()).map(short)
+            value
+                .map(short)
+                .or_else(|| Some(short(&values.next_back()?.value())))
         }
     };
     format!("{key} = {}", shown.unwrap_or_default())
@@ -127,18 +124,19 @@ fn read_it(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
 
 fn missed(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     let (reader, writer) = (link.before, link.after);
-    let lacking = index.reads(reader).find_map(|read| {
-        let next = index.next_writer(read.key(), read.at);
-        let is_later = |access: &Access| {
-            access.key() == read.key()
-                && access.at >= read.at
-                && (next == Some(writer)
-                    || next.is_none() && access.at >= index.ordered[access.key() as usize])
+    let is_meant = |read: &Access| link.key.is_none_or(|key| key == read.key());
+    let lacking = index.reads(reader).filter(is_meant).find_map(|read| {
+        let (key, ordered) = (read.key(), index.ordered[read.key() as usize]);
+        let mut writes = index.writes(writer).filter(|write| write.key() == key);
+        let write = match index.next_writer(key, read.at) {
+            Some(next) => writes.find(|write| next == writer && write.at >= read.at),
+            None if read.at <= ordered => writes.find(|write| write.at >= ordered),
+            None => writes.find(|_| index.updater(read) == Some(writer)),
         };
-        Some((read, index.writes(writer).find(is_later)?))
+        Some((read, write?))
     });
     let any = || {
-        index.reads(reader).find_map(|read| {
+        index.reads(reader).filter(is_meant).find_map(|read| {
             let write = index
                 .writes(writer)
                 .find(|access| access.key() == read.key() && access.at + 1 != read.at)?;
@@ -164,12 +162,15 @@ fn overwrote(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
         let is_of_earlier = |read: Access| read.key() == write.key() && index.source(read) == Some(earlier);
         index.objects == Objects::Registers && index.reads(later).any(is_of_earlier)
     };
-    let mut writes = index.writes(later).filter(is_followed).chain(index.writes(later));
+    let writes = index.writes(later).filter(is_followed).chain(index.writes(later));
+    let mut writes = writes.filter(|write| link.key.is_none_or(|key| key == write.key()));
     let both = writes.find_map(|write| {
         let before = index.writes(earlier).filter(|access| access.key() == write.key());
         let last = before.max_by_key(|access| access.at)?;
         let ordered = index.ordered[write.key() as usize];
-        let is_known = index.objects == Objects::Registers || last.at < write.at && last.at < ordered;
+        let is_known = index.objects == Objects::Registers
+            || link.key.is_some()
+            || last.at < write.at && last.at < ordered;
         is_known.then_some((last, write, write.at < ordered))
     });
     let Some((before, write, is_read)) = both else {
@@ -177,19 +178,47 @@ fn overwrote(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
     };
     let (first, second) = (wrote(index, earlier, before), short(written(index, later, write)));
     let later = name(later);
-    let why = match (is_read, index.objects) {
-        (true, Objects::Lists) => format!("{first}, and {later} appended {second} behind it"),
-        (false, Objects::Lists) => {
+    let why = match index.objects {
+        Objects::Lists if is_read || link.key.is_some() => {
+            format!("{first}, and {later} appended {second} behind it")
+        }
+        Objects::Lists => {
             format!("{first}, which was read, and {later} appended {second}, which is in none of these reads")
         }
-        (_, Objects::Registers) => format!("{first}, and {later} overwrote that with {second}"),
+        Objects::Registers => format!("{first}, and {later} overwrote that with {second}"),
     };
     (Some(write.key()), why)
 }
 
+/// A reader saw the earlier one, and read the later one's write of a key that both wrote.
+fn inferred(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
+    let (key, overwritten) = overwrote(index, link);
+    let reader = link.reader.unwrap_or(link.after);
+    let from = |writer: Txn, key: Option<u32>| {
+        let mut reads = index
+            .reads(reader)
+            .filter(|read| key.is_none_or(|key| key == read.key()));
+        let read = reads.find(|&read| index.source(read) == Some(writer))?;
+        Some(found(index, reader, read))
+    };
+    let (who, earlier) = (name_and_client(index.history, reader), name(link.before));
+    let seen = match from(link.before, None) {
+        Some(found) => format!("read {found} from {earlier}"),
+        None => format!("depends on {earlier}"),
+    };
+    let newer = from(link.after, key).unwrap_or_default();
+    (
+        key,
+        format!("{who} {seen}, yet it read {newer}, so that is the newer value: {overwritten}"),
+    )
+}
+
 /// The earlier one read the last version, and changed the key; so the later one came later, if no update was lost.
 fn updated(index: &VersionIndex<'_>, link: Link) -> (Option<u32>, String) {
-    let shared = index.reads(link.before).find_map(|read| {
+    let mut reads = index
+        .reads(link.before)
+        .filter(|read| link.key.is_none_or(|key| key == read.key()));
+    let shared = reads.find_map(|read| {
         let write = |txn| index.writes(txn).find(|access| access.key() == read.key());
         write(link.before)?;
         Some((read, write(link.after)?))

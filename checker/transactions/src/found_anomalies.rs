@@ -13,7 +13,7 @@ const EXAMPLES_MAX: usize = 3;
 #[derive(Default)]
 pub(crate) struct Findings {
     counts: BTreeMap<AnomalyKind, usize>,
-    pub(crate) anomalies: Vec<Anomaly>,
+    anomalies: Vec<Anomaly>,
 }
 
 impl Findings {
@@ -47,6 +47,17 @@ impl Findings {
     /// How many of a kind there were.
     pub(crate) fn count(&self, kind: AnomalyKind) -> usize {
         self.counts.get(&kind).copied().unwrap_or(0)
+    }
+
+    /// The anomalies, the clearest first; and a note for each kind of which some were left out.
+    pub(crate) fn finish(mut self) -> (Vec<Anomaly>, Vec<String>) {
+        self.anomalies.sort_by_key(|anomaly| anomaly.kind);
+        let notes = self.counts.iter().filter_map(|(&kind, &count)| {
+            let shown = self.anomalies.iter().filter(|it| it.kind == kind).count();
+            (count > shown).then(|| format!("There are {count} cases of {}; {shown} are shown.", kind.name()))
+        });
+        let notes = notes.collect();
+        (self.anomalies, notes)
     }
 
     /// The kinds that were found.

@@ -5,12 +5,10 @@
 
 use rustc_hash::FxHashMap;
 
+use crate::budget::{Budget, Spent};
 use crate::cycle::Link;
-use crate::level_subgraph::{Shape, View, components};
+use crate::level_subgraph::{UPDATES, View, components};
 use crate::version_index::{Dependency, Txn};
-
-/// What counts as a dependency here.
-pub(crate) const DEPENDENCIES: u8 = Dependency::Ww.bit() | Dependency::Wr.bit() | Dependency::CursorWw.bit();
 
 /// The transactions of a strongly connected component, and the dependencies among them.
 struct Component {
@@ -19,19 +17,14 @@ struct Component {
     places: FxHashMap<Txn, u32>,
 }
 
-/// A cycle with exactly one anti-dependency; `Err` if the search was stopped. It lies within one of the components of a
-/// [`Shape::Split`] view. The other dependencies must be acyclic.
+/// A cycle with exactly one anti-dependency; it lies within one of the components of the view of snapshot
+/// isolation. The other dependencies must be acyclic.
 pub(crate) fn single(
     view: &View<'_>,
     split: &[Vec<u32>],
-    stop: &dyn Fn() -> bool,
-) -> Result<Option<Vec<Link>>, ()> {
-    let dependencies = View {
-        kinds: DEPENDENCIES,
-        shape: Shape::Whole,
-        real_time: false,
-        ..*view
-    };
+    budget: &mut Budget<'_>,
+) -> Result<Option<Vec<Link>>, Spent> {
+    let dependencies = View::whole(view.graph, UPDATES);
     let mut ranks = Vec::new();
     for component in split {
         if ranks.is_empty() {
@@ -45,7 +38,7 @@ pub(crate) fn single(
         txns.sort_unstable_by_key(|&txn| ranks[txn as usize]);
         let places = txns.iter().copied().zip(0..).collect();
         let part = Component { txns, places };
-        if let Some(cycle) = part.search(view, stop)? {
+        if let Some(cycle) = part.search(view, budget)? {
             return Ok(Some(cycle));
         }
     }
@@ -53,7 +46,7 @@ pub(crate) fn single(
 }
 
 impl Component {
-    fn search(&self, view: &View<'_>, stop: &dyn Fn() -> bool) -> Result<Option<Vec<Link>>, ()> {
+    fn search(&self, view: &View<'_>, budget: &mut Budget<'_>) -> Result<Option<Vec<Link>>, Spent> {
         let missed: Vec<(u32, Vec<u32>)> = self
             .txns
             .iter()
@@ -63,9 +56,7 @@ impl Component {
             .collect();
         let mut reached = vec![0_u64; self.txns.len()];
         for readers in missed.chunks(64) {
-            if stop() {
-                return Err(());
-            }
+            budget.spend(self.txns.len())?;
             reached.fill(0);
             for (bit, (_, missed)) in readers.iter().enumerate() {
                 for &place in missed {
@@ -101,7 +92,7 @@ impl Component {
     fn depending(&self, view: &View<'_>, place: u32) -> impl Iterator<Item = u32> {
         let edges = view.graph.edges(self.txns[place as usize]);
         edges
-            .filter(|(_, kind)| DEPENDENCIES & kind.bit() != 0)
+            .filter(|(_, kind)| UPDATES & kind.bit() != 0)
             .filter_map(|(to, _)| self.places.get(&to).copied())
     }
 
@@ -139,7 +130,7 @@ impl Component {
             .graph
             .edges(before)
             .filter(|&(to, kind)| to == after && !kind.is_anti());
-        let dependencies = edges.filter(|(_, kind)| DEPENDENCIES & kind.bit() != 0);
+        let dependencies = edges.filter(|(_, kind)| UPDATES & kind.bit() != 0);
         Link::new(before, after, dependencies.map(|(_, kind)| kind).min())
     }
 }

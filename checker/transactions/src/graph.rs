@@ -1,11 +1,12 @@
 //! The graph of dependencies between transactions.
 //!
 //! Its vertices are transactions and helpers. Each reader of a key's last known version comes before each writer of a later,
-//! unread version, but not before itself. Two chains of helpers per key express that with few edges: one reaches all versions
-//! from a given one on, the other all up to a given one.
+//! unread version. One helper per key expresses that with few edges: the readers lead to it, and it leads to the writers.
 
+use partita_history::Outcome;
 use rustc_hash::FxHashMap;
 
+use crate::adjacency::Adjacency;
 use crate::real_time_order::Timeline;
 use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 
@@ -13,56 +14,80 @@ use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 pub(crate) struct Graph {
     /// How many transactions there are; helpers have the numbers from here on.
     pub(crate) txns: u32,
-    first: Vec<u32>,
     /// The target of each edge, with its kind in the lowest bits.
-    edges: Vec<u32>,
+    edges: Adjacency<u32>,
     pub(crate) timeline: Timeline,
+    /// The previous transaction of each transaction's client.
+    pub(crate) before: Vec<Txn>,
 }
 
 const KIND_BITS: u32 = 3;
+
+fn encode(to: u32, kind: Dependency) -> u32 {
+    to << KIND_BITS | kind as u32
+}
+
+fn decode(edge: u32) -> (u32, Dependency) {
+    (
+        edge >> KIND_BITS,
+        Dependency::ALL[(edge & ((1 << KIND_BITS) - 1)) as usize],
+    )
+}
 
 impl Graph {
     /// The most transactions that fit, leaving room for helpers.
     pub(crate) const TXNS_MAX: usize = 1 << (u32::BITS - KIND_BITS - 2);
 
     pub(crate) fn new(index: &VersionIndex<'_>) -> Graph {
-        let builder = Builder::new(index);
-        let mut first = vec![0_u32; builder.vertices as usize + 1];
-        builder.each(&mut |from, _, _| first[from as usize + 1] += 1);
-        for vertex in 1..first.len() {
-            first[vertex] += first[vertex - 1];
+        let before = process_order(index);
+        let mut builder = Builder {
+            index,
+            edges: Vec::with_capacity(2 * index.accesses.len() + index.len()),
+            vertices: index.len() as u32,
+            helpers: vec![NONE; index.keys.len()],
+            updaters: vec![NONE; index.keys.len()],
+        };
+        (0..index.keys.len() as u32).for_each(|key| builder.versions(key));
+        index.each_read(|txn, read, is_update| builder.read(txn, read, is_update));
+        for (&before, txn) in before.iter().zip(0..).filter(|&(&before, _)| before != NONE) {
+            builder.add(before, txn, Dependency::Process);
         }
-        let mut edges = vec![0; first[first.len() - 1] as usize];
-        // While edges are inserted, each list's start advances to its end, which is the start of the next list.
-        builder.each(&mut |from, to, kind| {
-            let place = &mut first[from as usize];
-            edges[*place as usize] = to << KIND_BITS | kind as u32;
-            *place += 1;
-        });
-        first.rotate_right(1);
-        first[0] = 0;
+        for &(first, second, kind) in &index.extra {
+            builder.add(first, second, kind);
+        }
         Graph {
             txns: index.len() as u32,
-            first,
-            edges,
+            edges: Adjacency::new(builder.vertices as usize, builder.edges.iter().copied()),
             timeline: Timeline::new(index.history),
+            before,
+        }
+    }
+
+    /// The edges of these kinds, and further ww edges. It has no real time.
+    pub(crate) fn with_writes(&self, kinds: u8, writes: impl Iterator<Item = (Txn, Txn)>) -> Graph {
+        let kept = self
+            .edges
+            .all()
+            .filter(|&(_, edge)| kinds & decode(edge).1.bit() != 0);
+        let edges: Vec<_> = kept
+            .chain(writes.map(|(from, to)| (from, encode(to, Dependency::Ww))))
+            .collect();
+        Graph {
+            txns: self.txns,
+            edges: Adjacency::new(self.len() as usize, edges.iter().copied()),
+            timeline: Timeline::default(),
+            before: Vec::new(),
         }
     }
 
     /// How many transactions and helpers there are.
     pub(crate) fn len(&self) -> u32 {
-        self.first.len() as u32 - 1
+        self.edges.len() as u32
     }
 
     /// The edge of that number from a vertex.
     pub(crate) fn edge(&self, from: u32, number: u32) -> Option<(u32, Dependency)> {
-        let place = self.first[from as usize] + number;
-        let is_there = place < self.first[from as usize + 1];
-        is_there.then(|| {
-            let edge = self.edges[place as usize];
-            let kind = Dependency::ALL[(edge & ((1 << KIND_BITS) - 1)) as usize];
-            (edge >> KIND_BITS, kind)
-        })
+        self.edges.of(from).get(number as usize).copied().map(decode)
     }
 
     /// The transactions that overwrote what this one read, also by way of helpers. They may repeat.
@@ -81,171 +106,100 @@ impl Graph {
 
     /// All edges from a vertex.
     pub(crate) fn edges(&self, from: u32) -> impl Iterator<Item = (u32, Dependency)> {
-        (0..).map_while(move |number| self.edge(from, number))
+        self.edges.of(from).iter().copied().map(decode)
     }
 }
 
 struct Builder<'s, 'a> {
     index: &'s VersionIndex<'a>,
-    /// The first helper of each key that has any.
-    helpers: Vec<u32>,
+    edges: Vec<(u32, u32)>,
     vertices: u32,
-    /// The previous transaction of each transaction's client.
-    before: Vec<Txn>,
+    /// By key: its helper, once it has one.
+    helpers: Vec<u32>,
+    /// By key: the first reader of the last known version that also wrote a later one.
+    updaters: Vec<Txn>,
 }
 
-impl<'s, 'a> Builder<'s, 'a> {
-    fn new(index: &'s VersionIndex<'a>) -> Builder<'s, 'a> {
-        let mut vertices = index.len() as u32;
-        let helpers = (0..index.keys.len() as u32).map(|key| {
-            let loose = loose_count(index, key);
-            let first = vertices;
-            vertices += if loose > 1 { 2 * loose } else { 0 };
-            first
-        });
-        Builder {
-            helpers: helpers.collect(),
-            vertices,
-            index,
-            before: process_order(index),
+impl Builder<'_, '_> {
+    fn add(&mut self, from: u32, to: u32, kind: Dependency) {
+        if from != to {
+            self.edges.push((from, encode(to, kind)));
         }
     }
 
-    fn each(&self, add: &mut impl FnMut(u32, u32, Dependency)) {
+    fn add_to_loose(&mut self, from: u32, key: u32, kind: Dependency) {
         let index = self.index;
-        for key in 0..index.keys.len() as u32 {
-            self.versions(key, add);
-        }
-        for txn in 0..index.len() as Txn {
-            for read in index.reads(txn) {
-                self.read(txn, read, add);
-            }
-            if self.before[txn as usize] != NONE {
-                add(self.before[txn as usize], txn, Dependency::Process);
-            }
-        }
-        for &(first, second, kind) in &index.extra {
-            add(first, second, kind);
-        }
+        index
+            .loose_writers(key)
+            .for_each(|writer| self.add(from, writer, kind));
     }
 
     /// The order of the versions of a key.
-    fn versions(&self, key: u32, add: &mut impl FnMut(u32, u32, Dependency)) {
+    fn versions(&mut self, key: u32) {
         let index = self.index;
-        let ordered = index.ordered[key as usize] as usize;
-        let mut last = NONE;
-        for &writer in &index.writers_of(key)[..ordered] {
-            if writer != NONE && writer != last {
-                if last != NONE {
-                    add(last, writer, Dependency::Ww);
-                }
-                last = writer;
+        let ordered = &index.writers_of(key)[..index.ordered[key as usize] as usize];
+        let mut last = None;
+        for &writer in ordered.iter().filter(|&&writer| writer != NONE) {
+            if let Some(last) = last.replace(writer) {
+                self.add(last, writer, Dependency::Ww);
             }
         }
-        if last != NONE {
-            for writer in index.loose_writers(key).filter(|&writer| writer != last) {
-                add(last, writer, Dependency::Ww);
-            }
-        }
-        let loose = loose_count(index, key);
-        if loose > 1 {
-            let versions = index.writers_of(key)[ordered..].iter().zip(0..);
-            for (&writer, place) in versions {
-                for helper in [self.onwards(key, place), self.up_to(key, place)] {
-                    if writer != NONE {
-                        add(helper, writer, Dependency::Helper);
-                    }
-                }
-                if place > 0 {
-                    let previous = self.onwards(key, place - 1);
-                    add(previous, self.onwards(key, place), Dependency::Helper);
-                    add(
-                        self.up_to(key, place),
-                        self.up_to(key, place - 1),
-                        Dependency::Helper,
-                    );
-                }
-            }
+        if let Some(last) = last {
+            self.add_to_loose(last, key, Dependency::Ww);
         }
     }
 
-    /// The helper before all loose versions from a place on.
-    fn onwards(&self, key: u32, place: u32) -> u32 {
-        self.helpers[key as usize] + place
-    }
-
-    /// The helper before all loose versions up to a place.
-    fn up_to(&self, key: u32, place: u32) -> u32 {
-        self.helpers[key as usize] + loose_count(self.index, key) + place
-    }
-
-    fn writes(&self, txn: Txn, key: u32) -> bool {
-        self.index
-            .writes(txn)
-            .any(|access| access.key() == key && access.at != NONE)
-    }
-
-    fn read(&self, reader: Txn, read: Access, add: &mut impl FnMut(u32, u32, Dependency)) {
+    fn read(&mut self, reader: Txn, read: Access, is_update: bool) {
         let (index, key) = (self.index, read.key());
-        if let Some(writer) = index.source(read).filter(|&writer| writer != reader) {
-            add(writer, reader, Dependency::Wr);
+        if let Some(writer) = index.source(read) {
+            self.add(writer, reader, Dependency::Wr);
         }
         let ordered = index.ordered[key as usize];
         if read.at > ordered {
+            if let Some(updater) = index.updater(read) {
+                self.add(reader, updater, Dependency::Rw);
+            }
             return;
         }
         if let Some(writer) = index.next_writer(key, read.at) {
-            if writer != reader {
-                add(reader, writer, Dependency::Rw);
-                // Nobody may write between its read and its own write.
-                if self.writes(reader, key) {
-                    add(reader, writer, Dependency::CursorWw);
-                }
+            self.add(reader, writer, Dependency::Rw);
+            // Nobody may write between its read and its own write.
+            if is_update {
+                self.add(reader, writer, Dependency::CursorWw);
             }
             return;
         }
-        let loose = loose_count(index, key);
-        if loose < 2 {
-            for writer in index.loose_writers(key).filter(|&writer| writer != reader) {
-                add(reader, writer, Dependency::Rw);
-            }
-            return;
-        }
-        let accesses = index.accesses_of(reader).iter();
-        let mine = accesses
-            .filter(|access| {
-                access.is_write() && access.key() == key && access.at != NONE && access.at >= ordered
-            })
-            .map(|access| access.at - ordered);
-        match (mine.clone().min(), mine.max()) {
-            (Some(least), Some(greatest)) => {
-                if least > 0 {
-                    add(reader, self.up_to(key, least - 1), Dependency::Rw);
+        let is_loose = |write: Access| write.key() == key && write.at != NONE && write.at >= ordered;
+        if is_update && index.writes(reader).any(is_loose) {
+            // The helper would lead it back to itself. A second such reader is a lost update, and one edge shows that.
+            match self.updaters[key as usize] {
+                NONE => {
+                    self.updaters[key as usize] = reader;
+                    self.add_to_loose(reader, key, Dependency::Rw);
                 }
-                if greatest + 1 < loose {
-                    add(reader, self.onwards(key, greatest + 1), Dependency::Rw);
-                }
+                first => self.add(reader, first, Dependency::Rw),
             }
-            _ => add(reader, self.onwards(key, 0), Dependency::Rw),
+        } else if index.writers_of(key).len() <= ordered as usize + 1 {
+            self.add_to_loose(reader, key, Dependency::Rw);
+        } else {
+            if self.helpers[key as usize] == NONE {
+                self.helpers[key as usize] = self.vertices;
+                self.add_to_loose(self.vertices, key, Dependency::Helper);
+                self.vertices += 1;
+            }
+            self.add(reader, self.helpers[key as usize], Dependency::Rw);
         }
     }
-}
-
-/// How many versions of a key came after the others in an unknown order.
-fn loose_count(index: &VersionIndex<'_>, key: u32) -> u32 {
-    index.writers_of(key).len() as u32 - index.ordered[key as usize]
 }
 
 /// The previous transaction of each transaction's client. One with an unknown outcome may take effect at any later time, so it
 /// precedes nothing.
 fn process_order(index: &VersionIndex<'_>) -> Vec<Txn> {
     let mut last: FxHashMap<u64, Txn> = FxHashMap::default();
-    let operations = index.history.operations().zip(0..);
-    operations
-        .map(|(operation, txn)| match operation.outcome {
-            partita_history::Outcome::Ok => last.insert(operation.process, txn).unwrap_or(NONE),
-            partita_history::Outcome::Info => last.get(&operation.process).copied().unwrap_or(NONE),
-            partita_history::Outcome::Fail => NONE,
-        })
-        .collect()
+    let before = index.history.rows().map(|row| match row.outcome() {
+        Outcome::Ok => last.insert(row.process(), row.id() as Txn),
+        Outcome::Info => last.get(&row.process()).copied(),
+        Outcome::Fail => None,
+    });
+    before.map(|before| before.unwrap_or(NONE)).collect()
 }

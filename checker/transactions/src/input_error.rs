@@ -1,6 +1,6 @@
 //! The error for a history that is not made of valid transactions.
 
-use partita_history::{OpId, Operation};
+use partita_history::{OpId, Row};
 
 /// The history can't be checked as transactions. This is bad input, not a verdict.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -17,13 +17,13 @@ pub struct InputError {
 }
 
 impl InputError {
-    pub(crate) fn new(id: OpId, operation: &Operation<'_>, message: String) -> Self {
+    pub(crate) fn new(row: Row<'_>, message: String) -> Self {
         InputError {
-            operation: id,
-            position: operation.invoked.position,
+            operation: row.id(),
+            position: row.invoked().position,
             message,
-            process: operation.process,
-            f: operation.f.to_owned(),
+            process: row.process(),
+            f: row.f().to_owned(),
         }
     }
 }

@@ -1,11 +1,19 @@
 //! The subgraph that matters for one isolation level, and its strongly connected components.
 
+use crate::Level;
+use crate::adjacency::Adjacency;
 use crate::graph::Graph;
 use crate::real_time_order::After;
 use crate::version_index::{Dependency, Txn};
 
 /// A cursor that is past all successors.
 const DONE: u32 = u32::MAX;
+
+const WRITES: u8 = Dependency::Ww.bit();
+pub(crate) const READS: u8 = WRITES | Dependency::Wr.bit();
+pub(crate) const UPDATES: u8 = READS | Dependency::CursorWw.bit();
+const ALL: u8 = UPDATES | Dependency::Rw.bit() | Dependency::Helper.bit();
+const SESSIONS: u8 = ALL | Dependency::Process.bit();
 
 /// How a view represents a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +46,65 @@ pub(crate) enum Vertex {
     Barrier(u32),
 }
 
-impl View<'_> {
+impl<'g> View<'g> {
+    /// The edges of these kinds between whole transactions.
+    pub(crate) fn whole(graph: &'g Graph, kinds: u8) -> View<'g> {
+        View {
+            graph,
+            kinds,
+            shape: Shape::Whole,
+            real_time: false,
+        }
+    }
+
+    /// The view in which a level forbids every cycle. The levels from monotonic atomic view to parallel snapshot isolation
+    /// forbid more than that.
+    pub(crate) fn of(graph: &'g Graph, level: Level) -> View<'g> {
+        let (kinds, shape, real_time) = match level {
+            Level::ReadUncommitted => (WRITES, Shape::Whole, false),
+            Level::ReadCommitted | Level::MonotonicAtomicView | Level::ReadAtomic | Level::Causal => {
+                (READS, Shape::Whole, false)
+            }
+            Level::CursorStability | Level::ParallelSnapshotIsolation => (UPDATES, Shape::Whole, false),
+            Level::RepeatableRead | Level::Serializable => (ALL, Shape::Whole, false),
+            Level::SnapshotIsolation => (ALL, Shape::Split, false),
+            Level::StrongSessionSerializable => (SESSIONS, Shape::Whole, false),
+            Level::StrongSessionSnapshotIsolation => (SESSIONS, Shape::Split, false),
+            Level::StrictSerializable => (ALL, Shape::Whole, true),
+            Level::StrongSnapshotIsolation => (ALL, Shape::Split, true),
+        };
+        View {
+            graph,
+            kinds,
+            shape,
+            real_time,
+        }
+    }
+
+    /// The vertex at which a transaction commits.
+    pub(crate) fn commit(&self, txn: Txn) -> u32 {
+        match self.shape {
+            Shape::Whole => txn,
+            Shape::Split => self.number(Vertex::Commit(txn)),
+        }
+    }
+
+    /// Where an edge between transactions begins and ends.
+    pub(crate) fn ends(&self, from: Txn, to: Txn, kind: Dependency) -> (u32, u32) {
+        match kind.is_anti() {
+            true => (from, self.commit(to)),
+            false => (self.commit(from), to),
+        }
+    }
+
+    /// The successors of all vertices.
+    pub(crate) fn successors(&self) -> Adjacency<u32> {
+        Adjacency::list_by_list(self.len(), |vertex, all| {
+            let mut cursor = 0;
+            all.extend(std::iter::from_fn(|| self.successor(vertex, &mut cursor)));
+        })
+    }
+
     pub(crate) fn len(&self) -> u32 {
         let commits = match self.shape {
             Shape::Whole => 0,
@@ -167,6 +233,44 @@ pub(crate) struct Components {
 /// Tarjan's algorithm in the form of Pearce (A space-efficient algorithm for finding strongly connected components, 2016),
 /// without recursion: histories are long.
 pub(crate) fn components(view: &View<'_>, want_order: bool) -> Components {
+    // Start with the last vertices: most edges lead forwards, so the search stays shallow.
+    components_from(view, (0..view.len()).rev(), |_| true, want_order)
+}
+
+/// The transactions that are in a cycle of the strictest view. Every other view has its cycles among them.
+pub(crate) struct Suspects {
+    /// In ascending order.
+    pub(crate) txns: Vec<Txn>,
+    is_one: Vec<bool>,
+}
+
+impl Suspects {
+    pub(crate) fn new(strictest: &View<'_>, cyclic: &[Vec<u32>]) -> Suspects {
+        let txns = strictest.txns(&cyclic.concat());
+        let mut is_one = vec![false; strictest.graph.txns as usize];
+        txns.iter().for_each(|&txn| is_one[txn as usize] = true);
+        Suspects { txns, is_one }
+    }
+
+    pub(crate) fn contains(&self, txn: Txn) -> bool {
+        self.is_one[txn as usize]
+    }
+
+    /// The cyclic components of a view, the smallest first.
+    pub(crate) fn cyclic(&self, view: &View<'_>) -> Vec<Vec<u32>> {
+        let counts = |vertex| view.txn(vertex).is_none_or(|txn| self.contains(txn));
+        let mut cyclic = components_from(view, self.txns.iter().rev().copied(), counts, false).cyclic;
+        cyclic.sort_by_key(Vec::len);
+        cyclic
+    }
+}
+
+fn components_from(
+    view: &View<'_>,
+    starts: impl Iterator<Item = u32>,
+    counts: impl Fn(u32) -> bool,
+    want_order: bool,
+) -> Components {
     let vertices = view.len();
     // For an open vertex, the lowest index that it reaches, from 1. For a closed one, a number above all of those.
     let mut reach = vec![0_u32; vertices as usize];
@@ -177,8 +281,7 @@ pub(crate) fn components(view: &View<'_>, want_order: bool) -> Components {
         cyclic: Vec::new(),
         backwards: Vec::with_capacity(if want_order { vertices as usize } else { 0 }),
     };
-    // Start with the last vertices: most edges lead forwards, so the search stays shallow.
-    for start in (0..vertices).rev() {
+    for start in starts {
         if reach[start as usize] != 0 {
             continue;
         }
@@ -189,6 +292,7 @@ pub(crate) fn components(view: &View<'_>, want_order: bool) -> Components {
             let from = *vertex;
             if let Some(next) = view.successor(from, cursor) {
                 match reach[next as usize] {
+                    0 if !counts(next) => {}
                     0 => {
                         reach[next as usize] = opened;
                         opened += 1;

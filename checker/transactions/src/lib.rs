@@ -26,9 +26,9 @@
 //!
 //! How it works: `lists` and `registers` turn a history into a `version_index`, which says who read and wrote each version of
 //! each key. That gives one dependency `graph`. A level forbids cycles in its own `level_subgraph`, so most checks take linear time
-//! and need no budget. `version_order` searches where the order of some writes is unknown. `atomic_causal_visibility` and `g_single` decide
-//! the levels below snapshot isolation. `check_levels` drives them all. `cycle` finds a short cycle, and `explain_cycle` and
-//! `explain_edge` put it into words. `verify_serial_order` independently replays a serial order.
+//! and need no budget. `version_order` searches where the order of some writes is unknown, beginning at the `likely_order`.
+//! `visibility` and `g_single` decide the levels below snapshot isolation. `check_levels` drives them all. `cycle` finds a short
+//! cycle, and `explain_cycle` and `explain_edge` put it into words. `verify_serial_order` independently replays a serial order.
 //!
 //! In explanations, `T17` is operation 17 of the history.
 
@@ -36,8 +36,9 @@
 #[doc = include_str!("../README.md")]
 struct Readme;
 
+mod adjacency;
 mod anomaly;
-mod atomic_causal_visibility;
+mod budget;
 mod check_levels;
 mod cycle;
 mod deprecated;
@@ -50,6 +51,7 @@ mod graph;
 mod input_error;
 mod isolation_level;
 mod level_subgraph;
+mod likely_order;
 mod lists;
 mod micro_ops;
 mod options;
@@ -59,6 +61,7 @@ mod report;
 mod verify_serial_order;
 mod version_index;
 mod version_order;
+mod visibility;
 
 use partita_history::History;
 
@@ -67,7 +70,7 @@ pub use deprecated::*;
 pub use input_error::InputError;
 pub use isolation_level::Level;
 pub use options::{Initial, Objects, Options, Sources};
-pub use report::{Holds, LevelResult, Report};
+pub use report::{CausalReport, Holds, LevelResult, Report};
 pub use verify_serial_order::{OrderError, verify, verify_with};
 
 /// Decides which levels a history of transactions satisfies, and finds anomalies that violate the others.
@@ -79,9 +82,32 @@ pub fn check(
     options: &Options,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<Report, InputError> {
-    let index = match options.objects {
-        Objects::Lists => lists::scan(history, &options.initial)?,
-        Objects::Registers => registers::scan(history, options)?,
-    };
-    Ok(check_levels::check(index, options, stop))
+    Ok(check_levels::check(scan(history, options)?, options, stop))
+}
+
+/// Decides whether a history is causally consistent in the sense of most papers, such as Biswas and Enea's (2019):
+/// [`Level::Causal`], and a transaction also sees its client's earlier transactions and all that they saw. This lies between
+/// that level and [`Level::StrongSessionSnapshotIsolation`]. [`Options::consistency`] is ignored.
+///
+/// It is no [`Level`], because programs that match on all levels must keep compiling.
+///
+/// # Errors
+/// As [`check`].
+pub fn check_strong_session_causal(
+    history: &History,
+    options: &Options,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> Result<CausalReport, InputError> {
+    Ok(check_levels::check_strong_session_causal(
+        scan(history, options)?,
+        options,
+        stop,
+    ))
+}
+
+fn scan<'a>(history: &'a History, options: &Options) -> Result<version_index::VersionIndex<'a>, InputError> {
+    match options.objects {
+        Objects::Lists => lists::scan(history, &options.initial),
+        Objects::Registers => registers::scan(history, options),
+    }
 }

@@ -7,11 +7,10 @@ mod internal_consistency;
 mod versions;
 
 use partita_history::{History, Outcome, Value};
-use rustc_hash::FxHashMap;
 
-use crate::micro_ops::{MicroOp, elements, items, micro};
+use crate::micro_ops::{KeyNumbers, checked, elements};
 use crate::version_index::{Access, NONE, Txn, VersionIndex};
-use crate::{AnomalyKind, Initial, InputError, Objects};
+use crate::{AnomalyKind, Initial, InputError, Objects, display};
 use internal_consistency::TxnState;
 
 /// The longest read of a key, and how far the others agree with it.
@@ -68,46 +67,42 @@ fn first_difference(a: &[Value], b: &[Value]) -> Option<usize> {
 /// If an operation is not such a transaction, or an element was appended to a key twice.
 pub(crate) fn scan<'a>(history: &'a History, initial: &Initial) -> Result<VersionIndex<'a>, InputError> {
     let mut index = VersionIndex::new(history, Objects::Lists);
-    let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
+    let mut numbers = KeyNumbers::new(history);
     let mut longest: Vec<Longest<'_>> = Vec::new();
     let mut own = TxnState::default();
     let mut doubled = versions::Doubled::default();
-    for (id, operation) in history.operations().enumerate() {
+    for row in history.rows() {
+        let txn = row.id() as Txn;
         index.first_access.push(index.accesses.len() as u32);
         own.begin();
-        for (place, item) in items(id, &operation)?.iter().enumerate() {
-            let step = micro(id, &operation, item, Objects::Lists)?;
-            let key = *numbers.entry(step.key()).or_insert_with(|| {
-                index.keys.push(step.key());
-                longest.push(Longest::NOTHING);
-                longest.len() as u32 - 1
-            });
-            match step {
-                MicroOp::Write(_, element) => {
-                    own.append(key, element);
-                    index.accesses.push(Access::write(key, place as u32));
+        for (step, place) in checked(row, Objects::Lists)?.zip(0..) {
+            let (name, key) = (step.key(), numbers.add(step, &mut index.keys));
+            longest.resize(index.keys.len(), Longest::NOTHING);
+            if let Some(element) = step.written() {
+                if own.append(key, element) {
+                    index.findings.add(AnomalyKind::FutureRead, name, &[txn], || {
+                        future_read(&display::name_and_client(history, txn), name, element)
+                    });
                 }
-                MicroOp::Read(name, value) if operation.outcome == Outcome::Ok => {
-                    let Some(read) = elements(value) else {
-                        let message = format!("it read {name} = {value}, and a list was expected");
-                        return Err(InputError::new(id, &operation, message));
-                    };
-                    let fits = longest[key as usize].place(read, id as Txn);
-                    if !fits && duplicate(read, |_| true).is_some() {
-                        doubled.entry(key).or_default().push((id as Txn, read));
-                    }
-                    let seen = own.read(key, read, fits);
-                    if let Some(expected) = seen.contradiction {
-                        let txn = id as Txn;
-                        index.findings.add(AnomalyKind::Internal, name, &[txn], || {
-                            expected.story(history, txn, name, read)
-                        });
-                    }
-                    if let Some(length) = seen.external {
-                        index.accesses.push(Access::read(key, length));
-                    }
+                index.accesses.push(Access::write(key, place));
+            } else if row.outcome() == Outcome::Ok {
+                let Some(read) = elements(step) else {
+                    let message = format!("it read {name} = {}, and a list was expected", step.value());
+                    return Err(InputError::new(row, message));
+                };
+                let fits = longest[key as usize].place(read, txn);
+                if !fits && duplicate(read, |_| true).is_some() {
+                    doubled.entry(key).or_default().push((txn, read));
                 }
-                MicroOp::Read(..) => {}
+                let seen = own.read(key, read, fits);
+                if let Some(expected) = seen.contradiction {
+                    index.findings.add(AnomalyKind::Internal, name, &[txn], || {
+                        expected.story(history, txn, name, read)
+                    });
+                }
+                if let Some(length) = seen.external {
+                    index.accesses.push(Access::read(key, length));
+                }
             }
         }
     }
@@ -115,6 +110,10 @@ pub(crate) fn scan<'a>(history: &'a History, initial: &Initial) -> Result<Versio
     drop(numbers);
     versions::order_versions(&mut index, &longest, &doubled, initial)?;
     Ok(index)
+}
+
+fn future_read(who: &str, key: &Value, element: &Value) -> String {
+    format!("{who} read {element} in {key} before it appended {element} itself.")
 }
 
 /// The index of the first repeated element for which `counts` holds.

@@ -70,7 +70,7 @@ pub struct Options {
     pub consistency: Level,
     /// How versions of registers are ordered. Lists need none of it.
     pub sources: Sources,
-    /// How many steps the search for an unknown version order may take.
+    /// How many steps the search for an unknown version order may take, besides an allowance that grows with the history.
     pub configurations_max: u64,
     /// Whether a serial order is wanted as the proof of a pass.
     pub order: bool,

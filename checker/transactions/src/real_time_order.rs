@@ -9,6 +9,7 @@ use partita_history::{History, Outcome};
 use crate::version_index::{NONE, Txn};
 
 /// The barriers of a history.
+#[derive(Default)]
 pub(crate) struct Timeline {
     /// The barrier after the end of each transaction; [`NONE`] if its outcome is unknown, as it may take effect later.
     after: Vec<u32>,
@@ -18,26 +19,23 @@ pub(crate) struct Timeline {
 
 impl Timeline {
     pub(crate) fn new(history: &History) -> Timeline {
-        let ok = |outcome| outcome == Outcome::Ok;
-        let mut ends: Vec<(u32, Txn)> = Vec::with_capacity(history.len());
-        let operations = history.operations().enumerate();
-        ends.extend(
-            operations
-                .filter(|(_, it)| ok(it.outcome))
-                .filter_map(|(id, it)| Some((it.deadline()?, id as Txn))),
-        );
-        ends.sort_unstable();
-        let mut ends = ends.into_iter().peekable();
+        // By position, the transaction that commits there.
+        let mut ends = vec![NONE; history.events() as usize];
         let (mut after, mut began) = (vec![NONE; history.len()], vec![0]);
-        for (id, operation) in history.operations().enumerate() {
-            let position = operation.invoked.position;
+        let mut passed = 0;
+        for row in history.rows() {
+            let position = row.invoked().position as usize;
             let mut is_new = false;
-            while let Some((_, ended)) = ends.next_if(|&(end, _)| end < position) {
+            for &ended in ends[passed..position].iter().filter(|&&ended| ended != NONE) {
                 after[ended as usize] = began.len() as u32;
                 is_new = true;
             }
+            passed = position;
             if is_new {
-                began.push(id as Txn);
+                began.push(row.id() as Txn);
+            }
+            if let (Outcome::Ok, Some(end)) = (row.outcome(), row.deadline()) {
+                ends[end as usize] = row.id() as Txn;
             }
         }
         began.push(history.len() as Txn);

@@ -3,47 +3,17 @@
 //! Values are unique, so a read identifies its writer. It says nothing about the order of writes.
 
 mod assumed_order;
+mod writes;
 
-use partita_history::{History, OpId, Outcome, Value};
-use rustc_hash::FxHashMap;
+use std::borrow::Cow;
 
-use crate::found_anomalies::Findings;
+use partita_history::{History, MicroOp, Outcome, Row, Value};
 
-use crate::micro_ops::{MicroOp, items, micro};
+use crate::display::name_and_client;
+use crate::micro_ops::micros;
 use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
-use crate::{AnomalyKind, InputError, Objects, Options, display};
-
-/// Who wrote a value.
-#[derive(Clone, Copy)]
-struct Write {
-    txn: Txn,
-    /// The number of the version among those of the key; [`NONE`] if the transaction failed.
-    version: u32,
-    /// The transaction wrote the key again later.
-    is_inner: bool,
-}
-
-/// What a key held before the first transaction.
-#[derive(Clone, Copy)]
-enum InitialValue<'v> {
-    /// It was given.
-    Known(&'v Value),
-    /// All reads agree on this value, which nobody wrote; `None` if they agree on null.
-    Agreed(Option<&'v Value>),
-    /// Reads contradict each other.
-    Contradicted,
-}
-
-impl InitialValue<'_> {
-    /// Can it have been this value, which nobody wrote?
-    fn can_be(self, value: &Value) -> bool {
-        match self {
-            InitialValue::Known(held) => held == value,
-            InitialValue::Agreed(_) => true,
-            InitialValue::Contradicted => value.is_null(),
-        }
-    }
-}
+use crate::{AnomalyKind, InputError, Objects, Options, explain_edge};
+use writes::{NULL, Writes};
 
 /// Reads a history of transactions on registers.
 ///
@@ -51,321 +21,232 @@ impl InitialValue<'_> {
 /// If an operation is not such a transaction, or a value was written to a key twice.
 pub(crate) fn scan<'a>(history: &'a History, options: &Options) -> Result<VersionIndex<'a>, InputError> {
     let mut index = VersionIndex::new(history, Objects::Registers);
-    let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
-    let mut writes: Vec<FxHashMap<&Value, Write>> = Vec::new();
-    // Who wrote each version, and what.
-    let mut versions: Vec<Vec<(Txn, &Value)>> = Vec::new();
-    for (id, operation) in history.operations().enumerate() {
-        for item in items(id, &operation)? {
-            let step = micro(id, &operation, item, Objects::Registers)?;
-            let key = *numbers.entry(step.key()).or_insert_with(|| {
-                index.keys.push(step.key());
-                writes.push(FxHashMap::default());
-                versions.push(Vec::new());
-                versions.len() as u32 - 1
-            });
-            if let MicroOp::Write(name, value) = step {
-                let written = (&mut writes[key as usize], &mut versions[key as usize]);
-                let is_failed = operation.outcome == Outcome::Fail;
-                if options.initial.of(name) == Some(value) && !value.is_null() {
-                    if is_failed {
-                        continue;
-                    }
-                    let message = format!(
-                        "it writes {name} = {value}, which {name} held before the first transaction: reads would be ambiguous"
-                    );
-                    return Err(InputError::new(id, &operation, message));
-                }
-                write(written, id as Txn, value, is_failed).map_err(|message| {
-                    let message = format!("it writes {name} = {value}, {message}");
-                    InputError::new(id, &operation, message)
-                })?;
-            }
-        }
-    }
-    let mut is_seen = vec![false; history.len()];
+    let mut writes = Writes::new(&mut index, &options.initial)?;
     let mut reader = Reader {
-        before: before(history, &numbers, &writes, options),
-        writes: &writes,
-        numbers: &numbers,
-        keys: &index.keys,
-        findings: Findings::default(),
-        is_seen: &mut is_seen,
+        before: initial_values(&mut index, &mut writes, options),
+        writes,
+        known: vec![None; index.keys.len()],
+        is_seen: vec![false; history.len()],
+        index,
     };
-    for txn in 0..history.len() as Txn {
-        index.first_access.push(index.accesses.len() as u32);
-        reader.accesses(history, txn, &mut index.accesses);
-    }
-    index.first_access.push(index.accesses.len() as u32);
-    for (key, before) in reader.before.iter().enumerate() {
-        if let InitialValue::Agreed(Some(value)) = before {
-            let name = index.keys[key];
-            let note = format!(
-                "{name} is taken to have been {value} before the first transaction: nobody wrote that."
-            );
-            index.notes.push(note);
+    for row in history.rows() {
+        reader.index.first_access.push(reader.index.accesses.len() as u32);
+        if row.outcome() != Outcome::Fail {
+            reader.accesses(row);
         }
     }
-    index.findings = reader.findings;
-    for versions in versions {
-        index
-            .writers
-            .extend(versions.into_iter().map(|(writer, _)| writer));
-        index.first_version.push(index.writers.len() as u32);
-        index.ordered.push(0);
-    }
+    let Reader {
+        mut index, is_seen, ..
+    } = reader;
+    index.first_access.push(index.accesses.len() as u32);
     index.forget_unseen(&is_seen);
-    first_updates(&mut index);
+    updates(&mut index);
     assumed_order::add(&mut index, &options.sources);
     Ok(index)
 }
 
-/// Notes who wrote a value.
-fn write<'a>(
-    (writes, versions): (&mut FxHashMap<&'a Value, Write>, &mut Vec<(Txn, &'a Value)>),
-    txn: Txn,
-    value: &'a Value,
-    is_failed: bool,
-) -> Result<(), String> {
-    if value.is_null() {
-        return Err("but null means that a key was never written; write another value".to_owned());
-    }
-    if let Some(before) = writes.get(value) {
-        // A failed write may be tried again.
-        if before.version != NONE && !is_failed {
-            return Err(format!(
-                "as transaction {} does: each value may be written to a key only once, or reads would be ambiguous",
-                before.txn
-            ));
-        }
-        if is_failed {
-            return Ok(());
-        }
-    }
-    let version = match versions.last_mut() {
-        _ if is_failed => NONE,
-        Some((last, earlier)) if *last == txn => {
-            if let Some(write) = writes.get_mut(*earlier) {
-                write.is_inner = true;
-            }
-            *earlier = value;
-            versions.len() as u32 - 1
-        }
-        _ => {
-            versions.push((txn, value));
-            versions.len() as u32 - 1
-        }
-    };
-    let write = Write {
-        txn,
-        version,
-        is_inner: false,
-    };
-    writes.insert(value, write);
-    Ok(())
+/// What a key held before the first transaction.
+#[derive(Clone, Copy)]
+enum InitialValue<'v> {
+    /// It was given.
+    Known(&'v Value),
+    /// No read has found a value that nobody wrote.
+    Unread,
+    /// All such reads agree on the value with this number.
+    Agreed(u32),
+    /// They contradict each other.
+    Contradicted,
 }
 
-/// What each key held before the first transaction.
-fn before<'v>(
-    history: &'v History,
-    numbers: &FxHashMap<&Value, u32>,
-    writes: &[FxHashMap<&Value, Write>],
+/// What each key held before the first transaction. What is only assumed becomes a note.
+fn initial_values<'a, 'v>(
+    index: &mut VersionIndex<'a>,
+    writes: &mut Writes<'a>,
     options: &'v Options,
 ) -> Vec<InitialValue<'v>> {
-    let mut unwritten = vec![None; writes.len()];
-    let mut is_contradicted = vec![false; writes.len()];
-    for operation in history.operations().filter(|it| it.outcome == Outcome::Ok) {
-        for step in crate::micro_ops::micros(&operation, Objects::Registers) {
-            let MicroOp::Read(name, value) = step else {
-                continue;
-            };
-            let key = numbers[name] as usize;
-            if writes[key].contains_key(value) {
-                continue;
+    let given = index.keys.iter().map(|name| options.initial.of(name));
+    let mut before: Vec<_> = given
+        .map(|it| it.map_or(InitialValue::Unread, InitialValue::Known))
+        .collect();
+    let mut assumed: Vec<(u32, Cow<'_, Value>)> = Vec::new();
+    let committed = index.history.rows().filter(|row| row.outcome() == Outcome::Ok);
+    for read in committed.flat_map(micros).filter(|step| step.is_read()) {
+        let (key, value) = (writes.keys.get(read), writes.number(read));
+        if writes.get(key, value).is_some() {
+            continue;
+        }
+        let before = &mut before[key as usize];
+        match *before {
+            InitialValue::Unread => {
+                *before = InitialValue::Agreed(value);
+                assumed.extend((value != NULL).then(|| (key, read.value())));
             }
-            let value = Some(value).filter(|value| !value.is_null());
-            is_contradicted[key] |= unwritten[key].is_some_and(|other| other != value);
-            unwritten[key].get_or_insert(value);
+            InitialValue::Agreed(other) if other != value => *before = InitialValue::Contradicted,
+            _ => {}
         }
     }
-    let mut before: Vec<InitialValue<'_>> = unwritten
-        .into_iter()
-        .zip(is_contradicted)
-        .map(|(value, is_contradicted)| match is_contradicted {
-            true => InitialValue::Contradicted,
-            false => InitialValue::Agreed(value.flatten()),
-        })
-        .collect();
-    for (name, &key) in numbers {
-        if let Some(value) = options.initial.of(name) {
-            before[key as usize] = InitialValue::Known(value);
-        }
+    assumed.retain(|(key, _)| matches!(before[*key as usize], InitialValue::Agreed(_)));
+    assumed.sort_unstable();
+    for (key, value) in assumed {
+        let name = index.keys[key as usize];
+        let note =
+            format!("{name} is taken to have been {value} before the first transaction: nobody wrote that.");
+        index.notes.push(note);
     }
     before
 }
 
-struct Reader<'r, 'a> {
-    before: Vec<InitialValue<'r>>,
-    numbers: &'r FxHashMap<&'a Value, u32>,
-    keys: &'r [&'a Value],
-    writes: &'r [FxHashMap<&'a Value, Write>],
-    findings: Findings,
-    is_seen: &'r mut [bool],
+/// What a transaction knows of a key: its last write, or else its first read.
+#[derive(Clone, Copy)]
+struct Known<'a> {
+    txn: Txn,
+    step: MicroOp<'a>,
+    value: u32,
+}
+
+struct Reader<'v, 'a> {
+    index: VersionIndex<'a>,
+    writes: Writes<'a>,
+    /// By key.
+    before: Vec<InitialValue<'v>>,
+    known: Vec<Option<Known<'a>>>,
+    /// By transaction: whether another one read from it.
+    is_seen: Vec<bool>,
 }
 
 impl<'a> Reader<'_, 'a> {
     /// What a transaction saw and did.
-    fn accesses(&mut self, history: &'a History, txn: Txn, accesses: &mut Vec<Access>) {
-        let operation = history.operation(txn as OpId);
-        if operation.outcome == Outcome::Fail {
-            return;
-        }
-        // What it knows of each key, and whether it wrote that itself.
-        let mut known: Vec<(&Value, &Value, bool)> = Vec::new();
+    fn accesses(&mut self, row: Row<'a>) {
+        let (history, txn) = (self.index.history, row.id() as Txn);
         let mut is_wrong = false;
-        for step in crate::micro_ops::micros(&operation, Objects::Registers) {
-            let (name, key) = (step.key(), self.numbers[step.key()]);
-            let before = known.iter().rposition(|(other, ..)| *other == name);
-            match step {
-                MicroOp::Write(_, value) => {
-                    let Some(write) = self.writes[key as usize].get(value) else {
-                        continue;
-                    };
-                    known.push((name, value, true));
-                    if !write.is_inner {
-                        accesses.push(Access::write(key, write.version));
-                    }
-                }
-                MicroOp::Read(..) if operation.outcome != Outcome::Ok => {}
-                MicroOp::Read(_, value) => {
-                    if let Some(before) = before {
-                        let (_, expected, is_own) = known[before];
-                        if value == expected && is_own {
-                            continue;
-                        }
-                        if value != expected && !is_wrong {
-                            is_wrong = true;
-                            self.findings.add(AnomalyKind::Internal, name, &[txn], || {
-                                let who = display::name_and_client(history, txn);
-                                let did = if is_own { "wrote" } else { "read" };
-                                format!("{who} {did} {name} = {expected}, and then read {name} = {value}.")
-                            });
-                        }
-                    } else {
-                        known.push((name, value, false));
-                    }
-                    self.read(history, txn, key, value, &mut known, accesses);
-                }
+        for (place, step) in micros(row).enumerate() {
+            let (key, value) = (self.writes.keys.get(step), self.writes.number(step));
+            let known = &mut self.known[key as usize];
+            if !step.is_read() {
+                *known = Some(Known { txn, step, value });
+                let write = self.writes.get(key, value).filter(|write| !write.is_inner);
+                self.index
+                    .accesses
+                    .extend(write.map(|write| Access::write(key, write.version)));
+                continue;
             }
+            if row.outcome() != Outcome::Ok {
+                continue;
+            }
+            match known.filter(|known| known.txn == txn) {
+                None => *known = Some(Known { txn, step, value }),
+                Some(known) if known.value == value && !known.step.is_read() => continue,
+                Some(known) if known.value != value && !is_wrong => {
+                    is_wrong = true;
+                    let name = step.key();
+                    self.index.findings.add(AnomalyKind::Internal, name, &[txn], || {
+                        let did = if known.step.is_read() { "read" } else { "wrote" };
+                        let (who, expected, value) =
+                            (name_and_client(history, txn), known.step.value(), step.value());
+                        format!("{who} {did} {name} = {expected}, and then read {name} = {value}.")
+                    });
+                }
+                Some(_) => {}
+            }
+            self.read(row, place, step, value);
         }
     }
 
-    /// It read something that it had not written itself before.
-    fn read(
-        &mut self,
-        history: &History,
-        txn: Txn,
-        key: u32,
-        value: &'a Value,
-        known: &mut [(&'a Value, &'a Value, bool)],
-        accesses: &mut Vec<Access>,
-    ) {
-        let name = self.keys[key as usize];
-        let who = || display::name_and_client(history, txn);
-        let Some(&write) = self.writes[key as usize].get(value) else {
-            let before = self.before[key as usize];
-            if before.can_be(value) {
-                accesses.push(Access::read(key, 0));
-            } else {
-                self.findings.add(AnomalyKind::ReadFromNowhere, name, &[txn], || {
-                    let held = match before {
-                        InitialValue::Known(held) => format!(" Before the first transaction it was {held}."),
-                        _ => String::new(),
-                    };
-                    format!("{} read {name} = {value}, which nobody had written.{held}", who())
-                });
-            }
-            return;
+    /// The step at this place read something other than the transaction's own last write.
+    fn read(&mut self, row: Row<'a>, place: usize, step: MicroOp<'a>, value: u32) {
+        let (history, txn, key) = (self.index.history, row.id() as Txn, self.writes.keys.get(step));
+        let (name, findings) = (step.key(), &mut self.index.findings);
+        let who = || name_and_client(history, txn);
+        let found = || format!("{name} = {}", step.value());
+        let Some(write) = self.writes.get(key, value) else {
+            let held = match self.before[key as usize] {
+                InitialValue::Known(held) if *held != *step.value() => {
+                    format!(" Before the first transaction it was {held}.")
+                }
+                InitialValue::Contradicted if value != NULL => String::new(),
+                _ => return self.index.accesses.push(Access::read(key, 0)),
+            };
+            return findings.add(AnomalyKind::ReadFromNowhere, name, &[txn], || {
+                format!("{} read {}, which nobody had written.{held}", who(), found())
+            });
         };
-        let writer = || display::name_and_client(history, write.txn);
+        let writer = || name_and_client(history, write.txn);
         if write.version == NONE {
-            self.findings.add(AnomalyKind::G1a, name, &[txn, write.txn], || {
+            return findings.add(AnomalyKind::G1a, name, &[txn, write.txn], || {
                 format!(
-                    "{} read {name} = {value}, which {} had written; but that transaction had failed, so nobody should have seen \
-                     any of it.",
+                    "{} read {}, which {} had written; but that transaction had failed, so nobody should have seen any of it.",
                     who(),
+                    found(),
                     writer()
                 )
             });
-            return;
         }
         if write.txn == txn {
-            let is_earlier = known.iter().any(|&(_, other, is_own)| is_own && other == value);
-            if !is_earlier {
-                self.findings.add(AnomalyKind::FutureRead, name, &[txn], || {
-                    format!("{} read {name} = {value} before it wrote that itself.", who())
+            let is_it = |other: MicroOp<'_>| other.key() == name && other.written() == Some(&*step.value());
+            if !micros(row).take(place).any(is_it) {
+                findings.add(AnomalyKind::FutureRead, name, &[txn], || {
+                    format!("{} read {} before it wrote that itself.", who(), found())
                 });
             }
             return;
         }
         self.is_seen[write.txn as usize] = true;
         if write.is_inner {
-            self.findings.add(AnomalyKind::G1b, name, &[txn, write.txn], || {
+            findings.add(AnomalyKind::G1b, name, &[txn, write.txn], || {
                 format!(
-                    "{} saw {} half done: it read {name} = {value}, which that transaction overwrote itself.",
+                    "{} saw {} half done: it read {}, which that transaction overwrote itself.",
                     who(),
-                    writer()
+                    writer(),
+                    found()
                 )
             });
         }
-        accesses.push(Access::read(key, write.version + 1));
+        self.index.accesses.push(Access::read(key, write.version + 1));
     }
 }
 
-/// Looks for lost updates: several transactions that read one version and then changed it. A transaction that updated the
-/// initial version precedes all other writers.
-fn first_updates(index: &mut VersionIndex<'_>) {
-    let mut updates: FxHashMap<(u32, u32), Txn> = FxHashMap::default();
-    let mut firsts = Vec::new();
-    for txn in 0..index.len() as Txn {
-        let accesses = index.accesses_of(txn).to_vec();
-        for (at, read) in accesses
-            .iter()
-            .enumerate()
-            .filter(|(_, access)| !access.is_write())
-        {
-            let is_update = accesses
-                .iter()
-                .any(|access| access.is_write() && access.key() == read.key());
-            if !is_update || accesses[..at].contains(read) {
-                continue;
-            }
-            let first = *updates.entry((read.key(), read.at)).or_insert(txn);
-            if first == txn {
-                if read.at == 0 {
-                    firsts.push((read.key(), txn));
-                }
-                continue;
-            }
-            let (name, history) = (index.keys[read.key() as usize], index.history);
-            let found = crate::explain_edge::found(index, txn, *read);
-            index.findings.add(AnomalyKind::LostUpdate, name, &[first, txn], || {
-                format!(
-                    "{} and {} both read {found} and then changed {name}, so one of them did not see the other's change.",
-                    display::name_and_client(history, first),
-                    display::name_and_client(history, txn)
-                )
-            });
+/// Finds the transaction that read each version and then changed the key. A second one is a lost update. A transaction that
+/// updated the initial state precedes all other writers.
+fn updates(index: &mut VersionIndex<'_>) {
+    let mut of_versions = vec![NONE; index.writers.len()];
+    let mut of_initial = vec![NONE; index.keys.len()];
+    let mut lost = Vec::new();
+    index.each_read(|txn, read, is_update| {
+        if !is_update {
+            return;
         }
+        let updater = match read.at.checked_sub(1) {
+            Some(at) => &mut of_versions[index.version(read.key(), at)],
+            None => &mut of_initial[read.key() as usize],
+        };
+        match *updater {
+            NONE => *updater = txn,
+            first if first != txn && lost.last() != Some(&(first, txn, read)) => {
+                lost.push((first, txn, read))
+            }
+            _ => {}
+        }
+    });
+    index.updaters = of_versions;
+    for (first, txn, read) in lost {
+        let (name, history) = (index.keys[read.key() as usize], index.history);
+        let found = explain_edge::found(index, txn, read);
+        index.findings.add(AnomalyKind::LostUpdate, name, &[first, txn], || {
+            format!(
+                "{} and {} both read {found} and then changed {name}, so one of them did not see the other's change.",
+                name_and_client(history, first),
+                name_and_client(history, txn)
+            )
+        });
     }
-    for (key, first) in firsts {
-        let others: Vec<Txn> = index
-            .loose_writers(key)
-            .filter(|&writer| writer != first)
-            .collect();
-        let later = others
-            .into_iter()
-            .map(|writer| (first, writer, Dependency::CursorWw));
-        index.extra.extend(later);
+    let mut extra = Vec::new();
+    for (first, key) in of_initial
+        .into_iter()
+        .zip(0..)
+        .filter(|&(first, _)| first != NONE)
+    {
+        let others = index.loose_writers(key).filter(|&writer| writer != first);
+        extra.extend(others.map(|writer| (first, writer, Dependency::CursorWw)));
     }
+    index.extra = extra;
 }

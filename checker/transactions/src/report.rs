@@ -41,7 +41,21 @@ pub struct Report {
     pub anomalies: Vec<Anomaly>,
     /// A serial order that gives these results and satisfies the requested level, if one exists and was asked for.
     pub order: Option<Vec<OpId>>,
-    /// Assumptions and unknowns, in prose.
+    /// Assumptions and unknowns, in prose. If the verdict is unknown, the last one gives the cause and the remedy.
+    pub notes: Vec<String>,
+    /// How many transactions were judged: all but the failed ones.
+    pub transactions: usize,
+}
+
+/// The result of [`check_strong_session_causal`](crate::check_strong_session_causal).
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct CausalReport {
+    /// Whether the history is causally consistent, with sessions.
+    pub verdict: Holds,
+    /// The anomalies that violate that, the clearest first.
+    pub anomalies: Vec<Anomaly>,
+    /// As [`Report::notes`].
     pub notes: Vec<String>,
     /// How many transactions were judged: all but the failed ones.
     pub transactions: usize,

@@ -98,6 +98,8 @@ pub(crate) struct VersionIndex<'a> {
     pub(crate) first_version: Vec<u32>,
     /// How many versions of each key are in a known order.
     pub(crate) ordered: Vec<u32>,
+    /// For each version of a register, the first transaction that read it and wrote the key. Empty for lists.
+    pub(crate) updaters: Vec<Txn>,
     /// Further known edges between writers of one key.
     pub(crate) extra: Vec<(Txn, Txn, Dependency)>,
     pub(crate) findings: Findings,
@@ -116,6 +118,7 @@ impl<'a> VersionIndex<'a> {
             writers: Vec::new(),
             first_version: vec![0],
             ordered: Vec::new(),
+            updaters: Vec::new(),
             extra: Vec::new(),
             findings: Findings::default(),
             notes: Vec::new(),
@@ -126,7 +129,7 @@ impl<'a> VersionIndex<'a> {
     /// them.
     pub(crate) fn forget_unseen(&mut self, is_seen: &[bool]) {
         for txn in 0..self.len() as Txn {
-            if is_seen[txn as usize] || self.history.operation(txn as OpId).outcome != Outcome::Info {
+            if is_seen[txn as usize] || self.history.row(txn as OpId).outcome() != Outcome::Info {
                 continue;
             }
             for access in self.first_access[txn as usize]..self.first_access[txn as usize + 1] {
@@ -138,49 +141,39 @@ impl<'a> VersionIndex<'a> {
             }
         }
         let is_there =
-            |txn: Txn| is_seen[txn as usize] || self.history.operation(txn as OpId).outcome == Outcome::Ok;
+            |txn: Txn| is_seen[txn as usize] || self.history.row(txn as OpId).outcome() == Outcome::Ok;
         self.extra
             .retain(|&(first, second, _)| is_there(first) && is_there(second));
     }
 
-    /// A copy with all versions ordered: loose ones by the ascending `rank` of their writers.
-    pub(crate) fn in_order(&self, rank: &dyn Fn(u32, Txn) -> u64) -> VersionIndex<'a> {
-        let mut decided = VersionIndex {
-            keys: self.keys.clone(),
-            accesses: self.accesses.clone(),
-            first_access: self.first_access.clone(),
-            writers: self.writers.clone(),
-            first_version: self.first_version.clone(),
-            ordered: self.ordered.clone(),
-            extra: self.extra.clone(),
-            ..VersionIndex::new(self.history, self.objects)
-        };
-        // Where each loose version went.
-        let mut places: Vec<u32> = (0..self.writers.len() as u32).collect();
-        for key in 0..self.keys.len() {
-            let loose = self.first_version[key] + self.ordered[key]..self.first_version[key + 1];
-            if loose.len() > 1 {
-                let mut order: Vec<u32> = loose.clone().collect();
-                order.sort_by_key(|&version| match self.writers[version as usize] {
-                    NONE => u64::MAX,
-                    writer => rank(key as u32, writer),
-                });
-                for (place, &version) in loose.zip(&order) {
-                    places[version as usize] = place;
-                    decided.writers[place as usize] = self.writers[version as usize];
-                }
+    /// The index of a key's version in [`VersionIndex::writers`].
+    pub(crate) fn version(&self, key: u32, at: u32) -> usize {
+        (self.first_version[key as usize] + at) as usize
+    }
+
+    /// The version that an access wrote or found; none for the initial state, and for a write that is left out.
+    pub(crate) fn version_of(&self, access: Access) -> Option<usize> {
+        let at = access.at.wrapping_sub(u32::from(!access.is_write()));
+        (at != NONE).then(|| self.version(access.key(), at))
+    }
+
+    /// The first transaction that found the same version of a register as this read, and wrote the key.
+    pub(crate) fn updater(&self, read: Access) -> Option<Txn> {
+        let updater = self.updaters.get(self.version_of(read)?);
+        updater.copied().filter(|&txn| txn != NONE)
+    }
+
+    /// Visits all reads in order, each with its transaction, and whether that also writes the key.
+    pub(crate) fn each_read(&self, mut visit: impl FnMut(Txn, Access, bool)) {
+        let mut last_writer = vec![NONE; self.keys.len()];
+        for txn in 0..self.len() as Txn {
+            for write in self.writes(txn).filter(|write| write.at != NONE) {
+                last_writer[write.key() as usize] = txn;
             }
-            decided.ordered[key] = self.first_version[key + 1] - self.first_version[key];
-        }
-        for access in &mut decided.accesses {
-            let first = self.first_version[access.key() as usize];
-            if access.is_write() && access.at != NONE {
-                access.at = places[(first + access.at) as usize] - first;
-            } else if !access.is_write() && access.at > 0 {
-                access.at = places[(first + access.at - 1) as usize] - first + 1;
+            for read in self.reads(txn) {
+                visit(txn, read, last_writer[read.key() as usize] == txn);
             }
         }
-        decided
     }
 
     /// What a transaction did.
@@ -241,6 +234,6 @@ impl<'a> VersionIndex<'a> {
 
     /// Did it certainly have no effect?
     pub(crate) fn is_failed(&self, txn: Txn) -> bool {
-        self.history.operation(txn as OpId).outcome == Outcome::Fail
+        self.history.row(txn as OpId).outcome() == Outcome::Fail
     }
 }

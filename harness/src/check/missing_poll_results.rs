@@ -9,12 +9,15 @@ use partita_history::{History, OpId, Outcome, Value, counted, format};
 
 /// Takes the results that polls lack from the `history.txt` beside `file`, if that has the same operations.
 pub(super) fn restore(history: &mut History, file: &Path) {
+    if !file.ends_with("history.edn") || !history.functions().contains(&"poll") {
+        return;
+    }
     let unanswered = Value::List(vec![Value::List(vec!["poll".into()])]);
-    let lacking = history.operations().enumerate();
-    let lacking =
-        lacking.filter(|(_, it)| it.outcome == Outcome::Ok && it.f == "poll" && *it.output == unanswered);
-    let lacking: Vec<OpId> = lacking.map(|(id, _)| id).collect();
-    if lacking.is_empty() || !file.ends_with("history.edn") {
+    let lacking = history
+        .rows()
+        .filter(|it| it.outcome() == Outcome::Ok && it.f() == "poll" && *it.output() == unanswered);
+    let lacking: Vec<OpId> = lacking.map(|it| it.id()).collect();
+    if lacking.is_empty() {
         return;
     }
     let Some(text) = File::open(file.with_file_name("history.txt"))

@@ -66,6 +66,9 @@ impl RunSettings {
             let workload = name_lookup::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
             let at_level = |name| match (Model::by_name(name), planned.consistency) {
                 (Some(model), Some(Consistency::Object(level))) => model.at(level).unwrap_or(model).name,
+                (Some(model), Some(level @ Consistency::StrongSessionCausal)) if level.concerns(model) => {
+                    level.name()
+                }
                 _ => name,
             };
             checks.extend(

@@ -2,10 +2,9 @@
 
 use std::io::{BufRead, Read};
 
+use super::blocks::{Blocks, Plain};
+use super::plain_events::Syntax;
 use super::{LINE_BYTES_MAX, ReadError};
-
-/// How much is asked of the input at once, in bytes.
-const BUFFER_BYTES: usize = 64 << 10;
 
 /// A position in the input: line and column, from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,9 +53,7 @@ pub(super) fn read_line(input: impl BufRead, line: &mut Vec<u8>) -> Result<(), S
 
 /// Reads bytes one by one, and knows where it is.
 pub(super) struct ByteReader<'a> {
-    input: &'a mut dyn Read,
-    buffer: Vec<u8>,
-    next: usize,
+    input: Blocks<'a>,
     place: Location,
     /// How many bytes were read since [`ByteReader::begin_item`].
     item_bytes: usize,
@@ -65,10 +62,13 @@ pub(super) struct ByteReader<'a> {
 
 impl<'a> ByteReader<'a> {
     pub(super) fn new(input: &'a mut dyn Read) -> ByteReader<'a> {
+        ByteReader::scanning(input, None)
+    }
+
+    /// A reader that also has the [plain events](ByteReader::plain) of a syntax in which they have no line ends.
+    pub(super) fn scanning(input: &'a mut dyn Read, syntax: Option<Syntax>) -> ByteReader<'a> {
         ByteReader {
-            input,
-            buffer: Vec::new(),
-            next: 0,
+            input: Blocks::new(input, syntax),
             place: Location { line: 1, column: 1 },
             item_bytes: 0,
             ended: false,
@@ -102,11 +102,20 @@ impl<'a> ByteReader<'a> {
     }
 
     /// The next byte, which stays the next.
+    #[inline]
     pub(super) fn peek(&mut self) -> Result<Option<u8>, ReadError> {
-        if self.next == self.buffer.len() {
-            self.fill()?;
-        }
-        Ok(self.buffer.get(self.next).copied())
+        let place = self.place;
+        let bytes = self.input.fill_buf();
+        let bytes = bytes.map_err(|error| place.error(format!("can't be read: {error}")))?;
+        self.ended = bytes.is_empty();
+        Ok(bytes.first().copied())
+    }
+
+    /// Takes the plain event that begins at the next byte, if there is one.
+    pub(super) fn plain(&mut self) -> Option<Plain<'_>> {
+        let plain = self.input.plain()?;
+        self.place.column += u64::from(plain.bytes);
+        Some(plain)
     }
 
     /// The next byte, which is then behind us.
@@ -114,7 +123,7 @@ impl<'a> ByteReader<'a> {
         let Some(byte) = self.peek()? else {
             return Ok(None);
         };
-        self.next += 1;
+        self.input.consume(1);
         self.item_bytes += 1;
         if self.item_bytes > LINE_BYTES_MAX {
             return Err(self.error(format!("this operation is longer than {LINE_BYTES_MAX} bytes")));
@@ -126,23 +135,5 @@ impl<'a> ByteReader<'a> {
             self.place.column += 1;
         }
         Ok(Some(byte))
-    }
-
-    fn fill(&mut self) -> Result<(), ReadError> {
-        self.buffer.resize(BUFFER_BYTES, 0);
-        self.next = 0;
-        let read = loop {
-            match self.input.read(&mut self.buffer) {
-                Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
-                Err(error) => {
-                    self.buffer.clear();
-                    return Err(self.error(format!("can't be read: {error}")));
-                }
-                Ok(read) => break read,
-            }
-        };
-        self.buffer.truncate(read);
-        self.ended = read == 0;
-        Ok(())
     }
 }

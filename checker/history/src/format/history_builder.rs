@@ -6,9 +6,9 @@ use super::key_not_found::is_no_such_key;
 use super::records::canonical_functions::canonical;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Columns, Functions, Options, ReadError, kafka_fields};
-use crate::history::Record;
 use crate::history::final_marks::is_final_read;
-use crate::{Event, EventType, FaultEvent, History, Operation, Value};
+use crate::history::{Record, Storable};
+use crate::{Event, EventType, FaultEvent, History, Row, Value};
 
 /// The function of an operation that names none, if its value can only be a transaction's: as Elle has it.
 pub(super) const TRANSACTION: &str = "txn";
@@ -122,7 +122,7 @@ impl Builder {
             is_ok: record.kind == EventType::Ok,
             is_write: f == "write",
             is_failed_read: is_failed && f == "read" && lacks_answer(record.error),
-            lacks_value: record.value.is_null() && open.is_none_or(|open| open.input.is_null()),
+            lacks_value: record.value.is_null() && open.is_none_or(|open| open.input().is_null()),
         };
         for (name, text) in members.iter().filter(|(name, _)| !kafka_fields::is_one(name)) {
             if name.trim_end_matches('?') == "final" && matches!(text.as_str(), "true" | "false") {
@@ -160,7 +160,7 @@ impl Builder {
     }
 
     /// The operation that a process has open.
-    pub(super) fn open_operation(&self, process: u64) -> Option<Operation<'_>> {
+    pub(super) fn open_operation(&self, process: u64) -> Option<Row<'_>> {
         self.history.open_operation(process)
     }
 
@@ -168,8 +168,13 @@ impl Builder {
     ///
     /// # Errors
     /// A description, if the event is invalid at this point.
-    pub(super) fn add_op(&mut self, index: Option<u64>, record: Record<'_>) -> Result<(), String> {
-        let mut record: Record<'_> = record;
+    #[inline]
+    pub(super) fn add_op(
+        &mut self,
+        index: Option<u64>,
+        record: Record<'_, impl Storable>,
+    ) -> Result<(), String> {
+        let mut record: Record<'_, _> = record;
         let is_final = std::mem::take(&mut self.is_final) || is_final_read(record.f);
         if let Some(f) = self.functions.get(record.f) {
             record.f = f;
@@ -182,10 +187,8 @@ impl Builder {
             self.last_index = index;
             return self.add_other();
         }
-        if let Some(key) = record.key.filter(|_| record.kind != EventType::Invoke)
-            && let Some(open) = self.open_operation(process).filter(|open| open.f == record.f)
-        {
-            same_key(record.f, open.key, key)?;
+        if let Some((open, key)) = self.history.other_key(&record) {
+            same_key(record.f, open.key(), key)?;
         }
         // The mark may be on the invocation or on the completion.
         if is_final {

@@ -6,6 +6,7 @@ use super::byte_reader::ByteReader;
 use super::history_builder::Builder;
 use super::json::Reader;
 use super::json_splitter::{JsonObjects, without_comments};
+use super::plain_events::Syntax;
 use super::{Format, Options, ReadError, records};
 use crate::History;
 
@@ -26,13 +27,19 @@ fn sniff(first_bytes: &[u8]) -> bool {
 
 fn read(input: &mut dyn BufRead, options: &Options) -> Result<History, ReadError> {
     let mut input = input;
-    read_elements(JsonObjects::of_array(ByteReader::new(&mut input))?, options)
+    read_elements(
+        JsonObjects::of_array(ByteReader::scanning(&mut input, Some(Syntax::Json)))?,
+        options,
+    )
 }
 
 /// Reads events that are JSON objects one after the other, indented or not.
 pub(super) fn read_objects(input: &mut dyn BufRead, options: &Options) -> Result<History, ReadError> {
     let mut input = input;
-    read_elements(JsonObjects::new(ByteReader::new(&mut input)), options)
+    read_elements(
+        JsonObjects::new(ByteReader::scanning(&mut input, Some(Syntax::Json))),
+        options,
+    )
 }
 
 fn read_elements(mut elements: JsonObjects<'_>, options: &Options) -> Result<History, ReadError> {
@@ -40,12 +47,16 @@ fn read_elements(mut elements: JsonObjects<'_>, options: &Options) -> Result<His
     let mut reader = Reader::default();
     let mut element = Vec::new();
     loop {
-        let read = elements.next(&mut element).and_then(|place| {
+        let read = elements.seek().and_then(|place| {
             let Some(place) = place else { return Ok(false) };
-            let parsed = reader.parse(&element).map_err(|mistake| place.plus(mistake))?;
-            parsed
-                .add_to(&mut builder)
-                .map_err(|message| place.error(message))?;
+            let added = if let Some(plain) = elements.plain() {
+                builder.add_op(plain.index, plain.record)
+            } else {
+                elements.read_object(&mut element)?;
+                let parsed = reader.parse(&element).map_err(|mistake| place.plus(mistake))?;
+                parsed.add_to(&mut builder)
+            };
+            added.map_err(|message| place.error(message))?;
             Ok(true)
         });
         match read {

@@ -12,10 +12,12 @@
 
 use std::io::BufRead;
 
+use super::blocks::Blocks;
 use super::byte_reader::{ByteReader, Location, read_line};
 use super::edn::{self, Read, Reader};
 use super::history_builder::{Builder, event_type};
 use super::jepsen_log_prefix::{self, word};
+use super::plain_events::Syntax;
 use super::{Format, Options, ReadError};
 use crate::history::Record;
 use crate::{EventType, History, OpEvent, Value};
@@ -68,6 +70,18 @@ struct Log {
     time: u64,
 }
 
+impl Log {
+    /// Notes a line with an operation, and returns its time since the first one.
+    fn operation_at(&mut self, time: Option<u64>) -> u64 {
+        (self.has_begun, self.has_operation) = (true, true);
+        if let Some(now) = time {
+            let first = *self.first_time.get_or_insert(now);
+            self.time = self.time.max(now.saturating_sub(first));
+        }
+        self.time
+    }
+}
+
 /// What a line says, if it is an event at all.
 enum Line {
     Op(Box<OpEvent>),
@@ -76,14 +90,22 @@ enum Line {
     Continued,
 }
 
-fn read(input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<History, ReadError> {
+fn read(mut input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<History, ReadError> {
+    let syntax = if logged { Syntax::LogLine } else { Syntax::TextLine };
+    let mut input = Blocks::new(&mut input, Some(syntax));
     let mut builder = Builder::new(options);
     let mut line = Vec::new();
     let mut place = Location { line: 0, column: 1 };
     let mut log = logged.then(Log::default);
     loop {
         place.line += 1;
-        read_line(&mut *input, &mut line).map_err(|message| place.error(message))?;
+        if let Some(mut plain) = input.plain() {
+            plain.record.time = log.as_mut().map_or(0, |log| log.operation_at(plain.time));
+            let added = builder.add_op(None, plain.record);
+            added.map_err(|message| place.error(message))?;
+            continue;
+        }
+        read_line(&mut input, &mut line).map_err(|message| place.error(message))?;
         if line.is_empty() {
             if log.is_some_and(|log| log.has_begun && !log.has_operation) {
                 let all = Location { line: 1, column: 1 };
@@ -168,12 +190,7 @@ fn parse(
             return Ok(Line::Other);
         };
         rest.bytes = message;
-        log.has_operation = true;
-        if let Some(now) = entry.time {
-            let first = *log.first_time.get_or_insert(now);
-            log.time = log.time.max(now.saturating_sub(first));
-        }
-        time = log.time;
+        time = log.operation_at(entry.time);
     } else if rest.bytes.starts_with(b":") {
         return Ok(Line::Other);
     }
@@ -194,7 +211,7 @@ fn parse(
         });
         let open = builder.open_operation(process);
         (key, value) = open.map_or((None, Value::Null), |open| {
-            (open.key.cloned(), open.input.clone())
+            (open.key().cloned(), open.input().clone())
         });
     }
     Ok(Line::Op(Box::new(OpEvent {

@@ -1,9 +1,6 @@
 //! Parses one event from a JSON object, into buffers that are reused.
 
-mod fast_path;
 mod field_visitors;
-#[cfg(test)]
-mod tests;
 mod value_buffer;
 
 use std::fmt;
@@ -147,9 +144,7 @@ impl Reader {
     /// Reads one event from one JSON object.
     pub(super) fn parse(&mut self, text: &[u8]) -> Result<Parsed<'_>, RelativeError> {
         self.fields.others.clear();
-        if fast_path::scan(text, &mut self.fields).is_none() {
-            self.fields.read(text).map_err(mistake)?;
-        }
+        self.fields.read(text).map_err(mistake)?;
         let Fields { seen, index, .. } = self.fields;
         let index = index.filter(|_| seen.index);
         let time = self.fields.time.filter(|_| seen.time).unwrap_or(0);

@@ -3,6 +3,7 @@
 //! A comma after the last object, and lines that begin with `//` or `#`, are ignored.
 
 use super::ReadError;
+use super::blocks::Plain;
 use super::byte_reader::{ByteReader, Location};
 
 /// What comes after white space and comments.
@@ -63,6 +64,17 @@ impl<'a> JsonObjects<'a> {
 
     /// Puts the next object into `element`; where it began, or none after the last.
     pub(super) fn next(&mut self, element: &mut Vec<u8>) -> Result<Option<Location>, ReadError> {
+        let place = self.seek()?;
+        place.map(|_| self.read_object(element)).transpose()
+    }
+
+    /// After [`JsonObjects::seek`]: takes the object if it is a plain event.
+    pub(super) fn plain(&mut self) -> Option<Plain<'_>> {
+        self.source.plain()
+    }
+
+    /// Goes to the next object; where it begins, or none after the last.
+    pub(super) fn seek(&mut self) -> Result<Option<Location>, ReadError> {
         let mut next = self.skip_space()?;
         if self.around == Around::Unknown {
             self.around = Around::Nothing;
@@ -95,10 +107,11 @@ impl<'a> JsonObjects<'a> {
             _ => {}
         }
         self.after_object = true;
-        self.read_object(element).map(Some)
+        Ok(Some(self.source.place()))
     }
 
-    fn read_object(&mut self, element: &mut Vec<u8>) -> Result<Location, ReadError> {
+    /// After [`JsonObjects::seek`]: puts the object into `element`.
+    pub(super) fn read_object(&mut self, element: &mut Vec<u8>) -> Result<Location, ReadError> {
         let source = &mut self.source;
         let place = source.place();
         if source.peek()? != Some(b'{') {

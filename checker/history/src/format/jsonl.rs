@@ -13,10 +13,12 @@ use std::io::{self, BufRead, Write};
 
 use serde::Serialize;
 
+use super::blocks::Blocks;
 use super::byte_reader::{Location, read_line};
 use super::history_builder::Builder;
 use super::json::Reader;
 use super::json_splitter::{is_comment, without_comments};
+use super::plain_events::Syntax;
 use super::{Format, Options, jepsen_json, records};
 use crate::{Event, FaultValue, History};
 
@@ -54,15 +56,16 @@ fn is_indented(first_bytes: &[u8]) -> bool {
 /// # Errors
 /// On input that does not parse or does not pair. If `cut_short` is set, a last line that does not parse and
 /// has no newline is dropped rather than refused: it is what a killed recorder leaves.
-pub fn read(input: impl BufRead, cut_short: bool) -> Result<History, ReadError> {
+pub fn read(mut input: impl BufRead, cut_short: bool) -> Result<History, ReadError> {
     let options = Options {
         cut_short,
         ..Options::default()
     };
-    read_with(input, &options)
+    read_with(&mut input, &options)
 }
 
-fn read_with(mut input: impl BufRead, options: &Options) -> Result<History, ReadError> {
+fn read_with(mut input: &mut dyn BufRead, options: &Options) -> Result<History, ReadError> {
+    let mut input = Blocks::new(&mut input, Some(Syntax::JsonLine));
     let mut builder = Builder::new(options);
     let mut reader = Reader::default();
     let mut line = Vec::new();
@@ -70,6 +73,10 @@ fn read_with(mut input: impl BufRead, options: &Options) -> Result<History, Read
     loop {
         number += 1;
         let fail = |message| ReadError::at(number, message);
+        if let Some(plain) = input.plain() {
+            builder.add_op(plain.index, plain.record).map_err(fail)?;
+            continue;
+        }
         read_line(&mut input, &mut line).map_err(fail)?;
         if line.is_empty() {
             return builder.finish();

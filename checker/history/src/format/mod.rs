@@ -3,10 +3,11 @@
 //! [`read`] uses the given format, or detects one of [`ALL`]. It decompresses gzip and zstd, and undoes what other
 //! programs do to text: UTF-16, other line ends, line numbers, quote marks and code fences.
 //!
-//! All readers stream, and report the line and column of an error. Readers of events hold one event at a time besides
-//! the history. Readers of whole operations hold all of them, to sort them. An operation may be [`LINE_BYTES_MAX`]
+//! All readers stream, and report the line and column of an error. Readers of events hold a few blocks of the input
+//! besides the history, and scan them in rayon's threads. Readers of whole operations hold all of them, to sort them. An operation may be [`LINE_BYTES_MAX`]
 //! long. Decompression uses at most 128 MiB, and refuses frames that need more. More than 2^32 - 1 events are an error.
 
+mod blocks;
 mod byte_reader;
 mod date;
 pub mod edn;
@@ -22,6 +23,7 @@ mod json_wrapper;
 pub mod jsonl;
 mod kafka_fields;
 mod key_not_found;
+mod plain_events;
 mod porcupine_kv;
 mod records;
 mod strip_line_prefixes;

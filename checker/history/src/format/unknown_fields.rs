@@ -351,7 +351,7 @@ impl UnknownFields {
             return Ok(());
         }
         let has_keys =
-            history.operations().any(|it| it.key.is_some() || it.f == "txn") || history.has_keys_in_values();
+            history.rows().any(|it| it.key().is_some() || it.f() == "txn") || history.has_keys_in_values();
         let lacking = lacking(history);
         for member in self
             .members
@@ -402,10 +402,10 @@ fn lacking(history: &History) -> Option<&'static str> {
         called(&["write", "append", "add", "enqueue"]),
         called(&["read", "dequeue"]),
     );
-    let mut written = history.operations().filter(|it| writes.contains(&it.f));
-    let mut found = history.operations().filter(|it| reads.contains(&it.f));
-    let lacks_input = !writes.is_empty() && written.all(|it| it.input.is_null());
-    let lacks_output = !writes.is_empty() && found.all(|it| it.output.is_null());
+    let mut written = history.rows().filter(|it| writes.contains(&it.f()));
+    let mut found = history.rows().filter(|it| reads.contains(&it.f()));
+    let lacks_input = !writes.is_empty() && written.all(|it| it.input().is_null());
+    let lacks_output = !writes.is_empty() && found.all(|it| it.output().is_null());
     match (lacks_input, lacks_output) {
         (true, true) => Some("value"),
         (true, false) => Some("input"),

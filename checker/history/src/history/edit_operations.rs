@@ -10,8 +10,7 @@ use crate::{Event, EventType, OpEvent, Operation, Outcome, PairingError, Value};
 impl History {
     /// The names of all functions that were invoked, in alphabetical order.
     pub fn functions(&self) -> Vec<&str> {
-        let names = self.f.iter().max().map_or(0, |&last| usize::from(last) + 1);
-        let mut used = vec![false; names];
+        let mut used = vec![false; self.names.len() as usize];
         self.f.iter().for_each(|&f| used[usize::from(f)] = true);
         let numbers = (0..).zip(used).filter(|&(_, used)| used);
         let mut names: Vec<&str> = numbers.map(|(f, _)| self.names.text(f)).collect();
@@ -59,8 +58,8 @@ impl History {
         Ok(())
     }
 
-    /// Replaces the results and observed values for which `replace` returns a new value; it is called once per distinct
-    /// value. Returns the number of operations that changed.
+    /// Replaces the results and observed values for which `replace` returns a new value; it is called once for each of
+    /// [`History::values`]. Returns the number of operations that changed.
     ///
     /// # Errors
     /// If there are more values than can be numbered.

@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{ABSENT, History, Interner, NULL};
+use super::{ABSENT, History, NULL, ValueStore};
 use crate::{Operation, Outcome, PairingError, Value};
 
 /// What an operation looks like.
@@ -75,7 +75,12 @@ impl History {
         // For each function: whether all ask, and whether any answers. One damaged result must not hide the keys.
         let mut asks: FxHashMap<u16, (bool, Option<bool>)> = FxHashMap::default();
         let (mut counts, mut last) = (self.len() > 2, None);
-        for (operation, &f) in self.operations().zip(&self.f) {
+        for (row, &f) in self.rows().zip(&self.f) {
+            // Its first micro-operation is no key.
+            if row.input_micro_ops().is_some() {
+                return false;
+            }
+            let operation = row.operation();
             let shape = Shape::at(&operation);
             if !shape.has_key {
                 return false;
@@ -103,7 +108,7 @@ impl History {
         let old = std::mem::take(&mut self.values);
         let mut renumbering = Renumbering {
             old: &old,
-            new: Interner::default(),
+            new: ValueStore::default(),
             numbers: FxHashMap::default(),
         };
         for id in 0..self.key.len() {
@@ -122,7 +127,7 @@ impl History {
             };
             self.key[id] = match key {
                 Value::Null => ABSENT,
-                key => renumbering.insert(key)?,
+                key => renumbering.intern(key)?,
             };
             let same = self.output[id] == self.input[id];
             self.input[id] = renumbering.insert(&without_key(rest))?;
@@ -142,16 +147,20 @@ impl History {
     }
 }
 
-/// Copies values from one interner to another, which drops those that are no longer used.
+/// Copies values from one store to another, which drops those that are no longer used.
 struct Renumbering<'a> {
-    old: &'a Interner,
-    new: Interner,
+    old: &'a ValueStore,
+    new: ValueStore,
     numbers: FxHashMap<u32, u32>,
 }
 
 impl Renumbering<'_> {
     fn insert(&mut self, value: &Value) -> Result<u32, PairingError> {
-        self.new.number(value).ok_or(PairingError::TooLong)
+        self.new.store(value).ok_or(PairingError::TooLong)
+    }
+
+    fn intern(&mut self, value: &Value) -> Result<u32, PairingError> {
+        self.new.interner.number(value).ok_or(PairingError::TooLong)
     }
 
     /// The new number of what had this one.
@@ -162,7 +171,10 @@ impl Renumbering<'_> {
         if let Some(&number) = self.numbers.get(&old) {
             return Ok(number);
         }
-        let number = self.insert(self.old.get(old))?;
+        let number = match self.old.steps(old) {
+            Some(_) => self.insert(self.old.get(old))?,
+            None => self.intern(self.old.get(old))?,
+        };
         self.numbers.insert(old, number);
         Ok(number)
     }

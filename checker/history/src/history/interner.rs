@@ -12,6 +12,12 @@ pub(super) const NULL: u32 = 0;
 /// Never the number of a value.
 pub(super) const ABSENT: u32 = u32::MAX;
 
+/// All numbers of an interner are below this.
+pub(super) const NUMBERS_MAX: u32 = 1 << 31;
+
+/// How far integers may run ahead of the number of values, and still be found by their own index.
+const DENSE_SLACK: usize = 1 << 12;
+
 static NULL_VALUE: Value = Value::Null;
 
 /// The number of a value, by the hash of that. Values are not looked at again when the table grows, for which the hash
@@ -35,6 +41,9 @@ pub(super) struct Interner {
     /// Those but null, which has no place: the value of number n is at n - 1.
     values: Vec<Value>,
     numbers: HashTable<Entry>,
+    /// The numbers of small integers, or 0. Tests count their values up, so this is read in order, where a hash table misses
+    /// the cache each time.
+    dense: Vec<u32>,
 }
 
 impl Interner {
@@ -48,9 +57,40 @@ impl Interner {
         }
     }
 
-    fn number_of_int(&mut self, int: i64) -> Option<u32> {
-        let is_it = |other: &Value| matches!(other, Value::Int(other) if *other == int);
-        self.find_or_insert(hash_of_int(int), is_it, || Value::Int(int))
+    /// As [`Interner::number`], without the clone.
+    pub(super) fn number_owned(&mut self, value: Value) -> Option<u32> {
+        if let Value::Null | Value::Int(_) | Value::Str(_) = value {
+            return self.number(&value);
+        }
+        let hash = hash(&value) as u32;
+        let found = self.find(hash, |other| *other == value);
+        found.or_else(|| self.insert(hash, value))
+    }
+
+    /// As [`Interner::number`], of an integer.
+    #[inline(always)]
+    pub(super) fn number_of_int(&mut self, int: i64) -> Option<u32> {
+        let index = usize::try_from(int).unwrap_or(usize::MAX);
+        match self.dense.get(index) {
+            Some(&number) if number != NULL => Some(number),
+            _ => self.number_of_other_int(int, index),
+        }
+    }
+
+    #[inline(never)]
+    fn number_of_other_int(&mut self, int: i64, index: usize) -> Option<u32> {
+        let hash = hash_of_int(int) as u32;
+        // It may have been too large for `dense` when it first came.
+        let found = self.find(hash, |other| matches!(other, Value::Int(other) if *other == int));
+        if index >= 4 * self.values.len() + DENSE_SLACK {
+            return found.or_else(|| self.insert(hash, Value::Int(int)));
+        }
+        let number = found.or_else(|| self.push(Value::Int(int)))?;
+        if index >= self.dense.len() {
+            self.dense.resize(index + 1, NULL);
+        }
+        self.dense[index] = number;
+        Some(number)
     }
 
     /// As [`Interner::number`], of a string.
@@ -68,24 +108,39 @@ impl Interner {
         is_it: impl Fn(&Value) -> bool,
         make: impl FnOnce() -> Value,
     ) -> Option<u32> {
-        let (values, hash) = (&self.values, hash_of_it as u32);
+        let hash = hash_of_it as u32;
+        self.find(hash, is_it).or_else(|| self.insert(hash, make()))
+    }
+
+    fn find(&self, hash: u32, is_it: impl Fn(&Value) -> bool) -> Option<u32> {
         let found = self.numbers.find(Entry::spread(hash), |entry| {
-            entry.hash == hash && is_it(&values[entry.number as usize - 1])
+            entry.hash == hash && is_it(&self.values[entry.number as usize - 1])
         });
-        if let Some(entry) = found {
-            return Some(entry.number);
-        }
-        let number = u32::try_from(values.len() + 1)
-            .ok()
-            .filter(|&number| number != ABSENT)?;
+        found.map(|entry| entry.number)
+    }
+
+    fn insert(&mut self, hash: u32, value: Value) -> Option<u32> {
+        let number = self.push(value)?;
         let entry = Entry { hash, number };
         self.numbers
             .insert_unique(Entry::spread(hash), entry, |entry| Entry::spread(entry.hash));
-        self.values.push(make());
         Some(number)
     }
 
+    fn push(&mut self, value: Value) -> Option<u32> {
+        let number = Some(self.len()).filter(|&number| number < NUMBERS_MAX)?;
+        self.values.push(value);
+        Some(number)
+    }
+
+    /// How many values there are, with null.
+    #[inline]
+    pub(super) fn len(&self) -> u32 {
+        self.values.len() as u32 + 1
+    }
+
     /// The value of that number.
+    #[inline]
     pub(super) fn get(&self, number: u32) -> &Value {
         match number {
             NULL => &NULL_VALUE,
@@ -98,12 +153,8 @@ impl Interner {
         self.values.iter()
     }
 
-    /// The value of that number, unless it is [`ABSENT`].
-    pub(super) fn get_if_present(&self, number: u32) -> Option<&Value> {
-        (number != ABSENT).then(|| self.get(number))
-    }
-
     /// The string of that number; empty for other values.
+    #[inline]
     pub(super) fn text(&self, number: u32) -> &str {
         match self.get(number) {
             Value::Str(text) => text,
@@ -160,6 +211,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_integer_keeps_its_number_when_smaller_ones_catch_up_with_it() {
+        let mut table = Interner::default();
+        let early = table.number_of_int(50_000);
+        let numbers: Vec<_> = (0..60_000).map(|int| table.number_of_int(int)).collect();
+        assert_eq!((numbers[50_000], table.number_of_int(50_000)), (early, early));
+        assert_eq!(table.values.len(), 60_000);
+    }
+
+    #[test]
     fn equal_values_have_one_number_and_others_another() {
         let mut table = Interner::default();
         let mut values = vec![Value::Null, "".into(), "0".into(), Value::List(vec![])];
@@ -180,11 +240,10 @@ mod tests {
         for value in &values {
             let number = table.number(value).unwrap();
             assert_eq!(table.get(number), value);
-            assert_eq!(table.get_if_present(number), Some(value));
         }
         assert_eq!(table.values.len() + 1, distinct.len());
         let x = table.number_of_text("x").unwrap();
         assert_eq!((table.number(&"x".into()), table.text(x)), (Some(x), "x"));
-        assert_eq!((table.text(NULL), table.get_if_present(ABSENT)), ("", None));
+        assert_eq!(table.text(NULL), "");
     }
 }

@@ -138,7 +138,7 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
 /// single value.
 pub(crate) fn steps(classes: &Classes, specification: &dyn Specification) -> Option<(Vec<Step>, u32)> {
     let initial = specification.initial();
-    let mut values = FxHashMap::default();
+    let mut values = FxHashMap::with_capacity_and_hasher(classes.len() / 2, Default::default());
     values.insert(&initial, INITIAL);
     let mut number = |value| intern(&mut values, value);
     let mut steps = Vec::with_capacity(classes.len());

@@ -25,6 +25,8 @@ struct Touched<'a> {
     read: Option<Read<'a>>,
     /// How many elements the transaction has appended.
     appended: u32,
+    /// How many it had appended at the time of that read.
+    appended_at_read: u32,
 }
 
 /// The part of a read that other transactions appended.
@@ -91,16 +93,20 @@ impl<'a> TxnState<'a> {
                 key,
                 read: None,
                 appended: 0,
+                appended_at_read: 0,
             });
             self.touched.len() - 1
         });
         &mut self.touched[at]
     }
 
-    /// It appends an element.
-    pub(super) fn append(&mut self, key: u32, element: &'a Value) {
-        self.touch(key).appended += 1;
+    /// It appends an element. Returns whether it has read that element already, in a read behind an append of its own. Other
+    /// reads are external, and are compared with the order of versions.
+    pub(super) fn append(&mut self, key: u32, element: &'a Value) -> bool {
         self.appended.push((key, element));
+        let touched = self.touch(key);
+        touched.appended += 1;
+        touched.appended_at_read > 0 && touched.read.is_some_and(|read| read.elements.contains(element))
     }
 
     /// It reads a list. `fits` means that all reads so far are prefixes of one list, so comparing lengths is enough.
@@ -125,7 +131,8 @@ impl<'a> TxnState<'a> {
             fits,
         };
         let is_as_before = known.is_none_or(|known| known.is_same(left_by_others));
-        self.touch(key).read = Some(left_by_others);
+        let touched = self.touch(key);
+        (touched.read, touched.appended_at_read) = (Some(left_by_others), appended);
         Seen {
             external: (fits && appended == 0).then_some(length),
             contradiction: (!is_as_before).then_some(match appended {

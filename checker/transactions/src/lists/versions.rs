@@ -3,10 +3,10 @@
 use partita_history::{History, OpId, Outcome, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::{Longest, duplicate};
-use crate::micro_ops::{MicroOp, elements, micro, micros};
+use super::{Longest, duplicate, future_read};
+use crate::micro_ops::micros;
 use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
-use crate::{AnomalyKind, Initial, InputError, Objects, display};
+use crate::{AnomalyKind, Initial, InputError, display};
 
 /// An access, and its transaction.
 #[derive(Clone, Copy)]
@@ -42,7 +42,7 @@ pub(super) fn order_versions<'a>(
             failed: Vec::new(),
         };
         if let Some(reads) = doubled.get(&(key as u32)) {
-            let appended = list.all_appended(entries)?;
+            let appended = list.all_appended(entries);
             for &(reader, read) in reads {
                 list.look_for_duplicates(read, reader, &appended);
             }
@@ -76,11 +76,11 @@ fn before<'i>(
         return Ok(None);
     };
     let id = entries.first().map_or(0, |entry| entry.txn as OpId);
-    elements(value).map(Some).ok_or_else(|| {
-        let message =
-            format!("{name} can't have been {value} before the first transaction: a list was expected");
-        InputError::new(id, &index.history.operation(id), message)
-    })
+    if let Value::Null | Value::List(_) = value {
+        return Ok(Some(value.items()));
+    }
+    let message = format!("{name} can't have been {value} before the first transaction: a list was expected");
+    Err(InputError::new(index.history.row(id), message))
 }
 
 /// How many elements have a place in the order.
@@ -146,23 +146,23 @@ impl<'a> List<'_, 'a> {
     }
 
     fn invalid(&self, txn: Txn, message: String) -> InputError {
-        InputError::new(txn as OpId, &self.index.history.operation(txn as OpId), message)
+        InputError::new(self.index.history.row(txn as OpId), message)
     }
 
     /// The element that an append is about.
-    fn appended(&self, entry: Entry) -> Result<&'a Value, InputError> {
-        let (id, place) = (entry.txn as OpId, self.index.accesses[entry.access as usize].at);
-        let operation = self.index.history.operation(id);
-        let Value::List(items) = operation.input else {
-            return Ok(&Value::Null);
-        };
-        let (MicroOp::Read(_, value) | MicroOp::Write(_, value)) =
-            micro(id, &operation, &items[place as usize], Objects::Lists)?;
-        Ok(value)
+    fn appended(&self, entry: Entry) -> &'a Value {
+        let row = self.index.history.row(entry.txn as OpId);
+        let place = self.index.accesses[entry.access as usize].at as usize;
+        let invoked = row
+            .input_micro_ops()
+            .and_then(|mut steps| steps.nth(place)?.written());
+        invoked
+            .or_else(|| micros(row).nth(place)?.written())
+            .unwrap_or(&Value::Null)
     }
 
     /// All elements that were appended, also by failed transactions. Call it before `place_appends` overwrites `Access::at`.
-    fn all_appended(&self, entries: &[Entry]) -> Result<FxHashSet<&'a Value>, InputError> {
+    fn all_appended(&self, entries: &[Entry]) -> FxHashSet<&'a Value> {
         let is_write = |entry: &&Entry| self.index.accesses[entry.access as usize].is_write();
         entries
             .iter()
@@ -196,7 +196,7 @@ impl<'a> List<'_, 'a> {
         places.clear();
         places.extend(elements.iter().zip(0..));
         if places.len() < elements.len() {
-            let appended = self.all_appended(entries)?;
+            let appended = self.all_appended(entries);
             if let Some(at) = self.look_for_duplicates(elements, self.longest.reader, &appended) {
                 self.longest.agreed = self.longest.agreed.min(at as u32);
             }
@@ -208,7 +208,7 @@ impl<'a> List<'_, 'a> {
             if !self.index.accesses[entry.access as usize].is_write() {
                 continue;
             }
-            let element = self.appended(entry)?;
+            let element = self.appended(entry);
             if self.before.is_some_and(|before| before.contains(element)) && !self.index.is_failed(entry.txn)
             {
                 return Err(self.appended_before(element, entry.txn));
@@ -359,8 +359,8 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
     fn look_for_dirty_update(&mut self, place: u32, failed: Txn) {
         let (elements, history) = (self.longest.elements, self.index.history);
         let mut later = (place + 1..elements.len() as u32).map(|place| (place, self.writer(place)));
-        let committed = later
-            .find(|&(_, writer)| writer == NONE || history.operation(writer as OpId).outcome == Outcome::Ok);
+        let committed =
+            later.find(|&(_, writer)| writer == NONE || history.row(writer as OpId).outcome() == Outcome::Ok);
         let Some((next, writer)) = committed.filter(|&(_, writer)| writer != NONE) else {
             return;
         };
@@ -379,7 +379,10 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
         let (first, length) = (self.first_version(), self.longest.elements.len());
         // Elements that were not their transaction's last append to this key.
         let mut inner = Vec::new();
-        for mine in entries.chunk_by(|a, b| a.txn == b.txn) {
+        for mine in entries
+            .chunk_by(|a, b| a.txn == b.txn)
+            .filter(|mine| mine.len() > 1)
+        {
             let accesses = mine
                 .iter()
                 .map(|entry| self.index.accesses[entry.access as usize]);
@@ -399,21 +402,20 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
         }
         // Transactions that read the last known version, and then appended something that nobody read.
         let mut updates = Vec::new();
+        let (mut reads, mut writes) = (Vec::new(), Vec::new());
         for mine in entries.chunk_by(|a, b| a.txn == b.txn) {
             let txn = mine[0].txn;
-            let accesses = |is_write: bool| {
-                let accesses = mine
-                    .iter()
-                    .map(|entry| self.index.accesses[entry.access as usize]);
-                accesses
-                    .enumerate()
-                    .filter(move |(_, access)| access.is_write() == is_write)
-            };
-            let reads: Vec<(usize, Access)> = accesses(false).collect();
-            if reads.is_empty() {
-                continue;
+            reads.clear();
+            writes.clear();
+            for (when, entry) in mine.iter().enumerate() {
+                let access = self.index.accesses[entry.access as usize];
+                if access.is_write() {
+                    &mut writes
+                } else {
+                    &mut reads
+                }
+                .push((when, access));
             }
-            let writes: Vec<(usize, Access)> = accesses(true).collect();
             for &(when, read) in &reads {
                 let last = read.at.checked_sub(1).map(|place| (place, self.writer(place)));
                 if let Some((place, writer)) = last
@@ -463,6 +465,16 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
             return;
         };
         let Longest { elements, reader, .. } = self.longest;
+        if reader == writer {
+            // If it read the later element before it appended that, this is a future read, and has been reported.
+            if self.index.findings.count(AnomalyKind::FutureRead) == 0 {
+                self.report(AnomalyKind::G1b, [reader], |name, [who]| {
+                    let read = display::list(elements);
+                    format!("{who} read {name} = {read}, which does not have its own appends in their order.")
+                });
+            }
+            return;
+        }
         self.report(AnomalyKind::G1b, [reader, writer], |name, [reader, writer]| {
             let what = match elements.get(earlier as usize) {
                 Some(earlier) => format!("{earlier} behind it, which was appended first"),
@@ -484,7 +496,7 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
     fn future_read(&mut self, txn: Txn, place: u32) {
         let element = &self.longest.elements[place as usize];
         self.report(AnomalyKind::FutureRead, [txn], |name, [who]| {
-            format!("{who} read {element} in {name} before it appended {element} itself.")
+            future_read(&who, name, element)
         });
     }
 
@@ -498,9 +510,7 @@ format!("{one} read {name} = {a}, and {two} read {name} = {b}: they differ from 
 
 /// The longest list that a transaction read from a key.
 fn longest_read<'a>(history: &'a History, txn: Txn, key: &Value) -> &'a [Value] {
-    let reads = micros(&history.operation(txn as OpId), Objects::Lists).filter_map(|step| match step {
-        MicroOp::Read(name, Value::List(elements)) if name == key => Some(elements.as_slice()),
-        _ => None,
-    });
+    let reads = micros(history.row(txn as OpId)).filter(|step| step.is_read() && step.key() == key);
+    let reads = reads.filter_map(|read| read.elements());
     reads.max_by_key(|elements| elements.len()).unwrap_or_default()
 }

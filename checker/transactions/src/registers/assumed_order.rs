@@ -2,9 +2,9 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::micro_ops::{MicroOp, micros};
+use crate::micro_ops::micros;
 use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
-use crate::{AnomalyKind, Objects, Sources, display};
+use crate::{AnomalyKind, Sources, display};
 
 /// What a transaction shows of a key: the first state that it found or made, and the last one. As in
 /// [`crate::version_index::Access`], 0 is the state before all writes.
@@ -87,15 +87,14 @@ fn begins_at_a_version(index: &VersionIndex<'_>, key: usize, visit: &Visit) -> b
         return true;
     }
     let steps = |txn: Txn| {
-        let steps = micros(&index.history.operation(txn as usize), Objects::Registers);
+        let steps = micros(index.history.row(txn as usize));
         steps.filter(|step| step.key() == index.keys[key])
     };
-    let Some(MicroOp::Read(name, value)) = steps(visit.txn).next() else {
+    let Some(read) = steps(visit.txn).next().filter(|step| step.is_read()) else {
         return false;
     };
     let writer = index.writers_of(key as u32)[visit.first as usize - 1];
-    writer != NONE
-        && steps(writer).rfind(|step| matches!(step, MicroOp::Write(..))) == Some(MicroOp::Write(name, value))
+    writer != NONE && steps(writer).rev().find_map(|step| step.written()) == Some(&*read.value())
 }
 
 /// By key, in the order in which the transactions began.
@@ -123,12 +122,12 @@ fn by_process(index: &VersionIndex<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
     let mut last: FxHashMap<u64, Visit> = FxHashMap::default();
     let mut order = Vec::new();
     for &visit in visits {
-        let operation = index.history.operation(visit.txn as usize);
-        if let Some(before) = last.get(&operation.process) {
+        let operation = index.history.row(visit.txn as usize);
+        if let Some(before) = last.get(&operation.process()) {
             order.push((before.last, visit.first));
         }
         if operation.deadline().is_some() {
-            last.insert(operation.process, visit);
+            last.insert(operation.process(), visit);
         }
     }
     order
@@ -140,8 +139,8 @@ fn by_time(index: &VersionIndex<'_>, visits: &[Visit]) -> Vec<(u32, u32)> {
     let mut open: Vec<(u32, u32, Visit)> = Vec::new();
     let mut order = Vec::new();
     for &visit in visits {
-        let operation = index.history.operation(visit.txn as usize);
-        let began = operation.invoked.position;
+        let operation = index.history.row(visit.txn as usize);
+        let began = operation.invoked().position;
         let (mut ended, still): (Vec<_>, Vec<_>) = open.into_iter().partition(|&(end, ..)| end < began);
         open = still;
         ended.sort_unstable_by_key(|&(end, ..)| end);

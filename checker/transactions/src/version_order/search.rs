@@ -1,380 +1,309 @@
-//! Orders writes pair by pair, with conflict-driven learning: each cycle yields a set of decisions that can't all hold.
+//! The search itself: finds two neighbouring chains whose edges the topological order breaks, and decides their order.
+
+use std::cmp::Reverse;
 
 use rustc_hash::FxHashMap;
 
-use super::topological_order::{Added, Path, TopologicalOrder};
-use crate::EdgeKind;
-use crate::cycle::{self, Link};
-use crate::level_subgraph::{Shape, Vertex, View};
-use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
+use super::agenda::{Agenda, Turn};
+use super::chains::Chains;
+use super::learning::{Learner, Literal, Nogood};
+use super::long_moves::{PARTS, Repair};
+use super::topological_order::{Cause, Change, Path, TopologicalOrder};
+use crate::budget::{Budget, Spent};
+use crate::level_subgraph::View;
+use crate::likely_order::Guess;
+use crate::version_index::{Dependency, VersionIndex};
 
-/// Which of two writes comes first. A decision is twice the index of a choice, plus one for the second alternative.
-pub(super) struct Choice {
-    writers: [Txn; 2],
-    /// The edges that each alternative adds.
-    edges: [Vec<(Txn, Txn, Dependency)>; 2],
+/// How much memory the learned nogoods and their cycles may take.
+const BYTES_MAX: usize = 1 << 30;
+
+/// `Err` has the empty nogood: there is no order.
+pub(super) type Solved = Result<(), Nogood>;
+
+/// The questions that were asked: which of two chains comes first?
+#[derive(Default)]
+pub(super) struct Questions {
+    literals: FxHashMap<[u32; 2], Literal>,
+    /// By literal: the chain that it puts first, and the other.
+    pub(super) pairs: Vec<[u32; 2]>,
 }
 
-/// All choices for these keys; `None` if there are too many.
-pub(super) fn choices(
-    index: &VersionIndex<'_>,
-    kinds: u8,
-    keys: &[u32],
-    pairs_max: usize,
-) -> Option<Vec<Choice>> {
-    let has_anti = kinds & Dependency::Rw.bit() != 0;
-    // Who read each version, and whether they changed the key.
-    let mut readers: FxHashMap<(u32, u32), Vec<(Txn, bool)>> = FxHashMap::default();
-    for txn in 0..index.len() as Txn {
-        for read in index
-            .reads(txn)
-            .filter(|read| keys.binary_search(&read.key()).is_ok())
-        {
-            let changes = index.writes(txn).any(|write| write.key() == read.key());
-            let readers = readers.entry((read.key(), read.at)).or_default();
-            readers.push((txn, changes));
-        }
+impl Questions {
+    /// The literal that puts two chains in this order.
+    pub(super) fn literal(&mut self, learner: &mut Learner, [first, second]: [u32; 2]) -> Literal {
+        let sorted = [first.min(second), first.max(second)];
+        let literal = self.literals.entry(sorted).or_insert_with(|| {
+            self.pairs.extend([sorted, [sorted[1], sorted[0]]]);
+            learner.ask()
+        });
+        *literal + u32::from(first > second)
     }
-    let mut choices = Vec::new();
-    for &key in keys {
-        let ordered = index.ordered[key as usize];
-        let writers = &index.writers_of(key)[ordered as usize..];
-        if choices.len() + writers.len() * writers.len() / 2 > pairs_max {
-            return None;
-        }
-        let follow = |first: usize, second: usize| {
-            let (first_writer, second) = (writers[first], writers[second]);
-            let mut edges = vec![(first_writer, second, Dependency::Ww)];
-            let readers = readers
-                .get(&(key, ordered + first as u32 + 1))
-                .into_iter()
-                .flatten();
-            for &(reader, changes) in readers.filter(|(reader, _)| *reader != second) {
-                if has_anti {
-                    edges.push((reader, second, Dependency::Rw));
-                }
-                if changes {
-                    edges.push((reader, second, Dependency::CursorWw));
-                }
-            }
-            edges
+}
+
+/// What the edges of one pair did to the chains.
+#[derive(Default)]
+pub(super) struct Changes {
+    /// Those whose edges to their next one may now lead backwards.
+    pub(super) touched: Vec<u32>,
+    pub(super) swaps: Vec<[u32; 2]>,
+}
+
+pub(super) struct Search<'s, 'a> {
+    pub(super) index: &'s VersionIndex<'a>,
+    pub(super) view: View<'s>,
+    pub(super) order: TopologicalOrder,
+    pub(super) chains: Chains,
+    pub(super) learner: Learner,
+    pub(super) questions: Questions,
+    /// For each literal of the trail whose edges were added: how many edges there were before.
+    edges_before: Vec<usize>,
+    pub(super) agenda: Agenda,
+    pub(super) changes: Changes,
+    /// Only in a view with anti-dependencies, and without real time and sessions.
+    pub(super) repair: Option<Repair>,
+    /// The cycle behind each conflict.
+    pub(super) cycles: Vec<(Nogood, Path)>,
+}
+
+impl<'s, 'a> Search<'s, 'a> {
+    pub(super) fn new(index: &'s VersionIndex<'a>, view: View<'s>, guess: &Guess) -> Search<'s, 'a> {
+        let successors = view.successors();
+        let line = guess.order(index, &view, &successors);
+        let order = TopologicalOrder::new(successors, line);
+        let chains = Chains::new(index, |txn| order.place(view.commit(txn)));
+        let mut search = Search {
+            index,
+            view,
+            order,
+            agenda: Agenda::new(chains.all.len()),
+            chains,
+            learner: Learner::default(),
+            questions: Questions::default(),
+            edges_before: Vec::new(),
+            changes: Changes::default(),
+            repair: None,
+            cycles: Vec::new(),
         };
-        for first in 0..writers.len() {
-            for second in first + 1..writers.len() {
-                let pair = [writers[first], writers[second]];
-                if pair[0] != pair[1] && !pair.contains(&NONE) {
-                    choices.push(Choice {
-                        writers: pair,
-                        edges: [follow(first, second), follow(second, first)],
-                    });
+        (0..search.chains.all.len() as u32).for_each(|chain| search.doubt(chain));
+        search
+    }
+
+    /// Goes on until the topological order has all edges that follow from its own order of the writers.
+    pub(super) fn solve(&mut self, budget: &mut Budget<'_>) -> Result<Solved, Spent> {
+        let has = |kind: Dependency| self.view.kinds & kind.bit() != 0;
+        let needs_repairs = has(Dependency::Rw) && !has(Dependency::Process) && !self.view.real_time;
+        loop {
+            budget.spend(std::mem::take(&mut self.order.steps) + std::mem::take(&mut self.learner.steps))?;
+            if self.learner.bytes > BYTES_MAX {
+                return Err(Spent::Memory);
+            }
+            if let Some(&literal) = self.learner.trail.get(self.edges_before.len()) {
+                if let Err(conflict) = self
+                    .add_edges(literal)
+                    .and_then(|()| self.learner.propagate(literal))
+                    && let Err(empty) = self.learn(conflict)
+                {
+                    return Ok(Err(empty));
                 }
-            }
-        }
-    }
-    Some(choices)
-}
-
-/// The result of a search.
-pub(super) enum SearchResult {
-    /// The position of each transaction in a valid order.
-    Order(Vec<u32>),
-    /// There is no order. This is a cycle of the likeliest one.
-    None(Vec<Link>),
-    /// It took too long.
-    Unknown,
-}
-
-/// Ranks cycles, the smallest being the clearest: by unlikely decisions, all decisions, lack of an anti-dependency, length.
-type Clarity = (usize, usize, bool, usize);
-
-struct Search<'c, 'g> {
-    choices: &'c [Choice],
-    likely: &'c [u64],
-    line: TopologicalOrder<'g>,
-    only_skew: bool,
-    /// By choice.
-    made: Vec<Option<Assignment>>,
-    /// The decisions in the order they were made, each with the number of its edges that were added.
-    trail: Vec<(u32, usize)>,
-    /// Learned sets of conflicting decisions; and for each decision, the sets that contain it.
-    learned: Vec<Vec<u32>>,
-    within: Vec<Vec<u32>>,
-    /// How many free decisions were made.
-    free: u32,
-    shown: Option<(Clarity, Vec<Link>)>,
-}
-
-/// A decision that was made.
-struct Assignment {
-    decision: u32,
-    /// How many free decisions there were then.
-    free: u32,
-    /// Its place in the trail.
-    place: usize,
-    /// The earlier decisions that force this one. Empty for a free decision.
-    reason: Vec<u32>,
-}
-
-/// Decides all choices.
-pub(super) fn solve(
-    view: View<'_>,
-    only_skew: bool,
-    choices: &[Choice],
-    likely: &[u64],
-    steps_max: u64,
-    stop: &dyn Fn() -> bool,
-) -> SearchResult {
-    let view = match only_skew {
-        // Anti-dependencies alone impose no order.
-        true => View {
-            kinds: crate::g_single::DEPENDENCIES,
-            shape: Shape::Whole,
-            ..view
-        },
-        false => view,
-    };
-    let mut search = Search {
-        choices,
-        likely,
-        line: TopologicalOrder::new(view),
-        only_skew,
-        made: choices.iter().map(|_| None).collect(),
-        trail: Vec::new(),
-        learned: Vec::new(),
-        within: vec![Vec::new(); 2 * choices.len()],
-        free: 0,
-        shown: None,
-    };
-    let mut next = 0;
-    loop {
-        if search.line.steps > steps_max || stop() {
-            return SearchResult::Unknown;
-        }
-        let open = (next..choices.len()).find(|&choice| search.made[choice].is_none());
-        let result = match open {
-            Some(choice) => {
-                next = choice;
-                search.free += 1;
-                let likely = search.likely(choice);
-                search.make(likely, Vec::new())
-            }
-            None => match search.skew() {
-                None => {
-                    let place = |txn: u32| search.line.place(txn);
-                    return SearchResult::Order((0..view.graph.txns).map(place).collect());
-                }
-                Some(conflict) => Err(conflict),
-            },
-        };
-        let mut conflict = result.err();
-        while let Some(together) = conflict.take() {
-            next = 0;
-            match search.learn(together) {
-                Some(result) => conflict = result.err(),
-                None => return SearchResult::None(search.shown.map(|shown| shown.1).unwrap_or_default()),
-            }
-            if search.line.steps > steps_max {
-                return SearchResult::Unknown;
-            }
-        }
-    }
-}
-
-impl Search<'_, '_> {
-    fn likely(&self, choice: usize) -> u32 {
-        let [a, b] = self.choices[choice].writers.map(|txn| self.likely[txn as usize]);
-        2 * choice as u32 + u32::from(b < a)
-    }
-
-    /// Where an edge between transactions begins and ends in the view.
-    fn ends(&self, (from, to, kind): (Txn, Txn, Dependency)) -> (u32, u32) {
-        let view = &self.line.view;
-        match (view.shape, kind.is_anti()) {
-            (Shape::Whole, _) => (from, to),
-            (Shape::Split, true) => (from, view.number(Vertex::Commit(to))),
-            (Shape::Split, false) => (view.number(Vertex::Commit(from)), to),
-        }
-    }
-
-    /// The edges that a decision adds.
-    fn edges(&self, decision: u32) -> impl Iterator<Item = (Txn, Txn, Dependency)> + use<'_> {
-        let edges = &self.choices[(decision / 2) as usize].edges[(decision % 2) as usize];
-        let only_skew = self.only_skew;
-        edges
-            .iter()
-            .copied()
-            .filter(move |edge| !(only_skew && edge.2.is_anti()))
-    }
-
-    fn is_made(&self, decision: u32) -> bool {
-        let made = &self.made[(decision / 2) as usize];
-        made.as_ref().is_some_and(|made| made.decision == decision)
-    }
-
-    /// Makes a decision and all that follow from it.
-    ///
-    /// # Errors
-    /// A set of decisions that conflict.
-    fn make(&mut self, decision: u32, reason: Vec<u32>) -> Result<(), Vec<u32>> {
-        let mut open = vec![(decision, reason)];
-        while let Some((decision, mut reason)) = open.pop() {
-            if self.is_made(decision) {
                 continue;
             }
-            if self.is_made(decision ^ 1) {
-                reason.push(decision ^ 1);
-                return Err(reason);
-            }
-            self.made[(decision / 2) as usize] = Some(Assignment {
-                decision,
-                free: self.free,
-                place: self.trail.len(),
-                reason,
-            });
-            self.trail.push((decision, 0));
-            self.connect(decision)?;
-            for &list in &self.within[decision as usize] {
-                let together = &self.learned[list as usize];
-                let mut rest = together.iter().copied().filter(|&other| !self.is_made(other));
-                match (rest.next(), rest.next()) {
-                    (None, _) => return Err(together.clone()),
-                    (Some(last), None) => {
-                        let others = together.iter().copied().filter(|&other| other != last);
-                        open.push((last ^ 1, others.collect()));
-                    }
-                    _ => {}
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn connect(&mut self, decision: u32) -> Result<(), Vec<u32>> {
-        let edges: Vec<(Txn, Txn, Dependency)> = self.edges(decision).collect();
-        for edge in edges {
-            let (from, to) = self.ends(edge);
-            let added = Added {
-                to,
-                choice: decision,
-                kind: edge.2,
+            let Some(turn) = self.agenda.first() else {
+                self.repair = None;
+                return Ok(Ok(()));
             };
-            if let Err(path) = self.line.add(from, added) {
-                return Err(self.blame(path, from, added));
+            match self.broken(turn.chain) {
+                None => self.agenda.pop(),
+                Some(_) if turn.attempt > 0 && needs_repairs => self.begin_repair(turn),
+                Some(_) if self.postpones_repair() => {}
+                Some(next) => {
+                    if let Some(repair) = &mut self.repair {
+                        repair.generation = turn.generation;
+                    }
+                    let pair = self.likelier([turn.chain, next]);
+                    self.decide(pair);
+                }
             }
-            if let Some((_, count)) = self.trail.last_mut() {
-                *count += 1;
+        }
+    }
+
+    /// The order of two chains that moves less, or, if both move far, that does less damage.
+    fn likelier(&mut self, [one, other]: [u32; 2]) -> [u32; 2] {
+        let mut pairs = [[one, other], [other, one]];
+        pairs.sort_by_key(|&pair| self.distance(pair));
+        let first = self.best_meeting(pairs[0]);
+        let is_second = first.is_some_and(|(damage, _)| {
+            self.best_meeting(pairs[1])
+                .is_some_and(|second| second.0 < damage)
+        });
+        pairs[usize::from(is_second)]
+    }
+
+    pub(super) fn decide(&mut self, pair: [u32; 2]) {
+        let literal = self.questions.literal(&mut self.learner, pair);
+        self.learner.decide(literal);
+    }
+
+    pub(super) fn learn(&mut self, conflict: Nogood) -> Solved {
+        self.learner.learn(conflict)?;
+        self.keep_edges(self.learner.trail.len() - 1);
+        Ok(())
+    }
+
+    /// Takes back the edges of all but the first literals of the trail.
+    pub(super) fn keep_edges(&mut self, literals: usize) {
+        if let Some(&edges) = self.edges_before.get(literals) {
+            self.order.truncate(edges);
+            self.edges_before.truncate(literals);
+        }
+    }
+
+    /// How many of the added edges depend on no free decision.
+    pub(super) fn certain_edges(&self) -> usize {
+        let first = self
+            .learner
+            .decisions
+            .first()
+            .and_then(|&at| self.edges_before.get(at));
+        first.copied().unwrap_or(self.order.edges())
+    }
+
+    /// Records a cycle, given as a path and the edge that closes it.
+    pub(super) fn conflict(&mut self, mut path: Path, closing: Option<Cause>) -> Nogood {
+        if let Some((_, last)) = path.last_mut() {
+            *last = closing;
+        }
+        let literals = path.iter().filter_map(|&(_, cause)| Some(cause?.0));
+        let nogood = self.learner.conflict(literals.collect());
+        self.learner.bytes += size_of_val(&path[..]);
+        self.cycles.push((nogood, path));
+        nogood
+    }
+
+    /// How far backwards the edges lead, at most, if two chains are in this order.
+    pub(super) fn distance(&self, pair: [u32; 2]) -> u32 {
+        let distances = self.chains.edges(pair, self.view.kinds).map(|(from, to, kind)| {
+            let (from, to) = self.view.ends(from, to, kind);
+            self.order.place(from).saturating_sub(self.order.place(to))
+        });
+        distances.max().unwrap_or(0)
+    }
+
+    /// The next chain after this one, if an edge between the two leads backwards.
+    pub(super) fn broken(&self, chain: u32) -> Option<u32> {
+        let next = self.chains.neighbour(chain, true);
+        next.filter(|&next| self.distance([chain, next]) > 0)
+    }
+
+    fn doubt(&mut self, chain: u32) {
+        self.order.steps += 4;
+        if !self.agenda.contains(chain)
+            && let Some(next) = self.broken(chain)
+        {
+            self.agenda.push(Turn {
+                attempt: u32::from(self.repair.is_none()),
+                generation: self.repair.as_ref().map_or(0, |repair| repair.generation),
+                place: self.place(next),
+                chain,
+            });
+        }
+    }
+
+    /// The place by which chains are sorted.
+    fn place(&self, chain: u32) -> u32 {
+        self.order.place(self.view.commit(self.chains.get(chain).first))
+    }
+
+    fn add_edges(&mut self, literal: Literal) -> Result<(), Nogood> {
+        self.edges_before.push(self.order.edges());
+        let pair = self.questions.pairs[literal as usize];
+        let best = self.best_meeting(pair).inspect(|_| self.count_move());
+        let meeting = best
+            .filter(|&(damage, _)| damage < u64::MAX)
+            .map(|(_, meeting)| meeting);
+        let connected = self.connect(pair, literal, meeting);
+        if let Some(repair) = &mut self.repair {
+            repair.swaps.append(&mut self.changes.swaps);
+        }
+        for at in 0..self.changes.touched.len() {
+            self.doubt(self.changes.touched[at]);
+        }
+        connected.map_err(|(ends, kind)| {
+            let path = self.order.path(ends, self.certain_edges(), |_, _| {});
+            self.conflict(path.unwrap_or_default(), Some((literal, kind)))
+        })
+    }
+
+    /// Adds the edges of a pair, and notes the [`Changes`]. `meeting` says where the ends of the edges go: after so many
+    /// [`PARTS`] of the way from their target to the last source.
+    ///
+    /// # Errors
+    /// The target and the source of an edge that closes a cycle, and its kind.
+    pub(super) fn connect(
+        &mut self,
+        pair: [u32; 2],
+        literal: Literal,
+        meeting: Option<u32>,
+    ) -> Result<(), ([u32; 2], Dependency)> {
+        self.changes.touched.clear();
+        self.changes.swaps.clear();
+        let edges = self.chains.edges(pair, self.view.kinds);
+        let mut edges: Vec<_> = edges
+            .map(|(from, to, kind)| (self.view.ends(from, to, kind), kind))
+            .collect();
+        // After the longest edge, the others mostly lead forwards.
+        edges.sort_by_key(|&((from, _), _)| Reverse(self.order.place(from)));
+        self.order.steps += edges.len();
+        if let (Some(meeting), Some(&((last, to), _))) = (meeting, edges.first()) {
+            let low = self.order.place(to) + 1;
+            let place = low + self.order.place(last).saturating_sub(low) / PARTS * meeting;
+            for &((from, _), _) in edges.iter().rev() {
+                if meeting < PARTS && self.order.place(from) > place {
+                    self.order.pull(from, place);
+                    self.follow(false);
+                }
+            }
+        }
+        for ((from, to), kind) in edges {
+            match self.order.add(from, to, (literal, kind), meeting.is_some()) {
+                Change::Nothing => {}
+                Change::Moved { is_later } => self.follow(is_later),
+                Change::Cycle => return Err(([to, from], kind)),
             }
         }
         Ok(())
     }
 
-    /// The decisions that cause a cycle, given as a path and the edge that closes it.
-    fn blame(&mut self, path: Path, from: u32, closing: Added) -> Vec<u32> {
-        let mut added: Vec<Option<Added>> = path
-            .windows(2)
-            .map(|pair| self.line.added(pair[0], pair[1]))
-            .collect();
-        added.push(Some(closing));
-        debug_assert_eq!(path.last(), Some(&from));
-        let decided = added.iter().flatten().filter(|edge| edge.choice != NONE);
-        let mut together: Vec<u32> = decided.map(|edge| edge.choice).collect();
-        together.sort_unstable();
-        together.dedup();
-        let kind = |at: usize| added[at].map(|edge| edge.kind);
-        let links = cycle::links(&self.line.view, &path, &kind);
-        let links = cycle::simplify(links, self.line.view.shape);
-        let unlikely = together
+    /// Sorts the chains again after vertices have moved, and notes all that these have to do with.
+    fn follow(&mut self, is_later: bool) {
+        let (index, view) = (self.index, self.view);
+        let mut moved = std::mem::take(&mut self.order.moved);
+        // As in an insertion sort: each passes only chains that are in their places.
+        if is_later {
+            moved.reverse();
+        }
+        for (vertex, txn) in moved
             .iter()
-            .filter(|&&decision| decision != self.likely((decision / 2) as usize));
-        let misses = links.iter().any(|link| link.kind == EdgeKind::ReadWrite);
-        let clarity = (unlikely.count(), together.len(), !misses, links.len());
-        if self.shown.as_ref().is_none_or(|(shown, _)| clarity < *shown) {
-            self.shown = Some((clarity, links));
-        }
-        together
-    }
-
-    /// Learns from conflicting decisions, and backjumps. `None` if the conflict depends on no free decision.
-    fn learn(&mut self, mut together: Vec<u32>) -> Option<Result<(), Vec<u32>>> {
-        let made = |search: &Self, decision: u32| {
-            let made = search.made[(decision / 2) as usize].as_ref();
-            made.map_or((0, 0), |made| (made.free, made.place))
-        };
-        let last = loop {
-            together.sort_unstable_by_key(|&decision| std::cmp::Reverse(made(self, decision)));
-            together.dedup();
-            let (&last, rest) = together.split_first()?;
-            let free = made(self, last).0;
-            if free == 0 {
-                return None;
-            }
-            if rest.first().is_none_or(|&other| made(self, other).0 < free) {
-                break last;
-            }
-            // The last one was forced: replace it by its reasons.
-            together.swap_remove(0);
-            let reason = self.made[(last / 2) as usize]
-                .as_ref()
-                .map(|made| made.reason.clone());
-            together.extend(reason.unwrap_or_default());
-        };
-        let others: Vec<u32> = together[1..].to_vec();
-        let free = others.first().map_or(0, |&other| made(self, other).0);
-        while let Some(&(decision, count)) = self.trail.last()
-            && made(self, decision).0 > free
+            .filter_map(|&vertex| Some((vertex, view.txn(vertex)?)))
         {
-            let edges: Vec<(Txn, Txn, Dependency)> = self.edges(decision).take(count).collect();
-            for edge in edges.into_iter().rev() {
-                let (from, _) = self.ends(edge);
-                self.line.remove(from);
-            }
-            self.made[(decision / 2) as usize] = None;
-            self.trail.pop();
-        }
-        self.free = free;
-        if !others.is_empty() {
-            let list = self.learned.len() as u32;
-            together
-                .iter()
-                .for_each(|&decision| self.within[decision as usize].push(list));
-            self.learned.push(together);
-        }
-        Some(self.make(last ^ 1, others))
-    }
-
-    /// If only G-single is forbidden: the decisions that cause such a cycle.
-    fn skew(&mut self) -> Option<Vec<u32>> {
-        if !self.only_skew {
-            return None;
-        }
-        let graph = self.line.view.graph;
-        for reader in 0..graph.txns {
-            for writer in graph.overwriters(reader) {
-                if let Some(together) = self.depends(reader, writer, NONE) {
-                    return Some(together);
+            for &access in index.accesses_of(txn) {
+                let Some(chain) = self.chains.of(index, access) else {
+                    continue;
+                };
+                self.changes.touched.push(chain);
+                if !access.is_write() || self.chains.get(chain).first != txn {
+                    continue;
+                }
+                self.changes.touched.extend(self.chains.neighbour(chain, false));
+                while vertex == view.commit(txn)
+                    && let Some(other) = self.chains.neighbour(chain, is_later)
+                    && (self.place(other) < self.place(chain)) == is_later
+                {
+                    self.chains.swap(chain, other);
+                    self.changes.swaps.push([chain, other]);
+                    self.changes.touched.extend(self.chains.neighbour(chain, false));
                 }
             }
         }
-        for place in 0..self.trail.len() {
-            let decision = self.trail[place].0;
-            let edges = &self.choices[(decision / 2) as usize].edges[(decision % 2) as usize];
-            for &(reader, writer, _) in edges.iter().filter(|edge| edge.2.is_anti()) {
-                if let Some(together) = self.depends(reader, writer, decision) {
-                    return Some(together);
-                }
-            }
-        }
-        None
-    }
-
-    /// The decisions by which a reader depends on the transaction that overwrote what it read, if it does.
-    fn depends(&mut self, reader: Txn, writer: Txn, choice: u32) -> Option<Vec<u32>> {
-        let path = self.line.path(writer, reader)?;
-        let missed = Added {
-            to: writer,
-            choice,
-            kind: Dependency::Rw,
-        };
-        Some(self.blame(path, reader, missed))
+        self.order.moved = moved;
     }
 }

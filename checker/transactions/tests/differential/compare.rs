@@ -1,7 +1,9 @@
 //! Asks the checker and the oracle, and compares.
 
 use partita_history::History;
-use partita_transactions::{Holds, Level, Objects, Options, Report, check, verify};
+use partita_transactions::{
+    Holds, Level, Objects, Options, Report, check, check_strong_session_causal, verify,
+};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
@@ -41,7 +43,26 @@ pub(crate) fn compare(seed: u64, objects: Objects, tally: &mut Tally) -> Result<
             .map_err(|error| format!("seed {seed}: {error}\n{}\n{order:?}", shown(&history)))?;
         tally.proofs += 1;
     }
-    let truth = Oracle::new(&history, objects).levels();
+    let [truth @ .., is_session_causal] = Oracle::new(&history, objects).levels();
+    let causal =
+        check_strong_session_causal(&history, &options, &|| false).map_err(|error| error.to_string())?;
+    let expected = if is_session_causal { Holds::Yes } else { Holds::No };
+    let holds = |level: &Level| truth[*level as usize];
+    let is_too_strong = |kind: partita_transactions::AnomalyKind| {
+        Level::ALL
+            .into_iter()
+            .filter(holds)
+            .any(|level| kind.breaks(level))
+    };
+    if causal.verdict != expected
+        || causal.anomalies.is_empty() != is_session_causal
+        || causal.anomalies.iter().any(|anomaly| is_too_strong(anomaly.kind))
+    {
+        return Err(format!(
+            "seed {seed}: with sessions, causal is {expected:?}\n{}\n{causal:?}",
+            shown(&history)
+        ));
+    }
     tally.histories += 1;
     for (rung, is_true) in report.ladder.iter().zip(truth) {
         tally.held[rung.level as usize] += u64::from(is_true);

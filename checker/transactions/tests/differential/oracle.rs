@@ -39,7 +39,8 @@ pub(crate) struct Oracle {
     has_duplicates: bool,
 }
 
-const LEVELS: usize = Level::ALL.len();
+/// All levels, and then causal consistency with sessions.
+const LEVELS: usize = Level::ALL.len() + 1;
 
 impl Oracle {
     /// Takes a history of integers.
@@ -173,7 +174,7 @@ impl Oracle {
         }
     }
 
-    /// Which levels hold, in the order of [`Level::ALL`].
+    /// Which levels hold, in the order of [`Level::ALL`]; and last, whether causal consistency with sessions does.
     pub(crate) fn levels(&self) -> [bool; LEVELS] {
         let mut found = [false; LEVELS];
         self.extend(&mut Vec::new(), &mut found);
@@ -204,6 +205,12 @@ impl Oracle {
                 found[level as usize] = execution.passes(level);
             }
         }
+        found[LEVELS - 1] = found[LEVELS - 1]
+            || (0..order.len()).all(|at| {
+                execution.reads_atomic(at)
+                    && execution.after(at, &Execution::in_session) <= at
+                    && execution.sees_causes(at, Causes::Sessions)
+            });
     }
 }
 
@@ -220,6 +227,16 @@ fn integer(value: &Value) -> i64 {
         Value::Int(int) => *int,
         other => panic!("{other} is no integer"),
     }
+}
+
+/// Whom a transaction depends on, besides those whose writes it read.
+#[derive(Clone, Copy, PartialEq)]
+enum Causes {
+    Reads,
+    /// Its client's earlier transactions.
+    Sessions,
+    /// Those who wrote before it what it writes.
+    Writes,
 }
 
 /// A read, and what could have answered it.
@@ -316,9 +333,9 @@ impl<'a> Execution<'a> {
             Level::CursorStability => all(&|at| self.reads_committed(at) && self.keeps_its_cursors(at)),
             Level::MonotonicAtomicView => all(&|at| self.reads_committed(at) && self.sees_whole(at, true)),
             Level::ReadAtomic => all(&|at| self.reads_atomic(at)),
-            Level::Causal => all(&|at| self.reads_atomic(at) && self.sees_causes(at, false)),
+            Level::Causal => all(&|at| self.reads_atomic(at) && self.sees_causes(at, Causes::Reads)),
             Level::ParallelSnapshotIsolation => {
-                all(&|at| self.reads_atomic(at) && self.sees_causes(at, true))
+                all(&|at| self.reads_atomic(at) && self.sees_causes(at, Causes::Writes))
             }
             Level::RepeatableRead => all(&|at| self.reads_last(at, false)),
             Level::Serializable => all(&|at| self.reads_last(at, true)),
@@ -381,13 +398,17 @@ impl<'a> Execution<'a> {
         self.reads_committed(at) && self.sees_itself(at) && self.sees_whole(at, false)
     }
 
-    /// It sees everything that those depended on which it depends on: whose writes it read; and, for parallel snapshot
-    /// isolation, who wrote before it what it writes.
-    fn sees_causes(&self, at: usize, with_writes: bool) -> bool {
+    /// It sees everything that those depended on which it depends on: whose writes it read, and these others.
+    fn sees_causes(&self, at: usize, others: Causes) -> bool {
         let depends_on = |at: usize| -> Vec<usize> {
             let reads = self.reads[at].iter().filter_map(|read| read.state);
             let mut those: Vec<usize> = reads.filter(|&state| state > 0).map(|state| state - 1).collect();
-            if with_writes {
+            if others == Causes::Sessions {
+                those.extend(
+                    (0..at).filter(|&other| Self::in_session(self.transaction(other), self.transaction(at))),
+                );
+            }
+            if others == Causes::Writes {
                 let keys = 0..self.oracle.initial.len();
                 let shares = |other: &usize| {
                     keys.clone()

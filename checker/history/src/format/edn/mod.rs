@@ -22,6 +22,7 @@ use parser::{Form, to_text};
 use super::byte_reader::{ByteReader, Location};
 use super::history_builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
 use super::json_splitter::is_comment;
+use super::plain_events::Syntax;
 use super::{Format, Options, ReadError, kafka_fields};
 use crate::history::Record;
 use crate::{Event, FaultEvent, FaultValue, History, OpEvent, Value};
@@ -64,7 +65,9 @@ pub(super) fn read_renamed(
     rename: fn(&str) -> &str,
 ) -> Result<History, ReadError> {
     let mut input = input;
-    let mut reader = Reader::new(ByteReader::new(&mut input));
+    // The scanner knows fields only by their usual names.
+    let syntax = (!options.columns.names_any()).then_some(Syntax::Edn);
+    let mut reader = Reader::new(ByteReader::scanning(&mut input, syntax));
     let mut builder = Builder::new(options);
     match read_all(&mut reader, &mut builder, rename) {
         Err(_) if options.cut_short && reader.source.is_at_end() => {}
@@ -111,6 +114,12 @@ fn read_all(
                 }
             }
             Some(b'{') => {
+                if let Some(mut plain) = reader.source.plain() {
+                    plain.record.f = rename(plain.record.f);
+                    let added = builder.add_op(plain.index, plain.record);
+                    added.map_err(|message| place.error(message))?;
+                    continue;
+                }
                 let (index, event) = read_event(reader, builder)?;
                 let added = match event {
                     Event::Op(event) => {

@@ -15,19 +15,13 @@ pub(super) struct Slot {
 }
 
 impl Slot {
-    /// The place for a value whose JSON begins with this byte.
-    pub(super) fn place(&mut self, first: u8) -> &mut Value {
+    /// Empties it, and keeps the memory.
+    fn clear(&mut self) {
         match std::mem::take(&mut self.value) {
             Value::Str(text) => self.text = text,
             Value::List(items) => self.items = items,
             _ => {}
         }
-        match first {
-            b'"' => self.value = Value::Str(std::mem::take(&mut self.text)),
-            b'[' => self.value = Value::List(std::mem::take(&mut self.items)),
-            _ => {}
-        }
-        &mut self.value
     }
 }
 
@@ -36,7 +30,7 @@ impl<'de> DeserializeSeed<'de> for &mut Slot {
     type Value = bool;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<bool, D::Error> {
-        self.place(b'n');
+        self.clear();
         deserializer.deserialize_any(self)
     }
 }

@@ -1,0 +1,52 @@
+//! Values as flat tokens, which a reader can make without allocating.
+
+use crate::Value;
+
+/// A part of a text, in bytes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Span {
+    pub(crate) start: u32,
+    pub(crate) end: u32,
+}
+
+impl Span {
+    pub(crate) fn of(self, text: &str) -> &str {
+        &text[self.start as usize..self.end as usize]
+    }
+}
+
+/// A value, or the beginning of a list.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Token {
+    Null,
+    Bool(bool),
+    Int(i64),
+    Text(Span),
+    /// So many values follow as its items.
+    List(u32),
+}
+
+/// The tokens from the beginning of a value on, and the text that they refer to.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tokens<'a> {
+    pub(crate) rest: &'a [Token],
+    pub(crate) text: &'a str,
+}
+
+impl Tokens<'_> {
+    /// Takes the next token.
+    pub(crate) fn token(&mut self) -> Token {
+        self.rest.split_off_first().copied().unwrap_or(Token::Null)
+    }
+
+    /// Takes the next value.
+    pub(crate) fn value(&mut self) -> Value {
+        match self.token() {
+            Token::Null => Value::Null,
+            Token::Bool(it) => Value::Bool(it),
+            Token::Int(int) => Value::Int(int),
+            Token::Text(span) => span.of(self.text).into(),
+            Token::List(items) => Value::List((0..items).map(|_| self.value()).collect()),
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Limits the work on a level.
+
+/// How many steps pass between two looks at the clock.
+const POLL_STEPS: u64 = 1 << 16;
+
+/// Why a level was not decided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Spent {
+    Steps,
+    Time,
+    Memory,
+}
+
+impl Spent {
+    /// The cause of an unknown verdict and its remedy, for the user.
+    pub(crate) fn explanation(self, is_search: bool) -> String {
+        let (limit, remedy) = match self {
+            Spent::Time => ("The time ran out", "Allow more time"),
+            Spent::Steps => ("The limit on configurations was reached", "Raise it"),
+            Spent::Memory => ("1 GiB of memory was used up", "Check a shorter history"),
+        };
+        match is_search {
+            true => format!(
+                "{limit} in the search for the order of writes that the reads do not show. {remedy}; or let transactions read \
+                 the keys that they write, or append to lists."
+            ),
+            false => format!("{limit} before all reads were checked. {remedy}."),
+        }
+    }
+}
+
+/// How much may still be done. A step is about one look at an edge.
+pub(crate) struct Budget<'s> {
+    left: u64,
+    until_poll: u64,
+    stop: &'s dyn Fn() -> bool,
+}
+
+impl<'s> Budget<'s> {
+    pub(crate) fn new(steps: u64, stop: &'s dyn Fn() -> bool) -> Budget<'s> {
+        Budget {
+            left: steps,
+            until_poll: 0,
+            stop,
+        }
+    }
+
+    /// Counts work that was done, or is about to be.
+    pub(crate) fn spend(&mut self, steps: usize) -> Result<(), Spent> {
+        self.left = self.left.checked_sub(steps as u64).ok_or(Spent::Steps)?;
+        self.until_poll = match self.until_poll.checked_sub(steps as u64 + 1) {
+            Some(rest) => rest,
+            None if (self.stop)() => return Err(Spent::Time),
+            None => POLL_STEPS,
+        };
+        Ok(())
+    }
+}

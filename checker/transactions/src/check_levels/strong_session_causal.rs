@@ -1,0 +1,95 @@
+//! Causal consistency in which a client's earlier transactions are causes of its later ones.
+
+use super::{FOR_ASKED, GUIDED, LevelChecker};
+use crate::budget::{Budget, Spent};
+use crate::cycle::{self, Link};
+use crate::level_subgraph::{READS, View};
+use crate::version_index::{Dependency, VersionIndex};
+use crate::visibility::{self, Violation};
+use crate::{AnomalyKind, CausalReport, Cycle, ExtraOrder, Holds, Level, Options, explain_cycle};
+
+/// The weakest of the [`Level`]s that implies it.
+const STRONGER: Level = Level::StrongSessionSnapshotIsolation;
+
+pub(crate) fn check(
+    mut index: VersionIndex<'_>,
+    options: &Options,
+    stop: &(dyn Fn() -> bool + Sync),
+) -> CausalReport {
+    let findings = std::mem::take(&mut index.findings);
+    let mut checker = LevelChecker::new(&index, findings, options, stop);
+    let mut notes = index.notes.clone();
+    let is_causal = |checker: &LevelChecker<'_, '_>| checker.holds[Level::Causal as usize] != Some(Holds::No);
+    let violation = if is_causal(&checker) {
+        checker.violation_with_sessions()
+    } else {
+        Ok(Some(Vec::new()))
+    };
+    let (verdict, anomalies) = match violation {
+        Ok(None) => (Holds::Yes, Vec::new()),
+        Err(spent) => {
+            notes.push(spent.explanation(false));
+            (Holds::Unknown, Vec::new())
+        }
+        Ok(Some(links)) => {
+            // A violation that needs no sessions has a better name.
+            for level in [Level::MonotonicAtomicView, Level::ReadAtomic, Level::Causal] {
+                checker.attempt(level, checker.steps(FOR_ASKED), Level::Causal);
+            }
+            let mut anomalies = Vec::new();
+            if is_causal(&checker) {
+                let kind = match cycle::classify(&links) {
+                    AnomalyKind::Cycle(class, _) if links.iter().all(|link| link.reader.is_none()) => class,
+                    _ => Cycle::GSingle,
+                };
+                anomalies.push(explain_cycle::explain(
+                    &index,
+                    links,
+                    AnomalyKind::Cycle(kind, ExtraOrder::Process),
+                ));
+            } else {
+                checker.show_all();
+                anomalies = std::mem::take(&mut checker.findings).finish().0;
+                anomalies.retain(|anomaly| anomaly.kind.breaks(Level::Causal));
+            }
+            (Holds::No, anomalies)
+        }
+    };
+    CausalReport {
+        verdict,
+        anomalies,
+        notes,
+        transactions: checker.transactions(),
+    }
+}
+
+impl LevelChecker<'_, '_> {
+    /// A cycle that breaks the level; none if it holds.
+    fn violation_with_sessions(&mut self) -> Result<Option<Vec<Link>>, Spent> {
+        for level in &GUIDED[..2] {
+            self.attempt(*level, self.steps(FOR_ASKED), STRONGER);
+        }
+        if self.holds[STRONGER as usize] == Some(Holds::Yes) {
+            return Ok(None);
+        }
+        let view = View::whole(&self.graph, READS | Dependency::Process.bit());
+        if let Some(least) = self.suspects.cyclic(&view).first() {
+            return Ok(Some(cycle::shortest(&view, least)));
+        }
+        let stop = || (self.stop)();
+        let (budget, counts) = (&mut Budget::new(u64::MAX, &stop), |txn| self.may_miss(txn));
+        let consequences = visibility::causal::consequences(self.index, &view, self.guess(), counts, budget)?;
+        Ok(consequences.violation(&view).map(|violation| match violation {
+            Violation::Cycle(links) => links,
+            Violation::Miss(miss) => {
+                let causes = View::whole(&self.graph, Dependency::Wr.bit() | Dependency::Process.bit());
+                let mut links = cycle::path(&causes, miss.writer, miss.reader);
+                links.push(Link {
+                    key: Some(miss.read.key()),
+                    ..Link::new(miss.reader, miss.writer, Some(Dependency::Rw))
+                });
+                links
+            }
+        }))
+    }
+}

@@ -1,0 +1,97 @@
+//! Chooses the evidence that no version order exists, from the cycles that the proof of that needs.
+
+use super::learning::{Literal, Nogood};
+use super::search::Search;
+use super::topological_order::Path;
+use crate::EdgeKind;
+use crate::cycle::{self, Link};
+use crate::level_subgraph::{UPDATES, View};
+use crate::likely_order::Guess;
+use crate::version_index::{Dependency, Txn};
+
+/// For how many of a cycle's assumptions the opposite is refuted too.
+const ALTERNATIVES_MAX: usize = 2;
+
+/// Every version order has a cycle.
+pub(crate) struct Refutation {
+    /// One of the likeliest order.
+    pub(crate) cycle: Vec<Link>,
+    /// What comes of reversing an order of writes that it assumes.
+    pub(crate) alternatives: Vec<Alternative>,
+}
+
+/// If these two transactions wrote the key in this order, there is this cycle.
+pub(crate) struct Alternative {
+    pub(crate) key: u32,
+    pub(crate) writers: [Txn; 2],
+    pub(crate) cycle: Vec<Link>,
+}
+
+impl Refutation {
+    pub(super) fn new(search: &Search<'_, '_>, empty: Nogood, guess: &Guess) -> Refutation {
+        let is_needed = search.learner.ancestors(empty);
+        let needed = search
+            .cycles
+            .iter()
+            .filter(|(nogood, _)| is_needed[*nogood as usize]);
+        let chains =
+            |literal: Literal| search.questions.pairs[literal as usize].map(|chain| search.chains.get(chain));
+        let mut cycles: Vec<(Vec<Literal>, Vec<Link>)> = needed
+            .map(|(_, path)| (literals(path), links(search, path)))
+            .collect();
+        // The clearest first.
+        cycles.sort_by_cached_key(|(literals, links)| {
+            let times = |&literal: &Literal| chains(literal).map(|chain| guess.0[chain.first as usize][1]);
+            let unlikely = literals
+                .iter()
+                .map(times)
+                .filter(|[first, second]| second < first);
+            let misses = links.iter().any(|link| link.kind == EdgeKind::ReadWrite);
+            (unlikely.count(), literals.len(), !misses, links.len())
+        });
+        let (assumed, cycle) = cycles.first().cloned().unwrap_or_default();
+        let alternatives = assumed.into_iter().filter_map(|literal| {
+            let refuting = cycles
+                .iter()
+                .filter(|(literals, _)| literals.contains(&(literal ^ 1)));
+            let (_, cycle) = refuting.min_by_key(|(literals, links)| (literals.len(), links.len()))?;
+            let [first, second] = chains(literal ^ 1);
+            Some(Alternative {
+                key: first.key,
+                writers: [first.last, second.first],
+                cycle: cycle.clone(),
+            })
+        });
+        Refutation {
+            alternatives: alternatives.take(ALTERNATIVES_MAX).collect(),
+            cycle,
+        }
+    }
+}
+
+fn literals(path: &Path) -> Vec<Literal> {
+    let mut literals: Vec<Literal> = path.iter().filter_map(|&(_, cause)| Some(cause?.0)).collect();
+    literals.sort_unstable();
+    literals.dedup();
+    literals
+}
+
+fn links(search: &Search<'_, '_>, path: &Path) -> Vec<Link> {
+    let view: &View<'_> = &search.view;
+    let vertices: Vec<u32> = path.iter().map(|&(vertex, _)| vertex).collect();
+    let added = |at: usize| {
+        let (literal, kind) = path[at].1?;
+        Some((
+            kind,
+            search.chains.get(search.questions.pairs[literal as usize][0]).key,
+        ))
+    };
+    let mut links = cycle::links(view, &vertices, &added);
+    if view.kinds == UPDATES {
+        // This view has neither real time nor anti-dependencies: an edge that it lacks is the one that closes a read skew.
+        for link in links.iter_mut().filter(|link| link.kind == EdgeKind::RealTime) {
+            *link = Link::new(link.before, link.after, Some(Dependency::Rw));
+        }
+    }
+    cycle::simplify(links, view.shape)
+}

@@ -1,0 +1,79 @@
+//! Checks the visibility rules of monotonic atomic view, read atomic and causal consistency, in polynomial time.
+//!
+//! A transaction that sees another must not read an older version of any key that the other wrote. Where the version order is
+//! unknown, this gives an order: the version that was read is newer (Biswas and Enea, On the Complexity of Checking
+//! Transactional Consistency, 2019; Møldrup and Pavlogiannis, AWDIT, 2025). The level holds if that order has no cycle.
+
+pub(crate) mod atomic;
+pub(crate) mod causal;
+
+use crate::EdgeKind;
+use crate::cycle::{self, Link};
+use crate::graph::Graph;
+use crate::level_subgraph::{View, components};
+use crate::version_index::{Access, Txn, VersionIndex};
+
+/// A transaction saw another, and read a key that the other wrote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Sighting {
+    pub(crate) reader: Txn,
+    pub(crate) read: Access,
+    pub(crate) writer: Txn,
+    pub(crate) write: Access,
+}
+
+/// Why a visibility rule does not hold.
+pub(crate) enum Violation {
+    /// The read is older than the write.
+    Miss(Sighting),
+    /// The order of writes that the rule demands has this cycle.
+    Cycle(Vec<Link>),
+}
+
+/// What follows from a visibility rule.
+#[derive(Default)]
+pub(crate) struct Consequences {
+    miss: Option<Sighting>,
+    /// The write of each came before the version that was read, which this transaction wrote.
+    order: Vec<(Sighting, Txn)>,
+}
+
+impl Consequences {
+    fn add(&mut self, index: &VersionIndex<'_>, seen: Sighting) {
+        let ordered = index.ordered[seen.read.key() as usize];
+        match (seen.read.at, seen.write.at) {
+            (read, write) if read <= ordered && write >= read => self.miss = self.miss.or(Some(seen)),
+            (read, write) if read <= ordered || write < ordered => {}
+            _ => {
+                let newer = index.source(seen.read).filter(|&newer| newer != seen.writer);
+                self.order.extend(newer.map(|newer| (seen, newer)));
+            }
+        }
+    }
+
+    /// The violation, if there is one. The order of writes must also agree with the edges of the view, which has no cycle.
+    pub(crate) fn violation(self, view: &View<'_>) -> Option<Violation> {
+        if self.miss.is_some() || self.order.is_empty() {
+            return self.miss.map(Violation::Miss);
+        }
+        let order = self.order.iter().map(|(seen, newer)| (seen.writer, *newer));
+        let graph: Graph = view.graph.with_writes(view.kinds, order);
+        let ordered = View::whole(&graph, view.kinds);
+        let cyclic = components(&ordered, false).cyclic;
+        let mut links = cycle::shortest(&ordered, cyclic.iter().min_by_key(|component| component.len())?);
+        let mut inferred = self.order;
+        inferred.sort_by_key(|&(seen, newer)| (seen.writer, newer));
+        for link in links.iter_mut().filter(|link| link.kind == EdgeKind::WriteWrite) {
+            let at =
+                inferred.partition_point(|&(seen, newer)| (seen.writer, newer) < (link.before, link.after));
+            match (view.kind(link.before, link.after), inferred.get(at)) {
+                (Some(known), _) => *link = Link::new(link.before, link.after, Some(known)),
+                (None, Some((seen, _))) => {
+                    (link.key, link.reader) = (Some(seen.read.key()), Some(seen.reader))
+                }
+                (None, None) => {}
+            }
+        }
+        Some(Violation::Cycle(links))
+    }
+}
