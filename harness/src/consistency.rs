@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use anyhow::bail;
 use partita_checker::transactions::Level;
-use partita_checker::{Model, ObjectLevel, STRONG_SESSION_CAUSAL};
+use partita_checker::{Analysis, Model, ObjectLevel, STRONG_SESSION_CAUSAL};
 use serde::{Deserialize, Serialize};
 
 use crate::name_lookup::unknown;
@@ -97,6 +97,11 @@ impl Consistency {
         };
         models.iter().map(at).collect()
     }
+}
+
+/// Whether a result is about transactions, at any of their levels.
+pub(crate) fn is_of_transactions(analysis: &Analysis) -> bool {
+    analysis.isolation.is_some() || analysis.model == STRONG_SESSION_CAUSAL.name
 }
 
 /// What can be asked for instead.

@@ -3,8 +3,9 @@
 use partita_history::OpId;
 use rustc_hash::FxHashSet;
 
-use crate::cycle::Link;
+use crate::cycle::{self, Link};
 use crate::display::{name, name_and_client};
+use crate::level_subgraph::View;
 use crate::version_index::VersionIndex;
 use crate::version_order::Refutation;
 use crate::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder, explain_edge};
@@ -75,6 +76,38 @@ pub(crate) fn explain(index: &VersionIndex<'_>, mut links: Vec<Link>, kind: Anom
         ),
         cycle,
     }
+}
+
+/// As [`explain`], and says how the reader behind an edge depends on the earlier writer, by the edges of `causes`.
+pub(crate) fn explain_with_causes(
+    index: &VersionIndex<'_>,
+    links: Vec<Link>,
+    kind: AnomalyKind,
+    causes: &View<'_>,
+) -> Anomaly {
+    let paths = links
+        .iter()
+        .filter_map(|link| Some(cycle::path(causes, link.before, link.reader?)));
+    let is_told = |path: &Vec<Link>| {
+        matches!(
+            path[..],
+            [] | [Link {
+                kind: EdgeKind::WriteRead,
+                ..
+            }]
+        )
+    };
+    let paths: Vec<Vec<Link>> = paths.filter(|path| !is_told(path)).take(TOLD_LAST).collect();
+    let mut anomaly = explain(index, links, kind);
+    for path in paths {
+        let [writer, reader] = [path[0].before, path[path.len() - 1].after].map(name);
+        anomaly.story += &format!(" How {reader} depends on {writer}: {}.", reasons(index, &path));
+        anomaly
+            .operations
+            .extend(path.iter().map(|link| link.before as OpId));
+    }
+    anomaly.operations = once_each(anomaly.operations.into_iter());
+    anomaly
 }
 
 /// Explains a cycle in which some edges are only likely. The order of some writes is unknown, but every order has a cycle.

@@ -69,8 +69,7 @@ pub(crate) fn written<'a>(index: &VersionIndex<'a>, txn: Txn, write: Access) -> 
 /// What a transaction found, as `x = [1, 2]`.
 pub(crate) fn found(index: &VersionIndex<'_>, txn: Txn, read: Access) -> String {
     let key = index.keys[read.key() as usize];
-    let mut values =
-        micros(index.history.row(txn as OpId)).filter(|step| step.is_read() && step.key() == key);
+    let values = micros(index.history.row(txn as OpId)).filter(|step| step.is_read() && step.key() == key);
     let shown = match index.objects {
         Objects::Lists => {
             let mut lists = values.filter_map(elements);
@@ -85,9 +84,9 @@ pub(crate) fn found(index: &VersionIndex<'_>, txn: Txn, read: Access) -> String 
                     .find(|access| access.key() == read.key() && access.at + 1 == read.at)?;
                 Some(written(index, writer, write))
             });
-            value
-                .map(short)
-                .or_else(|| Some(short(&values.next_back()?.value())))
+            // The initial value, unless it was given or assumed, is null.
+            let initial = || values.min_by_key(|read| read.value_number() != Some(0));
+            value.map(short).or_else(|| Some(short(&initial()?.value())))
         }
     };
     format!("{key} = {}", shown.unwrap_or_default())

@@ -48,7 +48,7 @@ impl Graph {
             updaters: vec![NONE; index.keys.len()],
         };
         (0..index.keys.len() as u32).for_each(|key| builder.versions(key));
-        index.each_read(|txn, read, is_update| builder.read(txn, read, is_update));
+        index.each_read(|txn, read, written| builder.read(txn, read, written));
         for (&before, txn) in before.iter().zip(0..).filter(|&(&before, _)| before != NONE) {
             builder.add(before, txn, Dependency::Process);
         }
@@ -149,7 +149,8 @@ impl Builder<'_, '_> {
         }
     }
 
-    fn read(&mut self, reader: Txn, read: Access, is_update: bool) {
+    /// `written` is the reader's own version of the key.
+    fn read(&mut self, reader: Txn, read: Access, written: Option<u32>) {
         let (index, key) = (self.index, read.key());
         if let Some(writer) = index.source(read) {
             self.add(writer, reader, Dependency::Wr);
@@ -164,13 +165,12 @@ impl Builder<'_, '_> {
         if let Some(writer) = index.next_writer(key, read.at) {
             self.add(reader, writer, Dependency::Rw);
             // Nobody may write between its read and its own write.
-            if is_update {
+            if written.is_some() {
                 self.add(reader, writer, Dependency::CursorWw);
             }
             return;
         }
-        let is_loose = |write: Access| write.key() == key && write.at != NONE && write.at >= ordered;
-        if is_update && index.writes(reader).any(is_loose) {
+        if written.is_some_and(|written| written >= ordered) {
             // The helper would lead it back to itself. A second such reader is a lost update, and one edge shows that.
             match self.updaters[key as usize] {
                 NONE => {

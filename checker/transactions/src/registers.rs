@@ -211,8 +211,8 @@ fn updates(index: &mut VersionIndex<'_>) {
     let mut of_versions = vec![NONE; index.writers.len()];
     let mut of_initial = vec![NONE; index.keys.len()];
     let mut lost = Vec::new();
-    index.each_read(|txn, read, is_update| {
-        if !is_update {
+    index.each_read(|txn, read, written| {
+        if written.is_none() {
             return;
         }
         let updater = match read.at.checked_sub(1) {

@@ -14,7 +14,7 @@ pub(crate) const NONE: u32 = u32::MAX;
 const WRITE: u32 = 1 << 31;
 
 /// A read or write of a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Access {
     /// The key's number, and whether this is a write.
     key: u32,
@@ -163,15 +163,24 @@ impl<'a> VersionIndex<'a> {
         updater.copied().filter(|&txn| txn != NONE)
     }
 
-    /// Visits all reads in order, each with its transaction, and whether that also writes the key.
-    pub(crate) fn each_read(&self, mut visit: impl FnMut(Txn, Access, bool)) {
-        let mut last_writer = vec![NONE; self.keys.len()];
+    /// Visits all reads in order, each with its transaction, and with the newest version of the key that this wrote.
+    pub(crate) fn each_read(&self, mut visit: impl FnMut(Txn, Access, Option<u32>)) {
+        let mut last_write = vec![(NONE, 0); self.keys.len()];
         for txn in 0..self.len() as Txn {
             for write in self.writes(txn).filter(|write| write.at != NONE) {
-                last_writer[write.key() as usize] = txn;
+                let last = &mut last_write[write.key() as usize];
+                *last = (
+                    txn,
+                    if last.0 == txn {
+                        last.1.max(write.at)
+                    } else {
+                        write.at
+                    },
+                );
             }
             for read in self.reads(txn) {
-                visit(txn, read, last_writer[read.key() as usize] == txn);
+                let (writer, at) = last_write[read.key() as usize];
+                visit(txn, read, (writer == txn).then_some(at));
             }
         }
     }

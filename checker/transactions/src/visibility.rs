@@ -8,10 +8,14 @@ pub(crate) mod atomic;
 pub(crate) mod causal;
 
 use crate::EdgeKind;
+use crate::budget::{Budget, Spent};
 use crate::cycle::{self, Link};
 use crate::graph::Graph;
 use crate::level_subgraph::{View, components};
 use crate::version_index::{Access, Txn, VersionIndex};
+
+/// So many orders of two writes take about 1 GiB, with their edges.
+const ORDERS_MAX: usize = 16 << 20;
 
 /// A transaction saw another, and read a key that the other wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,10 +40,13 @@ pub(crate) struct Consequences {
     miss: Option<Sighting>,
     /// The write of each came before the version that was read, which this transaction wrote.
     order: Vec<(Sighting, Txn)>,
+    /// The sightings that the budget does not know of yet.
+    uncounted: usize,
 }
 
 impl Consequences {
     fn add(&mut self, index: &VersionIndex<'_>, seen: Sighting) {
+        self.uncounted += 1;
         let ordered = index.ordered[seen.read.key() as usize];
         match (seen.read.at, seen.write.at) {
             (read, write) if read <= ordered && write >= read => self.miss = self.miss.or(Some(seen)),
@@ -48,6 +55,14 @@ impl Consequences {
                 let newer = index.source(seen.read).filter(|&newer| newer != seen.writer);
                 self.order.extend(newer.map(|newer| (seen, newer)));
             }
+        }
+    }
+
+    /// Counts so many steps, and the sightings since the last call.
+    fn spend(&mut self, budget: &mut Budget<'_>, steps: usize) -> Result<(), Spent> {
+        match self.order.len() {
+            ..ORDERS_MAX => budget.spend(steps + 8 * std::mem::take(&mut self.uncounted)),
+            _ => Err(Spent::Memory),
         }
     }
 

@@ -158,3 +158,31 @@ fn an_unknown_verdict_names_its_cause_and_a_remedy() {
         "{note}"
     );
 }
+
+/// The last reader has seen all writers of x, and none of them has seen another. Each pair of them need not be ordered by itself.
+#[test]
+fn causal_consistency_keeps_few_orders_of_blind_writes() {
+    let mut txns = vec![
+        r#"[["r","y",null],["w","y",1]]"#.to_owned(),
+        r#"[["r","y",null],["w","y",2]]"#.to_owned(),
+    ];
+    for at in 1..=8_000 {
+        let before = if at == 1 {
+            "null".to_owned()
+        } else {
+            (at - 1).to_string()
+        };
+        txns.extend([
+            format!(r#"[["w","x",{at}]]"#),
+            format!(r#"[["r","x",{at}],["r","c",{before}],["w","c",{at}]]"#),
+        ]);
+    }
+    let calls = txns.iter().zip(0..).map(|(steps, at)| {
+        let steps = Value::from_json(steps).unwrap();
+        Call::new(at % 2, 2 * at..2 * at + 1, "txn", steps.clone()).returned(steps)
+    });
+    assert_eq!(
+        checked(&History::from_calls(calls).unwrap(), Level::Causal).verdict,
+        Holds::Yes
+    );
+}

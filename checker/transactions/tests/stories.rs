@@ -124,3 +124,31 @@ fn only_causal_consistency_with_sessions_makes_a_client_see_its_own_write() {
          client 0 did T0 before T51. So T51 came both before and after T0."
     );
 }
+
+#[test]
+fn a_read_that_goes_back_names_the_earlier_read() {
+    let txns = [
+        (0, r#"[["w","x",1]]"#),
+        (0, r#"[["w","x",2]]"#),
+        (1, r#"[["r","x",2]]"#),
+        (1, r#"[["r","x",1]]"#),
+    ];
+    let options = options(Objects::Registers, Level::Causal);
+    let report = check_strong_session_causal(&history(&txns, true), &options, &|| false).unwrap();
+    let Anomaly {
+        story, operations, ..
+    } = &report.anomalies[0];
+    assert!(
+        story
+            .ends_with("How T3 depends on T1: T1 wrote x = 2, and T2 read x = 2. client 1 did T2 before T3."),
+        "{story}"
+    );
+    assert_eq!((operations[0], operations.len()), (3, 4));
+}
+
+#[test]
+fn a_read_of_the_initial_value_is_not_confused_with_a_read_of_ones_own_write() {
+    let txns = [1, 2].map(|at| (at, format!(r#"[["r","x",null],["w","x",{at}],["r","x",{at}]]"#)));
+    let story = first(&history(&txns, false), Objects::Registers, Level::CursorStability).story;
+    assert!(story.contains("both read x = null"), "{story}");
+}

@@ -100,7 +100,7 @@ impl Interpretation {
 
     /// What the checker of transactions had to assume, a sentence each.
     pub(crate) fn assumed(&self, analysis: &Analysis) -> Vec<String> {
-        if analysis.isolation.is_none() && analysis.model != partita_checker::STRONG_SESSION_CAUSAL.name {
+        if !crate::consistency::is_of_transactions(analysis) {
             return Vec::new();
         }
         let (mut held, others): (Vec<String>, Vec<String>) = analysis

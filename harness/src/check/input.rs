@@ -5,7 +5,7 @@ use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
-use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options};
+use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options, STRONG_SESSION_CAUSAL};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
 
@@ -104,12 +104,19 @@ impl InputOptions {
     ) -> anyhow::Result<Interpretation> {
         let Recorded {
             mut history,
-            settings,
+            mut settings,
             is_of_run,
             stored,
         } = recorded;
         stored.assign_nodes(&mut history)?;
         let isolation = self.consistency.and_then(Consistency::isolation);
+        if isolation.is_some() {
+            // That model stands for the run's level, which this one replaces.
+            settings.checks.retain(|name| name != STRONG_SESSION_CAUSAL.name);
+            settings
+                .model
+                .take_if(|model| model.name == STRONG_SESSION_CAUSAL.name);
+        }
         options.consistency = isolation
             .or(settings.consistency)
             .or(stored.isolation)

@@ -149,7 +149,8 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
             analysis.verdict
         ));
     };
-    let (small, events) = history::smaller(&input, anomaly, analysis.isolation.is_some())?;
+    let (small, events) =
+        history::smaller(&input, anomaly, crate::consistency::is_of_transactions(&analysis))?;
     let mut text = Vec::new();
     for event in &events {
         jsonl::write(&mut text, event).context("can't write the history as JSON")?;

@@ -48,7 +48,8 @@ impl LevelChecker<'_, '_> {
     fn add_cycle(&mut self, level: Level, links: Vec<Link>, is_assumed: bool) {
         let kind = self.kind_for(level, &links, is_assumed);
         if self.findings.count(kind) == 0 {
-            let anomaly = explain_cycle::explain(self.index, links, kind);
+            let causes = View::whole(&self.graph, Dependency::Wr.bit());
+            let anomaly = explain_cycle::explain_with_causes(self.index, links, kind, &causes);
             if let Some(skew) = explain_cycle::as_write_skew(&anomaly) {
                 self.findings.add_cycle(skew);
             }

@@ -8,6 +8,8 @@ use crate::version_index::{Dependency, VersionIndex};
 use crate::visibility::{self, Violation};
 use crate::{AnomalyKind, CausalReport, Cycle, ExtraOrder, Holds, Level, Options, explain_cycle};
 
+const CAUSES: u8 = Dependency::Wr.bit() | Dependency::Process.bit();
+
 /// The weakest of the [`Level`]s that implies it.
 const STRONGER: Level = Level::StrongSessionSnapshotIsolation;
 
@@ -42,11 +44,11 @@ pub(crate) fn check(
                     AnomalyKind::Cycle(class, _) if links.iter().all(|link| link.reader.is_none()) => class,
                     _ => Cycle::GSingle,
                 };
-                anomalies.push(explain_cycle::explain(
-                    &index,
-                    links,
+                let (kind, causes) = (
                     AnomalyKind::Cycle(kind, ExtraOrder::Process),
-                ));
+                    View::whole(&checker.graph, CAUSES),
+                );
+                anomalies.push(explain_cycle::explain_with_causes(&index, links, kind, &causes));
             } else {
                 checker.show_all();
                 anomalies = std::mem::take(&mut checker.findings).finish().0;
@@ -82,7 +84,7 @@ impl LevelChecker<'_, '_> {
         Ok(consequences.violation(&view).map(|violation| match violation {
             Violation::Cycle(links) => links,
             Violation::Miss(miss) => {
-                let causes = View::whole(&self.graph, Dependency::Wr.bit() | Dependency::Process.bit());
+                let causes = View::whole(&self.graph, CAUSES);
                 let mut links = cycle::path(&causes, miss.writer, miss.reader);
                 links.push(Link {
                     key: Some(miss.read.key()),

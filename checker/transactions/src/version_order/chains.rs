@@ -33,17 +33,15 @@ impl Chains {
         let mut next = vec![NONE; index.writers.len()];
         let mut has_previous = vec![false; index.writers.len()];
         let mut reads = Vec::new();
-        index.each_read(|txn, read, is_update| {
+        index.each_read(|txn, read, written| {
             let Some(version) = index
                 .version_of(read)
                 .filter(|_| read.at > index.ordered[read.key() as usize])
             else {
                 return;
             };
-            reads.push((version as u32, (txn, is_update)));
-            if is_update
-                && let Some(write) = index.writes(txn).find(|write| write.key() == read.key())
-                && let Some(own) = index.version_of(write)
+            reads.push((version as u32, (txn, written.is_some())));
+            if let Some(own) = written.map(|at| index.version(read.key(), at))
                 && next[version] == NONE
                 && !std::mem::replace(&mut has_previous[own], true)
             {

@@ -35,6 +35,8 @@ pub(crate) fn consequences(
             if std::mem::replace(&mut last_reader[writer as usize], reader) == reader {
                 continue;
             }
+            let accesses = index.accesses_of(writer).len();
+            found.spend(budget, accesses.min(reads.len()))?;
             let mut add = |(read, place): (Access, usize), write: Access| {
                 if !only_later || place > first {
                     let seen = Sighting {
@@ -46,8 +48,6 @@ pub(crate) fn consequences(
                     found.add(index, seen);
                 }
             };
-            let accesses = index.accesses_of(writer).len();
-            budget.spend(accesses.min(reads.len()))?;
             if accesses <= FEW.max(reads.len()) {
                 for write in index.writes(writer) {
                     let same_key = with_key(&reads, write.key(), |(read, _)| read.key());

@@ -1,10 +1,12 @@
 //! Causal visibility: a transaction sees its *causes*. These are the transactions that it reads from, with sessions also its
 //! client's earlier ones, and all that those saw.
 //!
-//! For each read, a sweep goes backwards through the reader's causes, in a topological order. Only the latest writers of the
-//! key matter: what they saw is *covered*, since it precedes them anyway. So a sweep ends when no uncovered cause is left,
+//! For each read, a sweep goes backwards through the reader's causes, in a topological order. Only the latest writers and
+//! readers of the key matter: what they saw is *covered*, since it precedes their version anyway. So a sweep ends when no uncovered cause is left,
 //! which is soon if reads are fresh. 64 sweeps run at once, as the bits of a word. For n transactions that takes O(n² / 64)
 //! steps at worst, with any number of clients.
+
+use std::cmp::Reverse;
 
 use super::{Consequences, Sighting};
 use crate::adjacency::Adjacency;
@@ -38,18 +40,16 @@ pub(crate) fn consequences(
                 .map(|cause| places[cause as usize]),
         );
     });
-    let keys = Adjacency::list_by_list(view.len(), |place, all| {
-        all.extend(
-            txn_at(place)
-                .into_iter()
-                .flat_map(|txn| index.writes(txn))
-                .map(Access::key),
-        );
+    let accesses = Adjacency::list_by_list(view.len(), |place, all| {
+        let begin = all.len();
+        all.extend(txn_at(place).into_iter().flat_map(|txn| index.accesses_of(txn)));
+        // The first of each key is then the newest version that the transaction has to do with.
+        all[begin..].sort_by_key(|access: &Access| (access.key(), !access.is_write(), Reverse(access.at)));
     });
     let mut sweeps = Sweeps {
         index,
         causes,
-        keys,
+        accesses,
         marks: vec![Mark::default(); order.len()],
         order: &order,
         reads_of_key: vec![0; index.keys.len()],
@@ -68,7 +68,8 @@ pub(crate) fn consequences(
                 batch.push(Read { place, read, floor });
             }
             if batch.len() == 64 {
-                budget.spend(sweeps.run(&mut batch))?;
+                let steps = sweeps.run(&mut batch);
+                sweeps.found.spend(budget, steps)?;
             }
         }
         if sweeps.found.miss.is_some() {
@@ -107,9 +108,9 @@ struct Mark {
 struct Sweeps<'s, 'a> {
     index: &'s VersionIndex<'a>,
     order: &'s [u32],
-    /// By place: the places of the direct causes, the keys that are written, and the marks.
+    /// By place: the places of the direct causes, the accesses sorted by key, and the marks.
     causes: Adjacency<u32>,
-    keys: Adjacency<u32>,
+    accesses: Adjacency<Access>,
     marks: Vec<Mark>,
     /// By key: the sweeps of this batch that are about it.
     reads_of_key: Vec<u64>,
@@ -139,7 +140,7 @@ impl Sweeps<'_, '_> {
             top = top.max(read.place);
             lowest = lowest.min(self.mark_causes(read.place, 1 << bit, 0));
         }
-        let (mut place, mut running) = (top, reads.len());
+        let (mut place, mut running, mut steps) = (top, reads.len(), 0);
         while place > lowest {
             while running > 0 && reads[running - 1].floor >= place {
                 running -= 1;
@@ -155,8 +156,10 @@ impl Sweeps<'_, '_> {
             let uncovered = mark.seen & !mark.covered & u64::MAX >> (64 - running);
             let mut reached = 0;
             if uncovered != 0 {
-                let keys = self.keys.of(place).iter();
-                reached = uncovered & keys.fold(0, |all, &key| all | self.reads_of_key[key as usize]);
+                let accesses = self.accesses.of(place).iter();
+                steps += accesses.len();
+                reached = uncovered
+                    & accesses.fold(0, |all, access| all | self.reads_of_key[access.key() as usize]);
                 self.add_sightings(place, reads, reached);
             }
             let causes = self.mark_causes(place, uncovered & !reached, mark.covered | reached);
@@ -175,16 +178,29 @@ impl Sweeps<'_, '_> {
         for read in reads.drain(..) {
             self.reads_of_key[read.read.key() as usize] = 0;
         }
-        2 * (top - place) as usize
+        steps + (top - place) as usize
     }
 
-    /// The sweeps with these bits have reached a writer of their keys.
+    /// The sweeps with these bits have reached a transaction that wrote or read their keys.
     fn add_sightings(&mut self, place: u32, reads: &[Read], mut bits: u64) {
-        let (index, writer) = (self.index, self.order[place as usize]);
+        let (index, accesses) = (self.index, self.accesses.of(place));
         while bits != 0 {
-            let Read { place, read, .. } = reads[bits.trailing_zeros() as usize];
-            let reader = self.order[place as usize];
-            for write in index.writes(writer).filter(|write| write.key() == read.key()) {
+            let Read {
+                place: of_reader,
+                read,
+                ..
+            } = reads[bits.trailing_zeros() as usize];
+            bits &= bits - 1;
+            let newest = accesses[accesses.partition_point(|access| access.key() < read.key())];
+            let (writer, write) = match newest.is_write() {
+                true => (Some(self.order[place as usize]), newest),
+                false => (
+                    index.source(newest),
+                    Access::write(read.key(), newest.at.wrapping_sub(1)),
+                ),
+            };
+            if let Some(writer) = writer {
+                let reader = self.order[of_reader as usize];
                 self.found.add(
                     index,
                     Sighting {
@@ -195,7 +211,6 @@ impl Sweeps<'_, '_> {
                     },
                 );
             }
-            bits &= bits - 1;
         }
     }
 }

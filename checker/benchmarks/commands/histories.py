@@ -1,0 +1,162 @@
+"""Writes the histories of the benchmarks. Each comes from a simulated store that is correct, and is the same every time."""
+
+import json
+import random
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+Event = dict[str, Any]
+# What a client does with one operation. It yields the invocation, then None for each pause, then the completion.
+Steps = Iterator[Event | None]
+
+LIST_LENGTH_MAX = 32
+
+
+@dataclass(frozen=True)
+class Registers:
+    """Reads, writes and compare-and-sets. With several keys, they are used one after the other."""
+
+    operations: int
+    keys: int = 1
+    # How many different values there are; 0: each write has its own.
+    values: int = 0
+    clients: int = 10
+
+    def events(self) -> Iterator[Event]:
+        dice = random.Random(1)
+        held: dict[int, int] = {}
+
+        def operation(number: int) -> Steps:
+            key = number * self.keys // self.operations
+            new = dice.randrange(self.values) if self.values else number
+            f = dice.choice(["read", "read", "write", "cas"]) if key in held else dice.choice(["read", "write"])
+            expected = held.get(key)
+            call: Event = {"f": f, "key": key} if self.keys > 1 else {"f": f}
+            call["value"] = {"read": None, "write": new, "cas": [expected, new]}[f]
+            yield {"type": "invoke", **call}
+            is_refused = f == "cas" and held.get(key) != expected
+            if f == "read":
+                call["value"] = held.get(key)
+            elif not is_refused:
+                held[key] = new
+            yield None
+            yield {"type": "fail" if is_refused else "ok", **call}
+
+        events = interleave((operation(number) for number in range(self.operations)), self.clients, dice)
+        return ({"index": index, "time": index * 9_973, **event} for index, event in enumerate(events))
+
+
+@dataclass(frozen=True)
+class Transactions:
+    """Transactions of one to five reads and writes, by 20 clients."""
+
+    count: int
+    keys: int
+    lists: bool = False
+    # Snapshot isolation instead of strict serializability.
+    snapshots: bool = False
+    long_fork: bool = False
+    # The file has one client after the other, and so says nothing of real time.
+    sessions_only: bool = False
+
+    def events(self) -> Iterator[Event]:
+        dice = random.Random(1)
+        write = "append" if self.lists else "w"
+        held: dict[int, Any] = {}
+        # For each of the keys in use: how often it was written, counting those that it replaced.
+        writes = [0] * self.keys
+
+        def step(slot: int, number: int) -> list[Any]:
+            key = slot + self.keys * (writes[slot] // LIST_LENGTH_MAX) if self.lists else slot
+            if dice.random() < 0.5:
+                return ["r", key, None]
+            writes[slot] += 1
+            return [write, key, (writes[slot] - 1) % LIST_LENGTH_MAX + 1 if self.lists else number]
+
+        def transaction(number: int) -> Steps:
+            slots = dice.sample(range(self.keys), dice.randint(1, 5))
+            steps = [step(slot, 5 * number + at + 1) for at, slot in enumerate(slots)]
+            yield {"type": "invoke", "f": "txn", "value": steps}
+            snapshot = {key: held.get(key) for _, key, _ in steps}
+            if self.snapshots:
+                yield None
+            # The first to commit wins.
+            commits = all(f == "r" or held.get(key) == snapshot[key] for f, key, _ in steps)
+            for f, key, value in steps:
+                if commits and f != "r":
+                    held[key] = [*held.get(key, []), value] if self.lists else value
+            yield None
+            result = [[f, key, snapshot[key] if f == "r" else value] for f, key, value in steps]
+            yield {"type": "ok" if commits else "fail", "f": "txn", "value": result if commits else steps}
+
+        events = interleave((transaction(number) for number in range(self.count)), 20, dice)
+        if self.sessions_only:
+            events = iter(sorted(events, key=lambda event: event["process"]))
+        for at, event in enumerate(events):
+            yield event
+            if self.long_fork and at == self.count:
+                yield from long_fork(write, [1] if self.lists else 1)
+
+
+def long_fork(write: str, found: object) -> Iterator[Event]:
+    """Two readers see two writes in opposite orders, on keys and by clients of their own."""
+    results: list[list[list[Any]]] = [
+        [[write, -1, 1]],
+        [[write, -2, 1]],
+        [["r", -1, found], ["r", -2, None]],
+        [["r", -1, None], ["r", -2, found]],
+    ]
+    for kind in ["invoke", "ok"]:
+        for process, steps in enumerate(results, 100):
+            value = [[f, key, None if f == "r" and kind == "invoke" else it] for f, key, it in steps]
+            yield {"process": process, "type": kind, "f": "txn", "value": value}
+
+
+def interleave(operations: Iterator[Steps], clients: int, dice: random.Random) -> Iterator[Event]:
+    """Lets a random client take its next step, until all operations have ended."""
+    running: dict[int, Steps] = {}
+    upcoming = next(operations, None)
+    while upcoming or running:
+        process = dice.randrange(clients)
+        if process not in running:
+            if not upcoming:
+                continue
+            running[process], upcoming = upcoming, next(operations, None)
+        if event := next(running[process]):
+            if event["type"] != "invoke":
+                del running[process]
+            yield {"process": process, **event}
+
+
+def edn(value: object) -> str:
+    if isinstance(value, dict):
+        return "{" + ", ".join(f":{name} {edn(it)}" for name, it in value.items()) + "}"
+    if isinstance(value, list):
+        return "[" + " ".join(map(edn, value)) + "]"
+    return "nil" if value is None else f":{value}" if isinstance(value, str) else str(value)
+
+
+def lines(events: Iterator[Event], suffix: str) -> Iterator[str]:
+    for number, event in enumerate(events):
+        if suffix == "jsonl":
+            yield json.dumps(event, separators=(",", ":"))
+        elif suffix == "edn":
+            yield edn(event)
+        elif suffix == "txt":
+            yield "\t".join(edn(event[name]) for name in ["process", "type", "f", "value"])
+        elif event["type"] == "ok":
+            # Plume's format, for AWDIT: only committed transactions, and 0 for the initial value.
+            yield from (f"{f}({key},{value or 0},{event['process']},{number})" for f, key, value in event["value"])
+
+
+def file(history: Registers | Transactions, suffix: str, folder: Path) -> Path:
+    """The history as `jsonl`, `edn`, `txt` (Jepsen's) or `plume`. It is written unless it is there."""
+    path = folder / ("-".join([type(history).__name__, *(str(int(it)) for it in vars(history).values())]) + f".{suffix}")
+    if not path.exists():
+        part = path.with_suffix(".part")
+        with part.open("w") as out:
+            out.writelines(line + "\n" for line in lines(history.events(), suffix))
+        part.rename(path)
+    return path
