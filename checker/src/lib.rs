@@ -117,6 +117,7 @@ mod lints;
 mod minimise;
 mod models;
 mod monitor;
+mod nearby_hash;
 pub mod online;
 mod per_key_specification;
 mod prose;

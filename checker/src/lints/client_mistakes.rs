@@ -100,15 +100,15 @@ pub(super) fn time_backwards(test: &LintContext<'_>) -> Option<Finding> {
     if !test.clock.has_times() {
         return None;
     }
-    // The operation of each event of a client.
-    let mut events = vec![None; test.history.events() as usize];
+    // For each event of a client, the number of its operation plus one; for others, 0.
+    let mut events = vec![0; test.history.events() as usize];
     for row in test.rows() {
         for moment in std::iter::once(row.invoked()).chain(row.completed()) {
-            events[moment.position as usize] = Some(row.id() as u32);
+            events[moment.position as usize] = row.id() as u32 + 1;
         }
     }
     let moments = events.into_iter().zip(0..).filter_map(|(id, position)| {
-        let row = test.history.row(id? as OpId);
+        let row = test.history.row((id as OpId).checked_sub(1)?);
         let end = row.completed().filter(|end| end.position == position);
         Some((end.unwrap_or(row.invoked()), row.id()))
     });

@@ -1,9 +1,9 @@
 //! Lints that compare the written values with the values that were read.
 
 use partita_history::{OpId, Operation, Outcome, Row, Value};
-use rustc_hash::FxHashMap;
 
 use super::{Finding, FindingKind, LintContext, about};
+use crate::nearby_hash::NearbyMap;
 use crate::specification::{FailMeaning, InitialState};
 
 /// A value under a key.
@@ -37,7 +37,7 @@ fn seen(row: Row<'_>) -> impl Iterator<Item = KeyedValue<'_>> {
 
 pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
     // For each value, the first failed operation that would have left it.
-    let mut failed: FxHashMap<KeyedValue<'_>, OpId> = FxHashMap::default();
+    let mut failed: NearbyMap<KeyedValue<'_>, OpId> = NearbyMap::default();
     for row in test.rows().filter(|row| row.outcome() == Outcome::Fail) {
         if let Some(place) = left(row) {
             failed.entry(place).or_insert(row.id());
@@ -57,7 +57,7 @@ pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
         *value == initial || matches!(initial, Value::List(items) if items.contains(value))
     };
     // For each such value, its failed operation and the first that saw it.
-    let mut suspects: FxHashMap<KeyedValue<'_>, (OpId, OpId)> = FxHashMap::default();
+    let mut suspects: NearbyMap<KeyedValue<'_>, (OpId, OpId)> = NearbyMap::default();
     for reader in test.rows() {
         let end = reader.completed().map_or(u32::MAX, |end| end.position);
         for place in seen(reader) {

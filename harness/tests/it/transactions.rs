@@ -163,3 +163,59 @@ fn a_run_is_judged_again_as_it_was_unless_the_command_says_otherwise() {
     let (code, text) = checked(&["--consistency", "strict-serializable"]);
     assert_eq!(code, Some(1), "{text}");
 }
+
+#[test]
+fn causal_consistency_with_sessions_is_checked_shrunk_and_replaced_by_another_level() {
+    let run = tempfile::tempdir().unwrap();
+    // The last client reads 2, and then the older 1.
+    let steps = [
+        (0, ":w :x 1"),
+        (0, ":w :x 2"),
+        (2, ":w :y 1"),
+        (1, ":r :x 2"),
+        (1, ":r :x 1"),
+    ];
+    let events = steps.map(|(process, step)| {
+        ["invoke", "ok"]
+            .map(|kind| format!("{{:process {process} :type :{kind} :f :txn :value [[{step}]]}}\n"))
+            .concat()
+    });
+    let plan = "workload = \"txn-register\"\nconsistency = \"strong-session-causal\"\n";
+    for (name, text) in [
+        ("history.edn", events.concat().as_str()),
+        ("plan.toml", plan),
+        ("verdict.json", "{}"),
+    ] {
+        std::fs::write(run.path().join(name), text).unwrap();
+    }
+    for (command, code, expected) in [
+        (
+            "check .",
+            1,
+            "do not keep to strong-session-causal (G-single-process",
+        ),
+        (
+            "check . --consistency causal",
+            0,
+            "All 5 transactions keep to causal",
+        ),
+        (
+            "check history.edn --consistency strong-session-causal --html page",
+            1,
+            "How T4 depends on T1",
+        ),
+        (
+            "shrink history.edn --consistency strong-session-causal",
+            1,
+            "smaller: 4 of 5 operations",
+        ),
+    ] {
+        let words: Vec<&str> = command.split(' ').collect();
+        let output = partita(&words).current_dir(run.path()).output().unwrap();
+        let text = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(
+            output.status.code() == Some(code) && text.contains(expected),
+            "{command}: {text}"
+        );
+    }
+}

@@ -243,6 +243,7 @@ impl<'s, const EDN: bool> Scanner<'s, EDN> {
     }
 
     /// A keyword of EDN, or a string of JSON.
+    #[inline(always)]
     fn name(&mut self) -> Option<Span> {
         if !EDN {
             return self.string();
@@ -303,10 +304,12 @@ impl<'s, const EDN: bool> Scanner<'s, EDN> {
         }
     }
 
+    #[inline(always)]
     fn null(&mut self) -> Option<()> {
         self.word(if EDN { b"nil" } else { b"null" })
     }
 
+    #[inline(always)]
     fn text_or_null(&mut self) -> Option<Option<Span>> {
         match self.peek() {
             b'n' => self.null().map(|()| None),
@@ -383,13 +386,20 @@ impl<'s, const EDN: bool> Scanner<'s, EDN> {
         Some(true)
     }
 
+    /// A list has a scanner of its own, so that this one is never lent, and can stay in registers.
+    #[inline(always)]
     fn list(&mut self, close: u8, depth: usize) -> Option<()> {
+        self.at = Scanner::<EDN>::new(self.bytes, self.at, self.tokens).items(close, depth)?;
+        Some(())
+    }
+
+    fn items(mut self, close: u8, depth: usize) -> Option<usize> {
         let head = self.tokens.len();
         self.tokens.push(Token::List(0));
         self.at += 1;
         self.blanks();
         if self.eat(close) {
-            return Some(());
+            return Some(self.at);
         }
         for items in 1.. {
             self.value(depth)?;
@@ -398,10 +408,11 @@ impl<'s, const EDN: bool> Scanner<'s, EDN> {
                 break;
             }
         }
-        Some(())
+        Some(self.at)
     }
 
     /// `{...}`.
+    #[inline(always)]
     fn map(&mut self, event: &mut PlainEvent) -> Option<usize> {
         const REQUIRED: u16 = Field::Process.bit() | Field::Type.bit() | Field::F.bit();
         self.expect(b'{')?;
@@ -432,6 +443,7 @@ impl<'s, const EDN: bool> Scanner<'s, EDN> {
         }
     }
 
+    #[inline(always)]
     fn line_end(&mut self) -> Option<usize> {
         self.skip_while(|byte| matches!(byte, b' ' | b'\t' | b'\r'));
         self.expect(b'\n').map(|()| self.at)
@@ -439,6 +451,7 @@ impl<'s, const EDN: bool> Scanner<'s, EDN> {
 }
 
 impl Scanner<'_, false> {
+    #[inline(always)]
     fn json_line(&mut self, event: &mut PlainEvent) -> Option<usize> {
         self.blanks();
         self.map(event)?;
@@ -449,12 +462,14 @@ impl Scanner<'_, false> {
 }
 
 impl Scanner<'_, true> {
+    #[inline(always)]
     fn gap(&mut self) -> Option<()> {
         let gap = self.skip_while(|byte| byte == b' ' || byte == b'\t');
         (gap.start < gap.end).then_some(())
     }
 
     /// `4 :ok :read 3`.
+    #[inline(always)]
     fn text_line(&mut self, event: &mut PlainEvent) -> Option<usize> {
         event.process = self.natural()?;
         self.gap()?;

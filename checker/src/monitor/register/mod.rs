@@ -19,11 +19,10 @@ pub(crate) mod version_predecessors;
 
 use std::collections::BTreeMap;
 
-use rustc_hash::FxHashMap;
-
 use self::version_chains::Chains;
 use self::version_predecessors::Versions;
 use super::{Failure, Monitor, MonitorResult};
+use crate::nearby_hash::NearbyMap;
 use crate::specification::{Access, Specification};
 use crate::subhistory::{Classes, Entry, intern};
 
@@ -138,7 +137,7 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
 /// single value.
 pub(crate) fn steps(classes: &Classes, specification: &dyn Specification) -> Option<(Vec<Step>, u32)> {
     let initial = specification.initial();
-    let mut values = FxHashMap::with_capacity_and_hasher(classes.len() / 2, Default::default());
+    let mut values = NearbyMap::with_capacity_and_hasher(classes.len() * 3 / 4 + 1, Default::default());
     values.insert(&initial, INITIAL);
     let mut number = |value| intern(&mut values, value);
     let mut steps = Vec::with_capacity(classes.len());
