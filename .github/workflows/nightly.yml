@@ -1,4 +1,4 @@
-# Runs nightly.toml every night in four parts, each followed by a hunt that goes on where that of the last night ended
+# Runs nightly.toml every night in four shards, each followed by a hunt that goes on where that of the last night ended
 # (docs/hunting.md). Keeps reports and logs, and shows the results on the job's page.
 #
 # Permissions: only to read the repository. The summary and the artifacts need none.
@@ -24,11 +24,30 @@ concurrency:
   cancel-in-progress: false
 
 jobs:
+  # Shards can only be merged if they come from one binary.
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - name: Build
+        run: |
+          rustup update stable --no-self-update
+          cargo +stable build --release --locked
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: partita
+          path: target/release/partita
+          retention-days: 7
+
   matrix:
+    needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     strategy:
-      # What one part finds says nothing about the others.
+      # What one shard finds says nothing about the others.
       fail-fast: false
       matrix:
         shard: [1, 2, 3, 4]
@@ -47,18 +66,20 @@ jobs:
           sudo apt-get install -y -qq --no-install-recommends etcd-server iproute2 iptables
           sudo systemctl disable --now etcd || true
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
-      - name: Build
-        run: |
-          rustup update stable --no-self-update
-          cargo +stable build --release --locked
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: partita
+          path: target/release
+      - run: chmod +x target/release/partita
       - name: What this machine allows
         run: target/release/partita doctor
-      - name: The night (it adds its own summary to the page of the job)
+      - name: The shard (it adds its own summary to the page of the job)
         env:
           # Through the environment, so that nothing that was typed is ever part of a script.
           SEED: ${{ inputs.seed || github.run_number }}
-          SHARD: ${{ matrix.shard }}/4
-        run: target/release/partita matrix nightly.toml --dir night --seed "$SEED" --shard "$SHARD"
+          JOB_COMPLETION_INDEX: ${{ strategy.job-index }}
+          SHARDS: ${{ strategy.job-total }}
+        run: target/release/partita matrix nightly.toml --dir night --seed "$SEED" --shard "auto/$SHARDS"
       - name: Restore the state of earlier hunts
         id: state
         uses: actions/cache/restore@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
@@ -81,15 +102,42 @@ jobs:
         if: always()
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
-          name: night-${{ github.run_number }}-${{ matrix.shard }}
+          name: shard-${{ matrix.shard }}
+          overwrite: true
           path: |
             night
             hunt
           if-no-files-found: error
           retention-days: 30
 
+  merge:
+    needs: matrix
+    if: ${{ !cancelled() && needs.matrix.result != 'skipped' }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: partita
+          path: target/release
+      - run: chmod +x target/release/partita
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          pattern: shard-*
+      - name: The whole night
+        run: target/release/partita merge shard-*/night --dir night
+      - name: Reports and logs
+        if: always()
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: night-${{ github.run_number }}
+          overwrite: true
+          path: night
+          retention-days: 30
+
   # Revisions and watches, on a current etcd: releases of 3.4, which distributions ship, have known bugs (docs/findings.md).
   etcd:
+    needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
@@ -109,10 +157,11 @@ jobs:
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
           gh release download v3.7.5 --repo etcd-io/etcd --pattern 'etcd-*-linux-amd64.tar.gz' --output etcd.tar.gz
           tar -xzf etcd.tar.gz --strip-components 1 --wildcards '*/etcd'
-      - name: Build
-        run: |
-          rustup update stable --no-self-update
-          cargo +stable build --release --locked
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: partita
+          path: target/release
+      - run: chmod +x target/release/partita
       - name: The hunt
         env:
           WORKLOAD: ${{ matrix.workload }}
@@ -127,6 +176,7 @@ jobs:
 
   # The systems that take too long for every change.
   systems:
+    needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     strategy:
@@ -144,10 +194,11 @@ jobs:
           sudo apt-get update -qq
           sudo apt-get install -y -qq --no-install-recommends iproute2 iptables
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
-      - name: Build
-        run: |
-          rustup update stable --no-self-update
-          cargo +stable build --release --locked
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: partita
+          path: target/release
+      - run: chmod +x target/release/partita
       - name: Install and run
         env:
           TARGET: ${{ matrix.target }}
@@ -164,6 +215,7 @@ jobs:
 
   # Ten CPU hours in all, on runners with four cores: a bug of our protocols may show in one of 100,000 seeds.
   simulate:
+    needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
@@ -174,10 +226,11 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
           persist-credentials: false
-      - name: Build
-        run: |
-          rustup update stable --no-self-update
-          cargo +stable build --release --locked
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: partita
+          path: target/release
+      - run: chmod +x target/release/partita
       - name: Seeds that no earlier night had
         env:
           PROTOCOL: ${{ matrix.protocol }}
@@ -206,16 +259,18 @@ jobs:
 
   # The challenges of docs/challenges.md at full length, and a planted bug for each workload.
   challenges:
+    needs: build
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
           persist-credentials: false
-      - name: Build
-        run: |
-          rustup update stable --no-self-update
-          cargo +stable build --release --locked
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: partita
+          path: target/release
+      - run: chmod +x target/release/partita
       - name: Correct nodes pass, and bugs are explained
         run: ci/challenges
       - name: Reports and logs

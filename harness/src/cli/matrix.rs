@@ -1,7 +1,7 @@
 //! `partita matrix FILE.toml`: many runs, one verdict.
 
-use std::path::PathBuf;
-use std::time::SystemTime;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 
 use anyhow::Context;
 use partita_checker::Verdict;
@@ -10,7 +10,9 @@ use super::clean::remove_old;
 use super::terminal::{self, BOLD};
 use super::{Failure, print, print_json, say, simulate, units};
 use crate::console;
+use crate::failure::usage;
 use crate::files;
+use crate::matrix::remote::{Machines, Progress, send};
 use crate::matrix::{self, NightOptions, scheduler};
 use crate::night::cell::CellResult;
 use crate::night::directory::{Night, NightDir};
@@ -24,6 +26,11 @@ use crate::units::stamp;
 pub(super) struct Arguments {
     #[command(flatten)]
     night: NightOptions,
+    #[command(flatten)]
+    machines: Machines,
+    /// After the night, wait this long for it to be fetched: the files of a pod go when it ends
+    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    linger: Option<Duration>,
     /// The directory to create for the results [default: runs/night-TIME]
     #[arg(long, conflicts_with = "resume")]
     dir: Option<PathBuf>,
@@ -49,16 +56,33 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
         Some(directory) => matrix::resume(directory).map_err(Failure::Usage)?,
         None => {
-            let night = matrix::plan(&arguments.night, simulate::check, say).map_err(Failure::Usage)?;
+            let machines = &arguments.machines;
+            // What this machine lacks says nothing about the others.
+            let warn = if machines.are_remote() {
+                |_: &str| {}
+            } else {
+                say as fn(&str)
+            };
+            let night = matrix::plan(&arguments.night, simulate::check, warn).map_err(Failure::Usage)?;
             if arguments.dry_run {
-                let all: Vec<_> = (0..night.cells.len()).collect();
-                print(&list(&night, &all));
+                match machines.job(&arguments.night, &night)? {
+                    Some(job) => print(&format!("{job:#}\n")),
+                    None => print(&list(&night, &Vec::from_iter(0..night.cells.len()))),
+                }
                 return Ok(Verdict::Valid);
             }
-            let directory = arguments.dir.clone().unwrap_or_else(|| {
-                let time = stamp(SystemTime::now());
-                PathBuf::from(format!("runs/night-{time}"))
-            });
+            let directory = new_directory(arguments.dir.as_deref())?;
+            if machines.are_remote() {
+                let report = |progress: Progress<'_>| match progress {
+                    Progress::Note(note) => say(&note),
+                    Progress::Cell(_, _) if arguments.json => {}
+                    Progress::Cell(shard, done) => say(&line(&format!("shard {shard}"), done)),
+                };
+                return finish(
+                    arguments,
+                    &machines.run(&arguments.night, &night, &directory, &report)?,
+                );
+            }
             NightDir::create(&directory, night).map_err(Failure::Usage)?
         }
     };
@@ -74,24 +98,46 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     }
     scheduler::run_all(&mut dir, &|number, done| {
         if !arguments.json {
-            say(&line(number, all, done));
+            say(&line(&format!("{}/{all}", number + 1), done));
         }
     })?;
-    let summary = NightSummary::of(&dir);
-    night::write_reports(&dir, &summary)?;
-    if arguments.json {
-        print_json(&json(&dir, &summary));
-    } else {
-        super::print_painted(&summary_text(&dir, &summary));
-    }
-    let added = terminal::add_to_step_summary(|| markdown::markdown(&dir, &summary));
-    let added = added.context("can't write the step's summary");
-    // Neither that nor old nights that can't be removed change the verdict of this one.
-    for error in [added.err(), remove_others(arguments, &dir).err()]
-        .into_iter()
-        .flatten()
-    {
+    finish(arguments, &dir)
+}
+
+fn finish(arguments: &Arguments, dir: &NightDir) -> Result<Verdict, Failure> {
+    let verdict = conclude(dir, arguments.json)?;
+    // Old nights that can't be removed do not change the verdict of this one.
+    if let Err(error) = remove_others(arguments, dir) {
         say(&format!("warning: {error:#}"));
+    }
+    send::linger(&dir.directory, arguments.linger.unwrap_or_default());
+    Ok(verdict)
+}
+
+/// The directory for a new night, which must not exist.
+pub(super) fn new_directory(given: Option<&Path>) -> Result<PathBuf, Failure> {
+    let by_time = || format!("runs/night-{}", stamp(SystemTime::now())).into();
+    let directory = given.map_or_else(by_time, Path::to_owned);
+    match directory.symlink_metadata() {
+        Ok(_) => Err(usage!(
+            "`{}` exists: name a new directory with --dir",
+            directory.display()
+        )),
+        Err(_) => Ok(directory),
+    }
+}
+
+/// Writes the reports of a night that is over, and prints its result.
+pub(super) fn conclude(dir: &NightDir, as_json: bool) -> Result<Verdict, Failure> {
+    let summary = NightSummary::of(dir);
+    night::write_reports(dir, &summary)?;
+    if as_json {
+        print_json(&json(dir, &summary));
+    } else {
+        super::print_painted(&summary_text(dir, &summary));
+    }
+    if let Err(error) = terminal::add_to_step_summary(|| markdown::markdown(dir, &summary)) {
+        say(&format!("warning: can't write the step's summary: {error}"));
     }
     Ok(summary.verdict)
 }
@@ -151,7 +197,7 @@ fn summary_text(dir: &NightDir, summary: &NightSummary) -> String {
 }
 
 /// The result of a cell, in one line.
-fn line(number: usize, of: usize, done: &CellResult) -> String {
+fn line(place: &str, done: &CellResult) -> String {
     let CellResult {
         name,
         verdict,
@@ -163,8 +209,10 @@ fn line(number: usize, of: usize, done: &CellResult) -> String {
     } else {
         "FAIL"
     };
-    let (number, seconds) = (number + 1, done.seconds as u64);
-    format!("{sign} [{number}/{of}] {name}: {verdict} ({reason}) {seconds} s")
+    format!(
+        "{sign} [{place}] {name}: {verdict} ({reason}) {} s",
+        done.seconds as u64
+    )
 }
 
 #[cfg(test)]
@@ -187,7 +235,7 @@ mod tests {
         let lines = dir
             .done
             .iter()
-            .map(|(&number, done)| line(number, cells.len(), done) + "\n");
+            .map(|(&number, done)| line(&format!("{}/{}", number + 1, cells.len()), done) + "\n");
         let text =
             list(&dir.night, &[0, 1, 2, 3]) + &lines.collect::<String>() + &summary_text(&dir, &summary);
         // The size depends on the length of the directory's name.

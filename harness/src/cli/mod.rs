@@ -24,6 +24,8 @@ mod maelstrom;
 mod man;
 #[cfg(target_os = "linux")]
 mod matrix;
+#[cfg(target_os = "linux")]
+mod merge;
 #[cfg(not(target_os = "linux"))]
 mod needs_linux;
 #[cfg(target_os = "linux")]
@@ -35,6 +37,8 @@ mod replay;
 mod report;
 #[cfg(target_os = "linux")]
 pub(crate) mod run;
+#[cfg(target_os = "linux")]
+mod send_shard;
 mod serve;
 #[cfg(target_os = "linux")]
 mod shrink;
@@ -64,8 +68,9 @@ use config_file::Defaults;
 #[cfg(not(target_os = "linux"))]
 use needs_linux::{
     self as calibrate, self as check_target, self as clean, self as compare, self as completions,
-    self as doctor, self as hunt, self as list, self as maelstrom, self as matrix, self as new, self as node,
-    self as replay, self as run, self as shrink, self as target_helper,
+    self as doctor, self as hunt, self as list, self as maelstrom, self as matrix, self as merge,
+    self as send_shard, self as new, self as node, self as replay, self as run, self as shrink,
+    self as target_helper,
 };
 use terminal::BAD;
 
@@ -115,6 +120,8 @@ enum Verb {
     Hunt(hunt::Arguments),
     /// Run a matrix of tests (a night): many runs and one verdict
     Matrix(matrix::Arguments),
+    /// Make one night of the shards of a matrix
+    Merge(merge::Arguments),
     /// Compare runs, nights, targets or builds: verdicts, throughput and latency
     Compare(compare::Arguments),
     /// Browse runs and nights in a browser on this machine
@@ -137,6 +144,9 @@ enum Verb {
     /// (internal) A helper process that a target's node needs
     #[command(hide = true)]
     Helper(target_helper::Arguments),
+    /// (internal) Sends a shard to the machine that started it
+    #[command(hide = true)]
+    SendShard(send_shard::Arguments),
     /// (internal) The former name of `helper etcd`
     #[command(hide = true)]
     JoinEtcd(target_helper::Rest),
@@ -265,6 +275,8 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
         Verb::Report(arguments) => report::main(&arguments),
         Verb::Hunt(arguments) => hunt::main(arguments),
         Verb::Matrix(arguments) => matrix::main(&arguments),
+        Verb::Merge(arguments) => merge::main(&arguments),
+        Verb::SendShard(arguments) => send_shard::main(&arguments),
         Verb::Serve(arguments) => serve::main(&arguments),
         Verb::Compare(arguments) => compare::main(&arguments),
         Verb::Calibrate(arguments) => calibrate::main(&arguments),

@@ -31,9 +31,9 @@ use toml::Spanned;
 
 use super::canary::{self, Canaries};
 use super::toml_line_numbers::{CheckSimulation, Source};
-use crate::files;
 use crate::name_lookup::{self, unknown};
 use crate::night::cell::{Cell, Kind};
+use crate::night::shard::Shard;
 use crate::plan::{Options, Plan, fitting_workloads};
 use crate::target_and_fault_lookup;
 use crate::units;
@@ -95,41 +95,10 @@ pub(crate) struct Matrix {
     pub(crate) cells: Vec<Cell>,
 }
 
-/// A part of a matrix: number `number` of `of`, from 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Shard {
-    pub(crate) number: u64,
-    pub(crate) of: u64,
-}
-
-impl std::str::FromStr for Shard {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Shard, String> {
-        let parts = text.split_once('/');
-        let numbers = parts.and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
-        match numbers {
-            Some((number, of)) if (1..=of).contains(&number) => Ok(Shard { number, of }),
-            _ => Err("expected a part such as 3/8".into()),
-        }
-    }
-}
-
-/// Reads a matrix and checks everything in it.
+/// Parses the text of the matrix at `path`, and checks everything in it.
 ///
 /// # Errors
-/// When it can't be read, or something in it is unknown, impossible or empty: with the line.
-pub(crate) fn read(
-    path: &Path,
-    seed: u64,
-    shard: Option<Shard>,
-    check_simulation: CheckSimulation,
-) -> anyhow::Result<Matrix> {
-    let text = files::read(path)?;
-    parse(path, &text, seed, shard, check_simulation)
-}
-
-/// Like [`read`], for a text that was read from `path`.
+/// When something in it is unknown, impossible or empty: with the line.
 pub(crate) fn parse(
     path: &Path,
     text: &str,

@@ -4,10 +4,12 @@
 //! - [`canary`]: runs with a deliberate bug that must be found.
 //! - [`scheduler`]: runs all cells: in which order, how many at a time, and until when.
 //! - [`run_cell`]: runs one cell as a child process. [`cell_verdict`]: judges its attempts.
+//! - [`remote`]: runs the shards of a night on other machines.
 
 mod canary;
 mod cell_verdict;
 mod config;
+pub(crate) mod remote;
 mod run_cell;
 pub(crate) mod scheduler;
 mod toml_line_numbers;
@@ -15,15 +17,17 @@ mod toml_line_numbers;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use anyhow::Context;
 use humantime::format_rfc3339_seconds;
 
+use crate::files;
 use crate::night::cell::{Cell, Kind};
 use crate::night::directory::{FORMAT, Night, NightDir};
+use crate::night::shard::Shard;
 use crate::plan;
-use crate::run::directory;
+use crate::run::{directory, node_programs};
 use crate::target_and_fault_lookup;
 use crate::units;
-use config::Shard;
 use toml_line_numbers::CheckSimulation;
 
 /// The plan that runs on any machine.
@@ -35,8 +39,9 @@ pub(crate) struct NightOptions {
     /// The file that lists what to run [default: nightly.toml if it exists, or else the built-in plan]
     #[arg(conflicts_with = "resume")]
     file: Option<PathBuf>,
-    /// Run only a part of the cells, such as 3/8. All parts of a night need the same --seed
-    #[arg(long, conflicts_with = "resume")]
+    /// Run only a part of the cells, such as 3/8; `auto` or `auto/8` takes the number from Kubernetes, Slurm or GitLab. All
+    /// parts of a night need the same --seed
+    #[arg(long, conflicts_with = "resume", value_parser = Shard::from_option)]
     shard: Option<Shard>,
     /// The seed of everything random
     #[arg(long, conflicts_with = "resume", default_value = "random", value_parser = plan::seed)]
@@ -49,17 +54,40 @@ pub(crate) struct NightOptions {
     jobs: Option<u16>,
 }
 
+impl NightOptions {
+    fn path(&self) -> &Path {
+        self.file.as_deref().unwrap_or(Path::new("nightly.toml"))
+    }
+
+    /// The text of the matrix; none for the built-in plan.
+    fn text(&self) -> anyhow::Result<Option<String>> {
+        (self.file.is_some() || self.path().exists())
+            .then(|| files::read(self.path()))
+            .transpose()
+    }
+}
+
 /// Expands the matrix into the cells of a new night. `warn` gets a line for each system that is left out.
 pub(crate) fn plan(options: &NightOptions, check: CheckSimulation, warn: fn(&str)) -> anyhow::Result<Night> {
-    let seed = options.seed;
-    let path = options.file.as_deref().unwrap_or(Path::new("nightly.toml"));
-    let matrix = if options.file.is_none() && !path.exists() {
-        let mut matrix = config::parse(path, BUILT_IN, seed, options.shard, check)?;
-        leave_out_missing(&mut matrix.cells, warn);
-        matrix
-    } else {
-        config::read(path, seed, options.shard, check)?
-    };
+    let (seed, path, own) = (options.seed, options.path(), options.text()?);
+    let text = own.as_deref().unwrap_or(BUILT_IN);
+    let mut matrix = config::parse(path, text, seed, options.shard, check)?;
+    let mut plan = crc32fast::Hasher::new();
+    plan.update(text.as_bytes());
+    if own.is_none() {
+        // Machines that leave out different systems don't run the same plan, whichever shard has those cells.
+        for (target, why) in missing(&config::parse(path, text, seed, None, check)?.cells) {
+            warn(&format!("left out: {why}"));
+            matrix.cells.retain(|cell| !is_run_of(cell, &target));
+            plan.update(target.as_bytes());
+        }
+    }
+    let build = options
+        .shard
+        .map(|_| node_programs::sum(Path::new("/proc/self/exe")));
+    let build = build
+        .transpose()
+        .context("can't read this program for its checksum")?;
     let budget = options.time_budget.or(matrix.time_budget);
     Ok(Night {
         format: FORMAT,
@@ -67,7 +95,10 @@ pub(crate) fn plan(options: &NightOptions, check: CheckSimulation, warn: fn(&str
         matrix: path.display().to_string(),
         started: format_rfc3339_seconds(SystemTime::now()).to_string(),
         seed,
-        shard: options.shard.map(|Shard { number, of }| format!("{number}/{of}")),
+        shard: options.shard.map(|shard| shard.to_string()),
+        plan: build.map(|_| format!("{:08x}", plan.finalize())),
+        build: build.map(|sum| format!("{sum:08x}")),
+        missing_shards: Vec::new(),
         time_budget_ms: budget.map(|budget| u64::try_from(budget.as_millis()).unwrap_or(u64::MAX)),
         retries: matrix.retries,
         jobs: options.jobs.map_or_else(scheduler::jobs_by_default, usize::from),
@@ -75,17 +106,19 @@ pub(crate) fn plan(options: &NightOptions, check: CheckSimulation, warn: fn(&str
     })
 }
 
-/// Removes the runs of systems that aren't installed, and says so.
-fn leave_out_missing(cells: &mut Vec<Cell>, warn: fn(&str)) {
-    for target in target_and_fault_lookup::targets() {
-        let is_run = |cell: &Cell| cell.kind == Kind::Run && cell.target == target.name();
-        if cells.iter().any(is_run)
-            && let Err(why) = target.locate(&partita_targets::Options::default())
-        {
-            warn(&format!("left out: {why}"));
-            cells.retain(|cell| !is_run(cell));
-        }
-    }
+fn is_run_of(cell: &Cell, target: &str) -> bool {
+    cell.kind == Kind::Run && cell.target == target
+}
+
+/// The targets of these cells that aren't installed, each with the reason.
+fn missing(cells: &[Cell]) -> Vec<(String, String)> {
+    let targets = target_and_fault_lookup::targets().into_iter();
+    let used = targets.filter(|target| cells.iter().any(|cell| is_run_of(cell, target.name())));
+    used.filter_map(|target| {
+        let why = target.locate(&partita_targets::Options::default()).err()?;
+        Some((target.name().to_owned(), why.to_string()))
+    })
+    .collect()
 }
 
 /// Resumes an interrupted night, and removes the data of its runs that were killed.

@@ -42,6 +42,14 @@ pub(crate) struct Night {
     pub(crate) seed: u64,
     /// The part of the matrix, as `3/8`.
     pub(crate) shard: Option<String>,
+    /// In a shard: the checksums of the matrix's file and of the program, which all shards of a night must share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) plan: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) build: Option<String>,
+    /// In a merged night: the shards that were not there, or had not ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) missing_shards: Vec<u64>,
     /// Nothing new starts after this time, in milliseconds.
     pub(crate) time_budget_ms: Option<u64>,
     /// How often to repeat a failed cell.
@@ -148,7 +156,7 @@ impl NightDir {
         }
         let mut done = BTreeMap::new();
         for (number, cell) in night.cells.iter().enumerate() {
-            let name = format!("cells/{}", cell_file(number));
+            let name = cell_path(number);
             let text = match read(&name) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 read => read.with_context(|| about(&name))?,
@@ -222,6 +230,11 @@ impl NightDir {
     }
 }
 
+/// The file of a cell's result, within the night's directory.
+pub(crate) fn cell_path(number: usize) -> String {
+    format!("cells/{}", cell_file(number))
+}
+
 fn cell_file(number: usize) -> String {
     format!("{number:05}.json")
 }
@@ -239,6 +252,9 @@ pub(crate) mod tests {
             started: "2026-11-21T02:00:00Z".into(),
             seed: 7,
             shard: None,
+            plan: None,
+            build: None,
+            missing_shards: Vec::new(),
             time_budget_ms: Some(60_000),
             retries: 0,
             jobs: 1,

@@ -2,6 +2,7 @@
 //!
 //! - [`cell`]: one entry of the matrix, and its result.
 //! - [`directory`]: the directory of a night, from which it can be resumed.
+//! - [`shard`]: a part of a night. [`merge`]: makes one night of those.
 //! - [`summary`]: the verdict of the night.
 //! - [`html`], [`junit`], [`markdown`]: the result for a browser, a CI system, and the summary of its job.
 
@@ -10,6 +11,8 @@ pub(crate) mod directory;
 mod html;
 mod junit;
 pub(crate) mod markdown;
+pub(crate) mod merge;
+pub(crate) mod shard;
 pub(crate) mod summary;
 
 use crate::files;

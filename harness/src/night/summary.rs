@@ -66,6 +66,13 @@ impl NightSummary {
         for (number, it) in canaries.iter().chain(&done) {
             worse(it.verdict, format!("{}: {}", cells[**number].name, it.reason));
         }
+        if !dir.night.missing_shards.is_empty() {
+            let shards: Vec<String> = dir.night.missing_shards.iter().map(u64::to_string).collect();
+            worse(
+                Verdict::NotExercised,
+                format!("missing or unfinished: shard {}", shards.join(", ")),
+            );
+        }
         if done.is_empty() {
             worse(Verdict::NotExercised, "nothing was done".into());
         }

@@ -98,7 +98,8 @@ fn identify(program: &Program) -> String {
     }
 }
 
-fn sum(path: &Path) -> io::Result<u32> {
+/// The CRC-32 of a file.
+pub(crate) fn sum(path: &Path) -> io::Result<u32> {
     let mut hasher = crc32fast::Hasher::new();
     let mut reader = BufReader::with_capacity(1 << 20, File::open(path)?);
     loop {

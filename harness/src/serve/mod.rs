@@ -12,6 +12,6 @@ mod index_page;
 mod safe_open;
 pub(crate) mod server;
 mod side_by_side;
-mod tar_download;
+pub(crate) mod tar_download;
 mod trend;
 mod url;

@@ -11,9 +11,14 @@ use super::safe_open::{Entry, entries, open_in};
 /// Writes all files of a directory, which is called `name` in the archive.
 pub(super) fn write(directory: &File, name: &str, out: &mut impl Write) -> io::Result<()> {
     let mut archive = Builder::new(out);
-    each_file(directory, name, &mut |name, file| add(file, name, &mut archive))?;
+    append(&mut archive, directory, name)?;
     archive.into_inner()?;
     Ok(())
+}
+
+/// The same, into an archive that has more.
+pub(crate) fn append(archive: &mut Builder<impl Write>, directory: &File, name: &str) -> io::Result<()> {
+    each_file(directory, name, &mut |name, file| add(file, name, archive))
 }
 
 /// How many bytes of files the archive has.

@@ -28,6 +28,13 @@ const NOT_RUN: &[(&str, &str)] = &[
         "it needs a night that was killed; `nightly` tests it",
     ),
     (
+        "--dir shard-",
+        "it is a part of an hour's night; `shards` tests it",
+    ),
+    ("merge shard-", "it needs those parts"),
+    ("matrix --on ", "it needs other machines; `shards` tests it"),
+    ("--shards 8  ", "it needs Kubernetes; `shards` tests it"),
+    (
         "compare runs/night-",
         "it needs two nights, which take an hour each",
     ),

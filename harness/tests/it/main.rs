@@ -4,6 +4,7 @@
 
 mod architecture;
 mod attached;
+mod bed;
 mod challenges;
 mod change_stream;
 mod checking;
@@ -43,6 +44,7 @@ mod postgres;
 mod run_failures;
 mod runs;
 mod serving;
+mod shards;
 mod shipped_definitions;
 mod shrinking;
 mod simulate;

@@ -206,6 +206,15 @@ pub(crate) fn processes_with(needle: &str) -> Vec<i32> {
     found
 }
 
+/// Waits for something that takes seconds, or on a starved machine minutes.
+pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(400);
+    while !is_so() {
+        assert!(Instant::now() < deadline, "waited in vain until {what}");
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
 /// Waits until the newest run's faults mention `needle`.
 pub(crate) fn until_fault(runs: &Path, needle: &str) {
     let deadline = Instant::now() + Duration::from_secs(60);

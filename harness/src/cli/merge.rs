@@ -1,0 +1,33 @@
+//! `partita merge DIR...`: makes one night of its shards.
+
+use std::path::PathBuf;
+
+use partita_checker::Verdict;
+
+use super::Failure;
+use super::matrix::{conclude, new_directory};
+use crate::night::directory::NightDir;
+use crate::night::merge::merge;
+
+/// Arguments of `merge`.
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// The directories of the shards, from `matrix --shard`
+    #[arg(required = true, value_name = "DIR")]
+    shards: Vec<PathBuf>,
+    /// The directory to create for the night [default: runs/night-TIME]
+    #[arg(long)]
+    dir: Option<PathBuf>,
+    /// Print one JSON object on standard output, and nothing else
+    #[arg(long)]
+    json: bool,
+}
+
+pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    let directory = new_directory(arguments.dir.as_deref())?;
+    let shards = arguments.shards.iter().map(|shard| NightDir::read(shard));
+    let merged = shards
+        .collect::<anyhow::Result<_>>()
+        .and_then(|shards| merge(shards, &directory));
+    conclude(&merged.map_err(Failure::Usage)?, arguments.json)
+}

@@ -1,0 +1,334 @@
+//! Runs the shards as an Indexed Job. Kubernetes schedules the pods and replaces those that are evicted; we only fetch from them.
+
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::thread::ScopedJoinHandle;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use serde_json::{Value, json};
+
+use super::receive::receive;
+use super::{Progress, Report, Work};
+use crate::night::directory::{FILE, RESULT};
+
+const NIGHT: &str = "/runs/night";
+const CONTAINER: &str = "partita";
+/// The cores that a pod asks for, for each cluster that it runs at a time.
+const CORES: u32 = 2;
+/// How long a finished shard waits to be fetched, and how long a finished Job stays.
+const LINGER: Duration = Duration::from_secs(3600);
+/// How often a shard's pod is replaced after it was killed. Evictions don't count.
+const RESTARTS_MAX: u32 = 3;
+const POLL: Duration = Duration::from_secs(1);
+/// For so many polls the API server may be unreachable, the Job may wait for its first pod, or a shard may send nothing.
+const FAILURES_MAX: usize = 60;
+
+/// The Job. Its pods have the matrix in an annotation, so there is no second object to clean up.
+pub(super) fn job(work: &Work, image: &str) -> Value {
+    let jobs = work.jobs.unwrap_or(1);
+    let mut arguments = vec!["matrix".to_owned(), "/matrix/nightly.toml".to_owned()];
+    arguments.extend(work.options.iter().cloned());
+    arguments.extend([
+        format!("--shard=auto/{}", work.shards),
+        format!("--jobs={jobs}"),
+        format!("--dir={NIGHT}"),
+        format!("--linger={}s", LINGER.as_secs()),
+    ]);
+    // A small cluster runs the shards one after the other, each with its canaries.
+    let deadline = work
+        .longest
+        .saturating_add(LINGER)
+        .as_secs()
+        .saturating_mul(work.shards)
+        .min(i32::MAX as u64);
+    let matrix =
+        json!({"path": "nightly.toml", "fieldRef": {"fieldPath": "metadata.annotations['partita/matrix']"}});
+    json!({
+        "apiVersion": "batch/v1",
+        "kind": "Job",
+        "metadata": {"generateName": "partita-night-"},
+        "spec": {
+            "completionMode": "Indexed",
+            "completions": work.shards,
+            "parallelism": work.shards,
+            "backoffLimitPerIndex": RESTARTS_MAX,
+            // A shard with a verdict is never repeated: a lucky second try would hide a violation.
+            "podFailurePolicy": {"rules": [
+                {"action": "FailIndex", "onExitCodes": {"operator": "In", "values": [1, 2, 3, 254, 255]}},
+                {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]},
+            ]},
+            "activeDeadlineSeconds": deadline,
+            "ttlSecondsAfterFinished": LINGER.as_secs(),
+            "template": {
+                "metadata": {"annotations": {"partita/matrix": work.matrix}},
+                "spec": {
+                    "restartPolicy": "Never",
+                    "automountServiceAccountToken": false,
+                    // The first process of a container ignores SIGTERM.
+                    "terminationGracePeriodSeconds": 1,
+                    "containers": [{
+                        "name": CONTAINER,
+                        "image": image,
+                        "command": ["partita"],
+                        "args": arguments,
+                        "workingDir": "/runs",
+                        "terminationMessagePolicy": "FallbackToLogsOnError",
+                        // No limit: throttling would disturb the clusters' timing.
+                        "resources": {"requests": {"cpu": (CORES * u32::from(jobs)).to_string()}},
+                        "volumeMounts": [{"name": "matrix", "mountPath": "/matrix"}, {"name": "runs", "mountPath": "/runs"}],
+                    }],
+                    "volumes": [{"name": "matrix", "downwardAPI": {"items": [matrix]}}, {"name": "runs", "emptyDir": {}}],
+                },
+            },
+        },
+    })
+}
+
+/// `kubectl` with the options that keep it in one context and namespace, even if the user switches meanwhile.
+#[derive(Default)]
+struct Kubectl(Vec<String>);
+
+impl Kubectl {
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new("kubectl");
+        command.args(&self.0).args(arguments);
+        command
+    }
+
+    fn output(&self, arguments: &[&str], input: &str) -> anyhow::Result<String> {
+        let mut command = self.command(arguments);
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = command
+            .spawn()
+            .context("can't start `kubectl`; install it, or print the Job with --dry-run")?;
+        // If it ends early, it says why.
+        let _ = child
+            .stdin
+            .take()
+            .map(|mut stdin| stdin.write_all(input.as_bytes()));
+        let output = child.wait_with_output()?;
+        if !output.status.success() {
+            bail!(
+                "`kubectl {}` failed: {}",
+                arguments.join(" "),
+                String::from_utf8_lossy(&output.stderr).trim()
+            );
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
+    fn json(&self, arguments: &[&str], input: &str) -> anyhow::Result<Value> {
+        Ok(serde_json::from_str(&self.output(
+            &[arguments, &["-o", "json", "--request-timeout=30s"]].concat(),
+            input,
+        )?)?)
+    }
+
+    /// A process that deletes the Job when its input ends. That also happens if we are killed.
+    fn janitor(&self, job: &str) -> anyhow::Result<Child> {
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-c", "read -r _; exec kubectl \"$@\"", "sh"])
+            .args(&self.0);
+        shell.args(["delete", "job", job, "--wait=false", "--request-timeout=30s"]);
+        // Ctrl-C must not reach it.
+        shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null());
+        shell
+            .spawn()
+            .with_context(|| format!("can't start a shell; delete the Job {job}"))
+    }
+}
+
+/// Returns the directories that the shards were fetched into: one for each connection to a pod.
+pub(super) fn run(
+    work: &Work,
+    image: &str,
+    folder: &Path,
+    report: Report<'_>,
+) -> anyhow::Result<Vec<PathBuf>> {
+    let mut kubectl = Kubectl::default();
+    // Inside a pod there is no context.
+    let context = kubectl.output(&["config", "current-context"], "").ok();
+    kubectl.0.extend(
+        context
+            .iter()
+            .map(|context| format!("--context={}", context.trim())),
+    );
+    let created = kubectl.json(&["create", "-f", "-"], &job(work, image).to_string())?;
+    let [name, namespace] = ["name", "namespace"].map(|member| text(&created["metadata"][member]));
+    kubectl.0.push(format!("--namespace={namespace}"));
+    let mut janitor = kubectl.janitor(name)?;
+    report(Progress::Note(format!(
+        "{} shards run as the Job {name} ({})",
+        work.shards,
+        kubectl.0.join(" ")
+    )));
+    let mut starts = vec![Vec::new(); work.shards as usize];
+    let followed = std::thread::scope(|scope| {
+        let mut follower = Follower {
+            kubectl: &kubectl,
+            scope,
+            folder,
+            report,
+            fetches: starts.iter().map(|_| None).collect(),
+            starts: &mut starts,
+            said: BTreeSet::new(),
+        };
+        let followed = follower.follow(name);
+        if followed.is_ok() {
+            follower
+                .fetches
+                .into_iter()
+                .flatten()
+                .for_each(|fetch| drop(fetch.join()));
+        }
+        // Waiting closes its input. The end of the pods ends all fetches.
+        let _ = janitor.wait();
+        followed
+    });
+    if let Err(error) = followed {
+        report(Progress::Note(format!("{error:#}")));
+    }
+    Ok(starts.concat())
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+fn items(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+struct Follower<'scope, 'env, 's> {
+    kubectl: &'env Kubectl,
+    scope: &'scope std::thread::Scope<'scope, 'env>,
+    folder: &'env Path,
+    report: Report<'env>,
+    /// By shard.
+    fetches: Vec<Option<ScopedJoinHandle<'scope, ()>>>,
+    starts: &'s mut [Vec<PathBuf>],
+    said: BTreeSet<String>,
+}
+
+impl Follower<'_, '_, '_> {
+    /// Fetches from the Job's pods until all shards are here, or the Job is over.
+    fn follow(&mut self, job: &str) -> anyhow::Result<()> {
+        let (mut failures, mut without_pods) = (0, Some(0));
+        while !(0..self.starts.len()).all(|index| self.is_complete(index)) {
+            std::thread::sleep(POLL);
+            let selector = format!("batch.kubernetes.io/job-name={job}");
+            let state = self.kubectl.json(&["get", "job", job], "");
+            let (state, pods) = match state
+                .and_then(|state| Ok((state, self.kubectl.json(&["get", "pods", "-l", &selector], "")?)))
+            {
+                Ok(found) => found,
+                Err(error) if failures == FAILURES_MAX || error.to_string().contains("(NotFound)") => {
+                    return Err(error);
+                }
+                Err(_) => {
+                    failures += 1;
+                    continue;
+                }
+            };
+            failures = 0;
+            // Only the Job's events tell of a policy or quota that refuses its pods.
+            without_pods = without_pods
+                .filter(|_| pods["items"][0].is_null())
+                .map(|polls| polls + 1);
+            if without_pods == Some(FAILURES_MAX) {
+                let described = self.kubectl.output(&["describe", "job", job], "")?;
+                let events = described.split_once("Events:").unwrap_or_default().1;
+                bail!("the Job got no pod. Its events:{events}");
+            }
+            items(&pods["items"]).try_for_each(|pod| self.look_at(pod))?;
+            let mut conditions = items(&state["status"]["conditions"]).filter(|it| it["status"] == "True");
+            if let Some(end) = conditions.find(|it| it["type"] == "Complete" || it["type"] == "Failed") {
+                if !(0..self.starts.len()).all(|index| self.is_complete(index)) {
+                    (self.report)(Progress::Note(format!(
+                        "the Job is over: {}",
+                        text(&end["message"])
+                    )));
+                }
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn is_complete(&self, index: usize) -> bool {
+        self.starts[index]
+            .last()
+            .is_some_and(|start| start.join(RESULT).exists())
+    }
+
+    fn look_at(&mut self, pod: &Value) -> anyhow::Result<()> {
+        let (metadata, status) = (&pod["metadata"], &pod["status"]);
+        let index =
+            text(&metadata["annotations"]["batch.kubernetes.io/job-completion-index"]).parse::<usize>();
+        let Some(index) = index
+            .ok()
+            .filter(|&index| index < self.starts.len() && !self.is_complete(index))
+        else {
+            return Ok(());
+        };
+        let (name, shard, report) = (text(&metadata["name"]), index as u64 + 1, self.report);
+        let state = &status["containerStatuses"][0]["state"];
+        let unscheduled = items(&status["conditions"]).find(|it| it["reason"] == "Unschedulable");
+        if let Some(why) = unscheduled.or(state.get("waiting")).or(state.get("terminated")) {
+            let (reason, message) = (text(&why["reason"]), text(&why["message"]).trim());
+            let note = format!("shard {shard}, pod {name}: {reason}: {message}");
+            if matches!(
+                reason,
+                "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName"
+            ) {
+                bail!(note);
+            }
+            if reason != "ContainerCreating" && self.said.insert(format!("{name} {reason}")) {
+                report(Progress::Note(note));
+            }
+        }
+        let is_fetching = self.fetches[index]
+            .as_ref()
+            .is_some_and(|fetch| !fetch.is_finished());
+        if state.get("running").is_some()
+            && metadata.get("deletionTimestamp").is_none()
+            && !is_fetching
+            && !self.is_complete(index)
+        {
+            let in_vain = self.starts[index].iter().rev();
+            if in_vain.take_while(|start| !start.join(FILE).exists()).count() == FAILURES_MAX {
+                bail!("nothing can be fetched from the pod {name}");
+            }
+            let directory = self
+                .folder
+                .join(format!("{shard}-{}", self.starts[index].len() + 1));
+            self.starts[index].push(directory.clone());
+            report(Progress::Note(format!("shard {shard} runs in the pod {name}")));
+            let exec = self.kubectl.command(&[
+                "exec",
+                "-i",
+                name,
+                "-c",
+                CONTAINER,
+                "--",
+                "partita",
+                "send-shard",
+                NIGHT,
+            ]);
+            self.fetches[index] = Some(self.scope.spawn(move || {
+                if let Err(error) = receive(exec, std::io::empty(), shard, &directory, report) {
+                    report(Progress::Note(format!("shard {shard}: {error:#}")));
+                }
+            }));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,162 @@
+//! The far end: sends the directory of a shard to standard output while it grows, as a tar file.
+//!
+//! `night.json` comes first, then the runs and the result of each cell as it ends, and `result.json` last. The receiver writes
+//! [`ALIVE`] to standard input every second, and [`RECEIVED`] once it has everything.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Read, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail};
+use tar::{Builder, Header};
+
+use crate::night::directory::{FILE, NightDir, RESULT, cell_path};
+use crate::serve::tar_download;
+use crate::{files, run_subprocess};
+
+/// It precedes the archive. A login script may have printed something before it.
+pub(super) const GREETING: &str = "\npartita shard 1\n";
+pub(super) const ALIVE: u8 = b'.';
+pub(super) const RECEIVED: u8 = b'!';
+/// A receiver that is silent for this long is gone.
+pub(super) const LEASE: Duration = Duration::from_secs(30);
+
+/// The file that says that a night has been fetched.
+const FETCHED: &str = ".fetched";
+const POLL: Duration = Duration::from_millis(250);
+
+/// Arguments of `send-shard`.
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    directory: PathBuf,
+    /// Also run the shard, with these options of `matrix`. It ends with this command, and its directory is removed
+    #[arg(last = true)]
+    options: Vec<String>,
+}
+
+enum Event {
+    Input(u8),
+    Failed(anyhow::Error),
+}
+
+/// Sends a shard until the receiver has it, or is gone.
+pub(crate) fn main(Arguments { directory, options }: &Arguments) -> anyhow::Result<()> {
+    let mut child = None;
+    if !options.is_empty() {
+        // Only a directory that the child made is removed.
+        if directory.symlink_metadata().is_ok() {
+            bail!("`{}` exists", directory.display());
+        }
+        let mut matrix = run_subprocess::partita()?;
+        matrix
+            .args(["--quiet", "matrix", "--dir"])
+            .arg(directory)
+            .args(options);
+        child = Some(
+            matrix
+                .stdin(Stdio::null())
+                .stdout(Stdio::null())
+                .spawn()
+                .context("can't start the shard")?,
+        );
+    }
+    let sent = send_while_wanted(directory, child.as_mut());
+    match child {
+        Some(mut child) => {
+            // Its runs end with it.
+            child
+                .kill()
+                .and_then(|()| child.wait())
+                .context("can't end the shard")?;
+            files::remove(directory)
+                .with_context(|| format!("`{}` can't be removed", directory.display()))?;
+            sent
+        }
+        None => sent.and_then(|()| files::save(&directory.join(FETCHED), "")),
+    }
+}
+
+/// Writing may block for good when a cable is cut, so other threads read and write, and this one keeps the lease.
+fn send_while_wanted(directory: &Path, mut child: Option<&mut Child>) -> anyhow::Result<()> {
+    let (events, received) = mpsc::channel();
+    let (of_input, path) = (events.clone(), directory.to_owned());
+    std::thread::spawn(move || {
+        let mut bytes = io::stdin().lock().bytes().map_while(Result::ok);
+        let _ = bytes.try_for_each(|byte| of_input.send(Event::Input(byte)));
+        of_input.send(Event::Failed(anyhow::anyhow!("the receiver is gone")))
+    });
+    std::thread::spawn(move || {
+        send(&path, io::stdout().lock()).or_else(|error| events.send(Event::Failed(error)))
+    });
+    let mut heard = Instant::now();
+    while heard.elapsed() < LEASE {
+        match received.recv_timeout(POLL) {
+            Ok(Event::Input(RECEIVED)) => return Ok(()),
+            Ok(Event::Input(_)) => heard = Instant::now(),
+            Ok(Event::Failed(error)) => return Err(error),
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => break,
+        }
+        if let Some(status) = child.as_mut().and_then(|child| child.try_wait().ok()?)
+            && !directory.join(RESULT).exists()
+        {
+            bail!("the shard ended without a result ({status})");
+        }
+    }
+    bail!("the receiver has been silent for {} s", LEASE.as_secs())
+}
+
+fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
+    let mut out = BufWriter::new(out);
+    out.write_all(GREETING.as_bytes())?;
+    let mut archive = Builder::new(out);
+    let add = |archive: &mut Builder<_>, name: &str, contents: &[u8]| {
+        let mut header = Header::new_gnu();
+        header.set_size(contents.len() as u64);
+        header.set_mode(0o644);
+        archive.append_data(&mut header, name, contents)
+    };
+    while !directory.join(FILE).exists() {
+        std::thread::sleep(POLL);
+    }
+    add(&mut archive, FILE, &fs::read(directory.join(FILE))?)?;
+    let (mut cells, mut runs) = (BTreeMap::new(), BTreeSet::new());
+    loop {
+        // Before the cells, so that none of them is missed.
+        let result = fs::read(directory.join(RESULT));
+        for (number, done) in NightDir::read(directory)?.done {
+            if cells.get(&number) == Some(&done) {
+                continue;
+            }
+            for run in done.attempts.iter().filter_map(|attempt| attempt.run.as_ref()) {
+                if let (true, Ok(opened)) = (runs.insert(run.clone()), File::open(directory.join(run))) {
+                    tar_download::append(&mut archive, &opened, &run.to_string_lossy())?;
+                }
+            }
+            add(
+                &mut archive,
+                &cell_path(number),
+                &serde_json::to_vec_pretty(&done)?,
+            )?;
+            cells.insert(number, done);
+        }
+        if let Ok(result) = result {
+            add(&mut archive, RESULT, &result)?;
+            return Ok(archive.into_inner()?.flush()?);
+        }
+        archive.get_mut().flush()?;
+        std::thread::sleep(4 * POLL);
+    }
+}
+
+/// Waits until a night has been fetched, but no longer than this.
+pub(crate) fn linger(directory: &Path, time: Duration) {
+    let began = Instant::now();
+    while began.elapsed() < time && !directory.join(FETCHED).exists() {
+        std::thread::sleep(POLL);
+    }
+}

@@ -1,0 +1,92 @@
+//! A test bed: other machines or a Kubernetes cluster, in namespaces that end with the test. The scripts are in `tests/beds`.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use tempfile::TempDir;
+
+use crate::support::{printed, root, skip_optional, until};
+
+pub(crate) struct Bed {
+    /// `unshare`. Its child is the first process inside, and ends when its input does.
+    outside: Child,
+    folder: TempDir,
+}
+
+impl Bed {
+    /// Runs a script as root in an empty folder. None, and the test is skipped, without root or these programs.
+    pub(crate) fn start(script: &str, programs: &str) -> Option<Bed> {
+        let needs = format!("[ $(id -u) = 0 ] && unshare -nmp true && type {programs}");
+        let found = Command::new("bash").args(["-c", &needs]).output();
+        let is_there = found.is_ok_and(|found| found.status.success());
+        if skip_optional(&format!("root, namespaces and {programs}"), is_there) {
+            return None;
+        }
+        let folder = tempfile::tempdir().unwrap();
+        let log = File::create(folder.path().join("log")).unwrap();
+        let mut unshare = Command::new("unshare");
+        unshare.args("--net --mount --uts --ipc --pid --fork --mount-proc --kill-child".split(' '));
+        unshare.args(["bash", "-euc", r#". "$0"; touch ready; read -r"#]);
+        unshare.arg(root().join("harness/tests/beds").join(script));
+        at_home(&mut unshare, folder.path()).env("PARTITA", env!("CARGO_BIN_EXE_partita"));
+        unshare
+            .stdin(Stdio::piped())
+            .stdout(log.try_clone().unwrap())
+            .stderr(log);
+        let outside = unshare.spawn().unwrap();
+        let mut bed = Bed { outside, folder };
+        until("the bed is ready", || {
+            let ended = bed.outside.try_wait().unwrap();
+            assert_eq!(
+                ended,
+                None,
+                "{}",
+                fs::read_to_string(bed.path().join("log")).unwrap()
+            );
+            bed.path().join("ready").exists()
+        });
+        Some(bed)
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// A program in the bed's network. Its own processes are not in the bed, so that it can be killed as usual.
+    pub(crate) fn command(&self, program: &str) -> Command {
+        let mut command = Command::new("nsenter");
+        command.args(["--net", "--target", &self.outside.id().to_string(), program]);
+        at_home(&mut command, self.path());
+        command
+    }
+
+    /// What a shell command prints. It must succeed.
+    pub(crate) fn shell(&self, line: &str) -> String {
+        let output = self.command("sh").args(["-c", line]).output().unwrap();
+        assert!(output.status.success(), "{line}: {}", printed(&output));
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    }
+}
+
+/// Nothing of the user's environment may lead out of the bed: no proxy, no agent, no other cluster.
+fn at_home<'c>(command: &'c mut Command, folder: &Path) -> &'c mut Command {
+    let path = format!("{}/bin:{}", folder.display(), std::env::var("PATH").unwrap());
+    command
+        .env_clear()
+        .current_dir(folder)
+        .env("PATH", path)
+        .env("HOME", folder);
+    command.envs(std::env::var_os("CNI_PATH").map(|plugins| ("CNI_PATH", plugins)));
+    command.env("KUBECONFIG", folder.join(".kube/config"))
+}
+
+impl Drop for Bed {
+    fn drop(&mut self) {
+        if !self.path().join("ready").exists() {
+            let _ = self.outside.kill();
+        }
+        // Waiting closes its input.
+        let _ = self.outside.wait();
+    }
+}

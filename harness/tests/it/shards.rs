@@ -1,0 +1,193 @@
+//! One night on several machines: by hand, over ssh, and on Kubernetes.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Child, Stdio};
+
+use serde_json::Value;
+
+use crate::bed::Bed;
+use crate::support::{json, partita, printed, processes_with, turn, until};
+
+/// A canary, a planted bug and three correct protocols, in virtual time.
+const SIMULATED: &str = r#"
+[[canaries]] # It's quick; a shell must not see `this` or $(that).
+protocol = "raft"
+defects = ["early-acks"]
+simulated = true
+tries = 60
+
+[[simulations]]
+protocols = ["raft"]
+seeds = 60
+options = "--defect early-acks"
+
+[[simulations]]
+protocols = ["paxos", "zab", "viewstamped"]
+seeds = 15
+options = "--faulty 2s --calm 2s"
+"#;
+
+const REAL: &str = r#"
+[[runs]]
+targets = ["raft"]
+workloads = ["register"]
+faults = ["kill:one"]
+seeds = 4
+options = "--nodes 3 --time-limit 8s --rate 500"
+"#;
+
+/// The names of a night's cells that were run, without the canaries.
+fn cells(told: &Value) -> Vec<&str> {
+    let names = told["cells"].as_array().unwrap().iter();
+    let names = names.map(|cell| cell["name"].as_str().unwrap());
+    names.filter(|name| !name.starts_with("canary")).collect()
+}
+
+/// The night has so many cells, each once and with its runs, and its verdict is the planted bug.
+fn assert_whole(night: &Path, count: usize) {
+    let told: Value = serde_json::from_slice(&fs::read(night.join("result.json")).unwrap()).unwrap();
+    assert_eq!(told["verdict"], "invalid", "{told}");
+    assert!(told["reason"].as_str().unwrap().contains("early-acks"), "{told}");
+    let names = cells(&told);
+    let distinct = std::collections::BTreeSet::from_iter(&names);
+    assert_eq!((names.len(), distinct.len()), (count, count), "{told}");
+    let page = fs::read_to_string(night.join("index.html")).unwrap();
+    let links = Vec::from_iter(page.split('"').filter(|word| word.ends_with("/report.html")));
+    let real = names.iter().filter(|name| !name.starts_with("simulated")).count();
+    assert!(
+        links.len() >= real && links.iter().all(|link| night.join(link).is_file()),
+        "{links:?}"
+    );
+    assert!(night.join("junit.xml").is_file() && !night.with_added_extension("shards").exists());
+}
+
+#[test]
+fn shards_merge_into_the_night_that_one_machine_would_run() {
+    let home = tempfile::tempdir().unwrap();
+    fs::write(home.path().join("nightly.toml"), SIMULATED).unwrap();
+    let command = |line: &str, index: &str| {
+        let mut command = partita(&Vec::from_iter(line.split(' ')));
+        command.env("JOB_COMPLETION_INDEX", index).current_dir(&home);
+        command.arg("--json").output().unwrap()
+    };
+    let verdicts = [("a", "0"), ("b", "1")].map(|(name, index)| {
+        let shard = command(&format!("matrix --seed 7 --shard auto/2 --dir {name}"), index);
+        (shard.status.code(), name)
+    });
+    let (_, good) = verdicts.iter().find(|(code, _)| *code == Some(0)).unwrap();
+    let merged = command("merge b a --dir night", "");
+    assert_eq!(merged.status.code(), Some(1), "{}", printed(&merged));
+    assert_whole(&home.path().join("night"), 4);
+    let whole = command("matrix --seed 7 --dir whole", "");
+    assert_eq!(cells(&json(&merged)), cells(&json(&whole)));
+
+    let half = command(&format!("merge {good} --dir half"), "");
+    assert_eq!(half.status.code(), Some(3), "{}", printed(&half));
+    command("matrix --seed 8 --shard 2/2 --time-budget 0s --dir other", "");
+    let mixed = command("merge a other --dir mixed", "");
+    assert_eq!(mixed.status.code(), Some(254));
+    assert!(printed(&mixed).contains("different seeds (7 and 8)"));
+}
+
+/// Starts a night in a bed, and waits until a shard has ended a cell. Returns that shard's number.
+fn begin(bed: &Bed, name: &str, machines: &str) -> (Child, String) {
+    fs::write(bed.path().join("nightly.toml"), [SIMULATED, REAL].concat()).unwrap();
+    let log = bed.path().join(format!("{name}.log"));
+    let mut night = bed.command(env!("CARGO_BIN_EXE_partita"));
+    night
+        .args(["matrix", "--seed=7", "--dir", name])
+        .args(machines.split(' '));
+    night.stdout(Stdio::null()).stderr(File::create(&log).unwrap());
+    let (mut night, mut shard) = (night.spawn().unwrap(), None);
+    until("a cell has ended", || {
+        let said = fs::read_to_string(&log).unwrap();
+        assert_eq!(night.try_wait().unwrap(), None, "{said}");
+        shard = said
+            .split_once("[shard ")
+            .and_then(|(_, rest)| rest.get(..1).map(str::to_owned));
+        shard.is_some()
+    });
+    (night, shard.unwrap())
+}
+
+fn exit_code(night: &mut Child) -> Option<i32> {
+    until("the night is over", || night.try_wait().unwrap().is_some());
+    night.wait().unwrap().code()
+}
+
+#[test]
+#[ignore = "second tier"]
+fn a_night_over_ssh_leaves_nothing_on_the_machines() {
+    let _turn = turn();
+    let Some(bed) = Bed::start("ssh.sh", "ssh sshd ssh-keygen ip") else {
+        return;
+    };
+    let until_clean = || {
+        until("the machines are clean", || {
+            bed.shell("find one two -mindepth 1").is_empty() && processes_with("send-shard\0night").is_empty()
+        });
+    };
+    let (mut night, _) = begin(&bed, "night", "--on one,two");
+    assert_eq!(exit_code(&mut night), Some(1));
+    assert_whole(&bed.path().join("night"), 8);
+    until_clean();
+
+    // One machine sees the end of its input. The other hears nothing any more.
+    let (mut killed, _) = begin(&bed, "killed", "--on one,two");
+    until("both run", || {
+        bed.path().join("killed.shards/2/night.json").exists()
+    });
+    bed.shell("ip link set two down");
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+    until_clean();
+}
+
+#[test]
+#[ignore = "second tier"]
+fn a_night_as_a_job_survives_the_loss_of_a_pod() {
+    let _turn = turn();
+    let programs = "kube-apiserver kube-controller-manager kube-scheduler kubelet kubectl containerd ctr runc busybox etcd jq";
+    let Some(bed) = Bed::start("kubernetes.sh", programs) else {
+        return;
+    };
+    let machines = "--kubernetes localhost/partita:bed --shards 4";
+    let until_clean = || {
+        until("the Job is gone", || {
+            bed.shell("kubectl get jobs,pods -o name").is_empty()
+        })
+    };
+    let (mut night, shard) = begin(&bed, "night", machines);
+    let index = shard.parse::<u8>().unwrap() - 1;
+    bed.shell(&format!(
+        "kubectl delete pod -l batch.kubernetes.io/job-completion-index={index}"
+    ));
+    assert_eq!(exit_code(&mut night), Some(1));
+    let said = bed.shell("cat night.log");
+    let pods = |shard: &str| said.matches(&format!("shard {shard} runs in the pod")).count();
+    // The shard with the violation is not repeated.
+    assert_eq!(
+        (pods(&shard), ["1", "2", "3", "4"].map(pods).iter().sum()),
+        (2, 5),
+        "{said}"
+    );
+    assert_whole(&bed.path().join("night"), 8);
+    until_clean();
+
+    let (mut killed, _) = begin(&bed, "killed", machines);
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+    until_clean();
+
+    bed.shell("kubectl label namespace default pod-security.kubernetes.io/enforce=restricted");
+    let mut refused = bed.command(env!("CARGO_BIN_EXE_partita"));
+    let refused = refused.arg("matrix").args(machines.split(' ')).output().unwrap();
+    assert_eq!(refused.status.code(), Some(255));
+    assert!(
+        printed(&refused).contains("violates PodSecurity"),
+        "{}",
+        printed(&refused)
+    );
+    until_clean();
+}
