@@ -117,7 +117,6 @@ mod lints;
 mod minimise;
 mod models;
 mod monitor;
-mod nearby_hash;
 pub mod online;
 mod per_key_specification;
 mod prose;

@@ -19,10 +19,6 @@ impl Clock {
         }
     }
 
-    pub(crate) fn has_times(self) -> bool {
-        self.has_times
-    }
-
     /// `12.402 s` or `event 15`.
     pub(crate) fn moment(self, moment: Moment) -> String {
         if self.has_times {

@@ -34,6 +34,8 @@ pub(crate) struct Registration {
     model: Model,
     /// Checks a recorded history in near-linear time.
     monitor: Option<monitor::MakeMonitor>,
+    /// Confirms a valid history in less time and memory than the monitor.
+    in_one_pass: Option<monitor::InOnePass>,
     /// Finds operations that contradict each other in any order, before any search.
     contradiction: Option<Rules>,
     /// Searches faster than the general search.
@@ -64,6 +66,7 @@ const fn plain(model: Model) -> Registration {
     Registration {
         model,
         monitor: None,
+        in_one_pass: None,
         contradiction: None,
         search: None,
         history_checker: None,
@@ -77,6 +80,7 @@ const fn plain(model: Model) -> Registration {
 const fn register(model: Model) -> Registration {
     Registration {
         monitor: Some(monitor::register::monitor),
+        in_one_pass: Some(monitor::register::in_one_pass::linearization),
         online: OnlineEngine::Register,
         lints: &[
             FailedButSeen,
@@ -343,6 +347,7 @@ impl Registration {
     pub(crate) fn algorithms(&self, engine: Engine) -> Algorithms {
         Algorithms {
             monitor: self.monitor.filter(|_| engine != Engine::Search),
+            in_one_pass: self.in_one_pass.filter(|_| engine != Engine::Search),
             contradiction: self.contradiction,
             search: self.search,
             monitor_only: engine == Engine::Monitor,

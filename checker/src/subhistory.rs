@@ -1,14 +1,12 @@
 //! The operations on one key as the algorithms see them: real-time intervals and interned operation classes.
 
-use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash};
 
 use hashbrown::HashTable;
 use partita_history::{History, OpId};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use crate::input_error::InputError;
-use crate::nearby_hash::Nearby;
 use crate::specification::{ClassifiedOp, OpClass, Specification};
 
 /// An operation that says something about the object.
@@ -36,7 +34,7 @@ pub(crate) struct Classes {
 
 impl Classes {
     pub(crate) fn intern(&mut self, class: OpClass, specification: &dyn Specification) -> u32 {
-        let hash = Nearby::default().hash_one(&class);
+        let hash = FxBuildHasher.hash_one(&class);
         let is_it = |&(other, id): &(u64, u32)| other == hash && self.all[id as usize] == class;
         if let Some(&(_, id)) = self.by_hash.find(hash, is_it) {
             return id;
@@ -166,7 +164,7 @@ impl<'a> Subhistory<'a> {
 }
 
 /// Numbers values in the order in which they first occur.
-pub(crate) fn intern<K: Hash + Eq>(numbers: &mut HashMap<K, u32, impl BuildHasher>, value: K) -> u32 {
+pub(crate) fn intern<K: Hash + Eq>(numbers: &mut FxHashMap<K, u32>, value: K) -> u32 {
     let next = numbers.len() as u32;
     *numbers.entry(value).or_insert(next)
 }

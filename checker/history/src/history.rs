@@ -28,7 +28,7 @@ pub use pairing_error::PairingError;
 pub use row::Row;
 
 use interner::{ABSENT, Interner, NULL};
-use tokens::Tokens;
+use tokens::{Token, Tokens};
 use value_store::ValueStore;
 
 /// The number of an operation, in the order of their invocations, from 0.
@@ -58,6 +58,10 @@ pub(crate) trait Storable: Copy {
     fn intern(self, history: &mut History) -> Option<u32>;
     /// Its number as an argument or a result.
     fn store(self, history: &mut History) -> Option<u32>;
+    /// Whether it is plainly the value of that number. False says nothing.
+    fn is(self, _history: &History, _number: u32) -> bool {
+        false
+    }
 }
 
 impl Storable for &Value {
@@ -77,6 +81,14 @@ impl Storable for Tokens<'_> {
 
     fn store(self, history: &mut History) -> Option<u32> {
         history.values.store_tokens(self)
+    }
+
+    /// The completion of a compare-and-set repeats its pair, which need not be built and looked up again.
+    #[inline]
+    fn is(self, history: &History, number: u32) -> bool {
+        matches!(*self.rest, [Token::List(2), Token::Int(a), Token::Int(b), ..]
+            if history.values.steps(number).is_none()
+                && matches!(history.values.get(number).as_pair(), Some((&Value::Int(x), &Value::Int(y))) if (x, y) == (a, b)))
     }
 }
 
@@ -131,6 +143,9 @@ pub struct History {
     pub notes: Vec<String>,
     pub(crate) dialect: Dialect,
     events: u32,
+    /// The time of the last event of a client, and whether one was ever less than that before it.
+    last_time: u64,
+    has_gone_back: bool,
     clients: FxHashMap<u64, Client>,
     /// The names of processes that had one.
     process_names: BTreeMap<u64, String>,
@@ -194,14 +209,18 @@ impl History {
     /// Adds what a client did next; as [`History::push`].
     pub(crate) fn record(&mut self, record: Record<'_, impl Storable>) -> Result<(), PairingError> {
         let position = self.next_position()?;
+        self.has_gone_back |= record.time < std::mem::replace(&mut self.last_time, record.time);
         match record.kind {
             EventType::Invoke => self.invoke(record, position)?,
-            EventType::Ok => self.complete(record, Outcome::Ok, position)?,
-            EventType::Fail => self.complete(record, Outcome::Fail, position)?,
-            EventType::Info => self.complete(record, Outcome::Info, position)?,
+            _ => self.complete(record, position)?,
         }
         self.events += 1;
         Ok(())
+    }
+
+    /// True only if the times of the clients' events never go back.
+    pub fn has_ordered_times(&self) -> bool {
+        !self.has_gone_back
     }
 
     fn next_position(&self) -> Result<u32, PairingError> {
@@ -251,12 +270,13 @@ impl History {
         Ok(())
     }
 
-    fn complete(
-        &mut self,
-        record: Record<'_, impl Storable>,
-        outcome: Outcome,
-        position: u32,
-    ) -> Result<(), PairingError> {
+    #[inline(always)]
+    fn complete(&mut self, record: Record<'_, impl Storable>, position: u32) -> Result<(), PairingError> {
+        let outcome = match record.kind {
+            EventType::Ok => Outcome::Ok,
+            EventType::Fail => Outcome::Fail,
+            EventType::Invoke | EventType::Info => Outcome::Info,
+        };
         let client = self.clients.get(&record.process).copied();
         let Some(id) = client.and_then(Client::open) else {
             return Err(PairingError::NotInvoked {
@@ -272,7 +292,10 @@ impl History {
                 open: open.to_owned(),
             });
         }
-        let output = self.value(record.value)?;
+        let output = match record.value.is(self, self.input[id]) {
+            true => self.input[id],
+            false => self.value(record.value)?,
+        };
         let output = self.values.merge_last(output, self.input[id]);
         let observed = self.value_if_present(record.observed)?;
         let node = self.name_if_present(record.node)?;

@@ -79,6 +79,17 @@ pub(super) fn judge<'h>(
     let budget = budget(options, stop);
     let at_once = |place: usize| {
         let (key, operations) = groups.get(place);
+        let in_one_pass = algorithms.in_one_pass.filter(|_| !first_only && !stop());
+        if let Some((judged, order)) =
+            in_one_pass.and_then(|find| find(history, operations, origins.first(place)))
+        {
+            let judgement = Judgement {
+                outcome: KeyOutcome::Linearizable(Some(order)),
+                verified_events: history.events(),
+                ..Judgement::none()
+            };
+            return (verdict_sentence::key_result(key, judged, &judgement), judgement);
+        }
         let small = (operations.len() <= SMALL && !first_only)
             .then(|| first(place).ok())
             .flatten();

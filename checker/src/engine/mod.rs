@@ -18,6 +18,7 @@ use crate::subhistory::{self, Classes, Entry, Subhistory};
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Algorithms {
     pub(crate) monitor: Option<monitor::MakeMonitor>,
+    pub(crate) in_one_pass: Option<monitor::InOnePass>,
     pub(crate) contradiction: Option<Rules>,
     pub(crate) search: Option<SpecialSearch>,
     /// Whether to give up where no monitor applies.

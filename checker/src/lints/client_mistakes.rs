@@ -97,7 +97,7 @@ pub(super) fn goes_on_after_info(test: &LintContext<'_>) -> Option<Finding> {
 }
 
 pub(super) fn time_backwards(test: &LintContext<'_>) -> Option<Finding> {
-    if !test.clock.has_times() {
+    if test.history.has_ordered_times() {
         return None;
     }
     // For each event of a client, the number of its operation plus one; for others, 0.

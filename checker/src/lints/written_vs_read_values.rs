@@ -1,9 +1,9 @@
 //! Lints that compare the written values with the values that were read.
 
 use partita_history::{OpId, Operation, Outcome, Row, Value};
+use rustc_hash::FxHashMap;
 
 use super::{Finding, FindingKind, LintContext, about};
-use crate::nearby_hash::NearbyMap;
 use crate::specification::{FailMeaning, InitialState};
 
 /// A value under a key.
@@ -37,7 +37,7 @@ fn seen(row: Row<'_>) -> impl Iterator<Item = KeyedValue<'_>> {
 
 pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
     // For each value, the first failed operation that would have left it.
-    let mut failed: NearbyMap<KeyedValue<'_>, OpId> = NearbyMap::default();
+    let mut failed: FxHashMap<KeyedValue<'_>, OpId> = FxHashMap::default();
     for row in test.rows().filter(|row| row.outcome() == Outcome::Fail) {
         if let Some(place) = left(row) {
             failed.entry(place).or_insert(row.id());
@@ -56,11 +56,21 @@ pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
         };
         *value == initial || matches!(initial, Value::List(items) if items.contains(value))
     };
+    // Most integers that were seen have not failed. This tells so without a miss of the cache, as tests count them up.
+    let mut may_have_failed = vec![false; (8 * failed.len()).next_power_of_two()];
+    let mask = may_have_failed.len() - 1;
+    let slot = |value: &Value| match value {
+        Value::Int(int) => *int as usize & mask,
+        _ => 0,
+    };
+    failed
+        .keys()
+        .for_each(|(_, value)| may_have_failed[slot(value)] = true);
     // For each such value, its failed operation and the first that saw it.
-    let mut suspects: NearbyMap<KeyedValue<'_>, (OpId, OpId)> = NearbyMap::default();
+    let mut suspects: FxHashMap<KeyedValue<'_>, (OpId, OpId)> = FxHashMap::default();
     for reader in test.rows() {
         let end = reader.completed().map_or(u32::MAX, |end| end.position);
-        for place in seen(reader) {
+        for place in seen(reader).filter(|(_, value)| may_have_failed[slot(value)]) {
             let writer = failed
                 .get(&place)
                 .filter(|&&writer| test.history.row(writer).invoked().position < end);

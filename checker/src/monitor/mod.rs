@@ -19,6 +19,8 @@ pub(crate) mod sweep_adapter;
 mod two_state_sweep;
 pub(crate) mod versioned;
 
+use partita_history::{History, OpId};
+
 use crate::specification::Specification;
 use crate::subhistory::{Classes, Entry};
 
@@ -44,6 +46,10 @@ pub(crate) trait Monitor: Send + Sync {
 
 /// Makes the monitor of an object whose operations are of these classes, if it can judge any of them.
 pub(crate) type MakeMonitor = fn(&Classes, &dyn Specification) -> Option<Box<dyn Monitor>>;
+
+/// Finds a linearization of these operations on one key, as a monitor would, without keeping their classes. Also
+/// returns how many of them say something about the object. None says nothing.
+pub(crate) type InOnePass = fn(&History, &[OpId], &dyn Specification) -> Option<(usize, Vec<OpId>)>;
 
 /// Why a monitor returns no linearization.
 pub(crate) enum Failure {

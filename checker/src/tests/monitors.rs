@@ -61,6 +61,15 @@ pub(super) fn compare(
     let object = object(history, &*specification);
     let expected = is_linearizable(&object, &object.entries);
     let monitor = object.monitor.as_ref().ok_or("no monitor")?;
+    let operations = Vec::from_iter(0..history.len());
+    let in_one_pass = object.algorithms.in_one_pass;
+    if let Some((judged, order)) = in_one_pass.and_then(|find| find(history, &operations, &*specification)) {
+        let witness = Witness { key: None, order };
+        if !expected || judged != object.entries.len() || verify(history, model, options, &[witness]).is_err()
+        {
+            return Err("the linearization in one pass is wrong".to_owned());
+        }
+    }
     match monitor.judge(&object.entries) {
         MonitorResult::Pass(_) if expected => tally.passed += 1,
         MonitorResult::Fail(core) if !expected => {

@@ -234,7 +234,7 @@ const FLOORS: &[(&str, &[&str])] = &[
     (
         "checker",
         &[
-            "verdict specification models input_error prose nearby_hash",
+            "verdict specification models input_error prose",
             "subhistory per_key_specification unreadable_results brute_force witness history_checker",
             "search monitor contradiction isolation invariants eventual kafka_log revisions",
             "engine",

@@ -14,15 +14,18 @@
 
 mod counterexample;
 mod failed_cas;
+pub(crate) mod in_one_pass;
 pub(crate) mod version_chains;
 pub(crate) mod version_predecessors;
 
 use std::collections::BTreeMap;
 
+use partita_history::Value;
+use rustc_hash::FxHashMap;
+
 use self::version_chains::Chains;
 use self::version_predecessors::Versions;
 use super::{Failure, Monitor, MonitorResult};
-use crate::nearby_hash::NearbyMap;
 use crate::specification::{Access, Specification};
 use crate::subhistory::{Classes, Entry, intern};
 
@@ -48,6 +51,21 @@ pub(crate) enum Step {
 }
 
 impl Step {
+    #[inline]
+    fn of<'a>(access: Access<'a>, mut number: impl FnMut(&'a Value) -> u32) -> Step {
+        match access {
+            Access::Read(value) => Step::Read(number(value)),
+            Access::Write(value) => Step::Write(number(value)),
+            Access::Swap { from, to } if from == to => Step::Read(number(from)),
+            Access::Swap { from, to } => Step::Swap {
+                from: number(from),
+                to: number(to),
+            },
+            Access::Differs(value) => Step::Differs(number(value)),
+            Access::Never => Step::Never,
+        }
+    }
+
     pub(crate) fn requires(self) -> Option<u32> {
         match self {
             Step::Read(value) | Step::Swap { from: value, .. } => Some(value),
@@ -137,22 +155,12 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
 /// single value.
 pub(crate) fn steps(classes: &Classes, specification: &dyn Specification) -> Option<(Vec<Step>, u32)> {
     let initial = specification.initial();
-    let mut values = NearbyMap::with_capacity_and_hasher(classes.len() * 3 / 4 + 1, Default::default());
+    let mut values = FxHashMap::with_capacity_and_hasher(classes.len() / 2, Default::default());
     values.insert(&initial, INITIAL);
     let mut number = |value| intern(&mut values, value);
     let mut steps = Vec::with_capacity(classes.len());
     for class in classes.iter() {
-        steps.push(match specification.access(class)? {
-            Access::Read(value) => Step::Read(number(value)),
-            Access::Write(value) => Step::Write(number(value)),
-            Access::Swap { from, to } if from == to => Step::Read(number(from)),
-            Access::Swap { from, to } => Step::Swap {
-                from: number(from),
-                to: number(to),
-            },
-            Access::Differs(value) => Step::Differs(number(value)),
-            Access::Never => Step::Never,
-        });
+        steps.push(Step::of(specification.access(class)?, &mut number));
     }
     let values = values.len() as u32;
     Some((steps, values))
