@@ -361,7 +361,6 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
-    use crate::specification::Model;
 
     fn bytes(seed: u64) -> Vec<u8> {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -395,10 +394,13 @@ mod tests {
     #[test]
     fn the_histories_are_worth_checking() {
         let mut verdicts: BTreeMap<(&str, Option<Verdict>), u32> = BTreeMap::new();
-        for seed in 0..3_000 {
+        // Each model gets the same bytes, however many models there are.
+        for (model, seed) in ALL
+            .iter()
+            .flat_map(|model| (0..200).map(move |seed| (*model, seed)))
+        {
             let bytes = bytes(seed);
             let mut bytes = Bytes(bytes.iter());
-            let model: Model = bytes.choose(ALL);
             let options = options(&mut bytes);
             let history = history(&mut bytes, &*(model.specification)(&options));
             let options = Options {

@@ -73,7 +73,7 @@ def limit() -> None:
 def run(command: list[str | Path], verdict: str) -> Cost | str:
     """What a command took; or why it gave no verdict. A wrong verdict ends the benchmark."""
     with tempfile.TemporaryFile("w+") as out:
-        child = subprocess.Popen(command, stdout=out, stderr=out, preexec_fn=limit)
+        child = subprocess.Popen(command, stdout=out, stderr=out, preexec_fn=limit)  # noqa: PLW1509 (no threads here)
         _, status, usage = os.wait4(child.pid, 0)
         child.returncode = status
         out.seek(0)

@@ -112,7 +112,7 @@ fn is_run_of(cell: &Cell, target: &str) -> bool {
 
 /// The targets of these cells that aren't installed, each with the reason.
 fn missing(cells: &[Cell]) -> Vec<(String, String)> {
-    let targets = target_and_fault_lookup::targets().into_iter();
+    let targets = target_and_fault_lookup::targets();
     let used = targets.filter(|target| cells.iter().any(|cell| is_run_of(cell, target.name())));
     used.filter_map(|target| {
         let why = target.locate(&partita_targets::Options::default()).err()?;
