@@ -59,13 +59,18 @@ async function inspect(path, size, viewport) {
   await context.close();
 }
 
+/** Waits for a condition in the page. By default Playwright looks once in each frame, and so never again if no frame comes. */
+function until(page, condition, argument) {
+  return page.waitForFunction(condition, argument, { polling: 50 }).catch((error) => { throw new Error(`${condition}: ${error}`); });
+}
+
 /** What is looked for is in the first view, and nothing is pushed out of the window. */
 async function seen(page, kind, viewport, found) {
   const overflow = await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
   if (overflow > 0) found(`it is ${overflow} pixels wider than the window`);
   // Rows are drawn when the browser gives a frame, which takes long on a busy machine.
   const filled = () => [...document.querySelectorAll(".list")].every((list) => list.querySelector(".rows .row:not([hidden])"));
-  if (kind !== "harness-failure") await page.waitForFunction(filled).catch(() => found("a list stays empty"));
+  if (kind !== "harness-failure") await until(page, filled).catch(() => found("a list stays empty"));
   const told = await page.evaluate(() => ({
     images: document.querySelectorAll("img, iframe, object, embed").length,
     unread: document.getElementById("page").textContent.includes("can't be shown"),
@@ -145,7 +150,7 @@ async function moments(page, found) {
   if (!(state.to - state.from < state.end)) found("plus does not zoom the time axis");
   if (!/^#t=\d/.test(state.hash)) found(`the moment has no link: ${state.hash}`);
   await page.keyboard.press("0");
-  await page.waitForFunction(() => shared.isWhole());
+  await until(page, () => shared.isWhole());
   const begin = page.locator(".brush [role=slider]").first();
   await begin.focus();
   await page.keyboard.press("PageUp");
@@ -153,7 +158,7 @@ async function moments(page, found) {
   await page.keyboard.press("PageDown");
   const half = await page.evaluate(() => shared.state.end / 2);
   await page.evaluate((time) => { location.hash = `#t=${time}`; }, half);
-  await page.waitForFunction((time) => Math.abs(shared.state.moment - time) < 1e-6, half);
+  await until(page, (time) => Math.abs(shared.state.moment - time) < 1e-6, half);
 }
 
 async function lists(page, found) {
@@ -165,7 +170,7 @@ async function lists(page, found) {
   await page.keyboard.press("Enter");
   if (!(await page.locator(".detail").textContent()).includes("client")) found("an operation of the list tells nothing");
   await page.locator("#history").locator("xpath=ancestor::section").locator("select").first().selectOption({ index: 1 });
-  await page.waitForFunction((grid) => Number(document.querySelector("[role=grid][data-searches]").dataset.searches) > 1);
+  await until(page, () => Number(document.querySelector("[role=grid][data-searches]").dataset.searches) > 1);
   const rows = Number(await list.getAttribute("aria-rowcount"));
   if (rows < 2 || rows > Number(count)) found(`${rows - 1} operations of one kind`);
 }
@@ -186,7 +191,7 @@ async function figures(page, where) {
   const gaps = (await frames).sort((a, b) => a - b);
   const searches = Number(await list.getAttribute("data-searches"));
   await page.locator(".field-text input").first().fill("99");
-  await page.waitForFunction((before) => Number(document.querySelector("[role=grid][data-searches]").dataset.searches) > before, searches);
+  await until(page, (before) => Number(document.querySelector("[role=grid][data-searches]").dataset.searches) > before, searches);
   const figure = (value) => `${Number(value).toFixed(0)} ms`;
   console.log(`FIGURES ${where} first paint ${figure(paint)}, drawn in ${figure(await root.getAttribute("data-first-ms"))}, all operations read after ${figure(await root.getAttribute("data-read-ms"))}, `
     + `scroll: a frame takes ${figure(gaps[60])} (median), ${figure(gaps[gaps.length - 1])} (longest), text search of all ${figure(await list.getAttribute("data-search-ms"))}`);
