@@ -5,10 +5,9 @@ use std::time::Instant;
 
 use partita_checker::Verdict;
 use partita_history::Outcome;
-use partita_targets::{Completion, Options};
+use partita_targets::Completion;
 
 use crate::failure::{Failure, usage};
-use crate::own_executable;
 use crate::plan::{self, Plan};
 use crate::progress::OnInterrupt;
 use crate::run::broken_clients;
@@ -74,17 +73,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         plan(&faults.join(","))?
     };
     let plan = calm;
-    let options = Options {
-        own_program: own_executable::path()?,
-        binary: plan.binary.clone(),
-        ..Options::default()
-    };
-    let first = deployment::of(&plan).program(target, &options);
-    let programs = Programs {
-        first: first.map_err(|wrong| usage!(wrong))?,
-        options,
-        other: None,
-    };
+    let programs = Programs::locate(&plan).map_err(|failure| usage!(failure.message()))?;
     let folder = std::env::temp_dir().join(format!("partita-check-target-{}", std::process::id()));
     let sandbox = sandbox::enter(plan.sandbox_options()).map_err(|error| Failure::Harness(error.into()))?;
     let location = Location {

@@ -4,7 +4,7 @@
 //! - [`target_defaults`]: the options whose defaults depend on the target.
 //! - [`nodes`]: their number, names, arguments and latency.
 //! - [`checks`]: what judges the history. [`validate_thresholds`]: what judges its figures.
-//! - [`attach`]: a cluster that already runs.
+//! - [`attach`]: a cluster that already runs. [`hosts`]: nodes on other machines.
 //! - [`command_line`]: from options back to a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, whose
 //!   values [`schedule_values`] reads.
@@ -20,6 +20,7 @@ mod conditions;
 pub(crate) mod failpoints;
 mod file;
 mod flip_flop;
+pub(crate) mod hosts;
 mod nemesis;
 mod nodes;
 mod options;
@@ -136,6 +137,7 @@ impl Plan {
 
     fn draw(options: Options, obstacle: Obstacle) -> anyhow::Result<Plan> {
         let mut plan = Plan::settled(options)?;
+        plan.options.pin_context();
         let file = plan.options.schedule_file.take();
         let constraints = plan.constraints(obstacle);
         let drawn = if plan.schedule.is_empty() {
@@ -193,6 +195,7 @@ impl Plan {
         let target = target_and_fault_lookup::target(&options.target)?;
         check_own_faults(target)?;
         attach::settle(&mut options, target)?;
+        hosts::settle(&mut options, target)?;
         nodes::settle(&mut options, target)?;
         let isolation = isolation(options.isolation.as_deref(), target)?;
         options.isolation = isolation.map(str::to_owned);
@@ -225,7 +228,7 @@ impl Plan {
         }
         if options.invariants && options.names_other_programs() {
             bail!(
-                "only steps of nodes that this program runs can be checked: leave out --invariants, or --binary, --binary-b and --attach"
+                "only steps of nodes that this program runs can be checked: leave out --invariants, or --binary, --binary-b, --hosts and --attach"
             );
         }
         let defect = options
@@ -241,6 +244,7 @@ impl Plan {
             isolation,
             defect,
             network: match options.attach.is_empty() {
+                true if !options.hosts.is_empty() => NetworkChoice::Switch,
                 true => options.network.parse().map_err(anyhow::Error::msg)?,
                 false => NetworkChoice::Attached,
             },
@@ -286,7 +290,12 @@ impl Plan {
             target: self.target,
             network: self.network,
             has_other_program: self.binary_b.is_some(),
-            obstacle,
+            has_containers: self.has_containers(),
+            obstacle: if self.hosts.is_empty() {
+                obstacle
+            } else {
+                hosts::obstacle
+            },
         }
     }
 

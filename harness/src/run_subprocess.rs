@@ -137,7 +137,12 @@ pub(crate) fn run_timeout(options: &Options) -> Duration {
     let Ok(plan) = Plan::settled(options.clone()) else {
         return BESIDE_LOAD;
     };
-    let its_own = plan.checker_time_ms.saturating_add(plan.operation_timeout_ms);
+    // Kubernetes may wait for five minutes before it restarts a container, and they may be restarted one by one.
+    let restarts = plan.containers().count() as u64 * 360_000;
+    let its_own = plan
+        .checker_time_ms
+        .saturating_add(plan.operation_timeout_ms)
+        .saturating_add(restarts);
     Duration::from_millis(plan.longest_ms())
         .saturating_mul(2)
         .saturating_add(BESIDE_LOAD)

@@ -5,6 +5,7 @@
 //! - [`fault`]: the faults, one file each, and the registry [`fault::ALL`].
 //! - [`schedule`]: runs a schedule of faults, and heals all of them whatever happens.
 //! - [`disk`]: the file system under the nodes' data, for disk faults.
+//! - [`hosts`], [`containers`], [`image`]: nodes on other machines, in running containers, and from an image.
 //! - [`clean`] and [`mark`]: find and remove what a killed run left behind.
 //!
 //! A module imports only from the rows below its own. The exception is `deprecated`, whose aliases are re-exported at their
@@ -12,15 +13,18 @@
 //!
 //! | modules | job |
 //! |---|---|
+//! | `agent` | serves requests on another machine, or beside a container |
 //! | `schedule` | when faults are injected and healed |
 //! | `fault` | what each fault does, as requests to nodes and changes of links |
 //! | `cluster` | nodes and network of one run |
+//! | `image` | unpacks a container image as the root of nodes |
+//! | `hosts`, `containers` | start agents, and reach nodes through them |
 //! | `sandbox`, `shape` | what this machine allows; which nodes and links a fault hits |
 //! | `network`, `clean` | namespaces joined by a bridge or our switch, or a proxy on loopback; leftovers of runs |
 //! | `node` | the one interface to a node, with a started and an attached implementation |
 //! | `disk`, `clock`, `cgroup` | the mechanisms behind faults of nodes |
-//! | `namespaces`, `mark` | making and trying namespaces; recognising a run's processes |
-//! | `procfs`, `netlink`, `fd_limit`, `fault_evidence` | interfaces of the kernel; results of probes |
+//! | `namespaces`, `mark`, `channel` | making and trying namespaces; recognising a run's processes; messages to and from an agent |
+//! | `procfs`, `tcp_table`, `netlink`, `fd_limit`, `fault_evidence` | interfaces of the kernel; results of probes |
 //!
 //! The call sequence:
 //!
@@ -75,17 +79,23 @@
 //! ```
 //!
 //! Faults act only inside what Partita made: its namespaces, its children, its folders. The host's firewall,
-//! routes, clock and disks are never changed. Only the user's own commands may do more.
+//! routes, clock and disks are never changed. Only the user's own commands may do more, and faults on the containers that the
+//! user named.
 
+pub mod agent;
 mod cgroup;
+mod channel;
 pub mod clean;
 mod clock;
 mod cluster;
+pub mod containers;
 mod deprecated;
 pub mod disk;
 pub mod fault;
 mod fault_evidence;
 mod fd_limit;
+pub mod hosts;
+pub mod image;
 pub mod mark;
 mod namespaces;
 mod netlink;
@@ -95,6 +105,7 @@ mod procfs;
 pub mod sandbox;
 pub mod schedule;
 mod shape;
+mod tcp_table;
 
 pub use cluster::{Cluster, ClusterError, check_names};
 pub use deprecated::lab;

@@ -102,6 +102,16 @@ pub(crate) fn processes() -> Vec<i32> {
         .collect()
 }
 
+/// The live processes in the mount namespace of this one: those of its container.
+pub(crate) fn sharing_mounts(pid: i32) -> Vec<i32> {
+    let namespace = |pid: i32| fs::read_link(format!("/proc/{pid}/ns/mnt")).ok();
+    let own = namespace(pid);
+    processes()
+        .into_iter()
+        .filter(|&other| own.is_some() && namespace(other) == own)
+        .collect()
+}
+
 /// A process, those of its group, and all that descend from any of these: what a node consists of.
 pub(crate) fn family(leader: i32) -> BTreeSet<i32> {
     let stats: Vec<(i32, Stat)> = processes()

@@ -1,5 +1,6 @@
 //! `partita hunt TARGET`: searches for a violation with many short runs. The work is done in [`crate::hunt`].
 
+mod on_machines;
 mod output;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,14 +11,23 @@ use anyhow::{Context, anyhow, bail};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
+use partita_nemesis::hosts::Host;
+use serde_json::json;
 
 use super::{Failure, last_run, print_json, say, units};
-use crate::hunt::reproduce::reproduce;
+use crate::console::json_result;
+use crate::failure::usage;
+use crate::files;
+use crate::hunt::directory::HuntDir;
+use crate::hunt::reproduce::{Reproduction, reproduce};
 use crate::hunt::run_episodes::Search;
 use crate::hunt::summary::HuntSummary;
 use crate::hunt::{self, EPISODE, FAULTS, Hunt};
-use crate::plan::{Options, Plan};
+use crate::night::directory::RESULT;
+use crate::night::shard::Shard;
+use crate::plan::{Options, Plan, hosts};
 use crate::progress::{self, Progress};
+use crate::remote::{Machines, send};
 use crate::run::directory;
 use crate::run::node_programs::Programs;
 
@@ -53,6 +63,20 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FILE", conflicts_with = "resume")]
     plan: Option<PathBuf>,
     #[command(flatten)]
+    machines: Machines,
+    /// Only print the Job
+    #[arg(long, requires = "kubernetes", conflicts_with = "on")]
+    dry_run: bool,
+    /// (internal) Be this shard of the hunt in --like
+    #[arg(long, hide = true, requires = "like", value_parser = Shard::from_option)]
+    shard: Option<Shard>,
+    /// (internal) The `corpus.json` of a hunt that has not begun
+    #[arg(long, hide = true, requires = "shard")]
+    like: Option<PathBuf>,
+    /// (internal) Wait this long for the shard to be fetched
+    #[arg(long, hide = true, requires = "shard", value_parser = units::duration)]
+    linger: Option<Duration>,
+    #[command(flatten)]
     options: Options,
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]
@@ -85,18 +109,29 @@ impl clap::Args for Given {
     }
 }
 
-pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
-    let Arguments {
-        options, time, json, ..
-    } = arguments;
+pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    let ended = hunt(arguments);
+    if arguments.shard.is_some() && HuntDir::exists(&arguments.dir) {
+        if let Err(failure) = &ended {
+            let result = json_result(Verdict::HarnessFailure, json!({"reason": failure.message()}));
+            files::write(&arguments.dir, RESULT, &result.to_string())?;
+        }
+        send::linger(&arguments.dir, arguments.linger.unwrap_or_default());
+    }
+    ended
+}
+
+fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
+    let (options, time, json) = (arguments.options.clone(), arguments.time, arguments.json);
     let options = match &arguments.plan {
         Some(file) => like_run(file, options, &arguments.given).map_err(Failure::Usage)?,
         None => options,
     };
     let jobs = |plan: &Plan| hunt::jobs(arguments.jobs.map(usize::from), plan).map_err(Failure::Usage);
-    let hunt = match &arguments.resume {
-        Some(directory) => Hunt::resume(directory),
-        None => {
+    let hunt = match (&arguments.resume, arguments.like.as_ref().zip(arguments.shard)) {
+        (Some(directory), _) => Hunt::resume(directory),
+        (None, Some((like, shard))) => Hunt::begin_shard(&arguments.dir, like, shard.number),
+        (None, None) => {
             if options.schedule_file.is_some()
                 || options.nemesis_interval_ms.is_some()
                 || options.nemesis_flip_flop
@@ -107,12 +142,43 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             // Bad options are reported before anything is written.
             let plan = Plan::new(options.clone()).map_err(Failure::Usage)?;
             jobs(&plan)?;
+            if plan.has_containers() && arguments.plan.is_none() && !arguments.given.0.contains("nemesis") {
+                return Err(usage!(
+                    "containers that already run get only the faults that you name: add --nemesis"
+                ));
+            }
             hunt::check_failpoints(&plan).map_err(Failure::Usage)?;
-            Programs::locate(&plan)?;
+            if arguments.machines.are_remote() {
+                if !plan.attach.is_empty() || !plan.hosts.is_empty() {
+                    return Err(usage!(
+                        "each shard needs clusters of its own: leave out --attach and --hosts"
+                    ));
+                }
+                let corpus = hunt::not_begun(options, &arguments.given.0).map_err(Failure::Usage)?;
+                return on_machines::main(arguments, &corpus, &hunt::stamped(&arguments.dir));
+            }
+            for (node, container) in Programs::locate(&plan)?.containers {
+                say(&format!("{node} is {container}"));
+            }
+            let options = Options {
+                attach: if plan.has_containers() {
+                    plan.attach.clone()
+                } else {
+                    options.attach
+                },
+                context: plan.context.clone(),
+                ..options
+            };
             Hunt::open(&arguments.dir, options, &arguments.given.0)
         }
     };
     let mut hunt = hunt.map_err(Failure::Usage)?;
+    if !hunt.plan.hosts.is_empty() {
+        // Each episode starts agents of its own. These only say which faults are possible.
+        hosts::plan_with_agents(|| Ok(hunt.plan.clone()))?;
+        hosts::connected().iter().for_each(Host::release);
+        hunt = hunt.planned_anew().map_err(Failure::Usage)?;
+    }
     let jobs = jobs(&hunt.plan)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
@@ -135,6 +201,10 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         on_episode: &|corpus, episode| log(&output::line(corpus, &episode)),
     };
     let found = search.run(&mut hunt)?.map(|finding| {
+        if arguments.shard.is_some() {
+            // It is reported at once: the machine may be taken away.
+            return Ok((finding, Reproduction::default()));
+        }
         last_run::remember(&finding.outcome.run_dir);
         let (episode, names) = (finding.episode, finding.outcome.findings().join(", "));
         log(&format!(
@@ -155,6 +225,9 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     match json {
         true => print_json(&output::json(&summary)),
         false => super::print_painted(&output::text(&summary)),
+    }
+    if arguments.shard.is_some() {
+        files::write(&hunt.dir.path, RESULT, &output::json(&summary).to_string())?;
     }
     Ok(summary.verdict())
 }

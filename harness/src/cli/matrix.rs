@@ -12,12 +12,12 @@ use super::{Failure, print, print_json, say, simulate, units};
 use crate::console;
 use crate::failure::usage;
 use crate::files;
-use crate::matrix::remote::{Machines, Progress, send};
-use crate::matrix::{self, NightOptions, scheduler};
+use crate::matrix::{self, NightOptions, on_machines, scheduler};
 use crate::night::cell::CellResult;
 use crate::night::directory::{Night, NightDir};
 use crate::night::summary::{NightSummary, json};
 use crate::night::{self, markdown};
+use crate::remote::{Machines, Progress, send};
 use crate::run::retention::Retention;
 use crate::units::stamp;
 
@@ -64,8 +64,9 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                 say as fn(&str)
             };
             let night = matrix::plan(&arguments.night, simulate::check, warn).map_err(Failure::Usage)?;
+            let work = || on_machines::work(machines, &arguments.night, &night);
             if arguments.dry_run {
-                match machines.job(&arguments.night, &night)? {
+                match machines.job(&work()?) {
                     Some(job) => print(&format!("{job:#}\n")),
                     None => print(&list(&night, &Vec::from_iter(0..night.cells.len()))),
                 }
@@ -75,12 +76,18 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             if machines.are_remote() {
                 let report = |progress: Progress<'_>| match progress {
                     Progress::Note(note) => say(&note),
-                    Progress::Cell(_, _) if arguments.json => {}
-                    Progress::Cell(shard, done) => say(&line(&format!("shard {shard}"), done)),
+                    Progress::Arrived(shard, name, text) => {
+                        let done = serde_json::from_str::<CellResult>(text)
+                            .ok()
+                            .filter(|_| name.starts_with("cells"));
+                        if let Some(done) = done.filter(|done| !done.unfinished && !arguments.json) {
+                            say(&line(&format!("shard {shard}"), &done));
+                        }
+                    }
                 };
                 return finish(
                     arguments,
-                    &machines.run(&arguments.night, &night, &directory, &report)?,
+                    &on_machines::run(machines, &work()?, &directory, &report)?,
                 );
             }
             NightDir::create(&directory, night).map_err(Failure::Usage)?

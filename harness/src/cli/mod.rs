@@ -1,6 +1,8 @@
 //! The command line: one file for each command, which parses its arguments and prints its result.
 
 #[cfg(target_os = "linux")]
+mod agent;
+#[cfg(target_os = "linux")]
 mod calibrate;
 mod check;
 #[cfg(target_os = "linux")]
@@ -67,10 +69,10 @@ use crate::units;
 use config_file::Defaults;
 #[cfg(not(target_os = "linux"))]
 use needs_linux::{
-    self as calibrate, self as check_target, self as clean, self as compare, self as completions,
-    self as doctor, self as hunt, self as list, self as maelstrom, self as matrix, self as merge,
-    self as send_shard, self as new, self as node, self as replay, self as run, self as shrink,
-    self as target_helper,
+    self as agent, self as calibrate, self as check_target, self as clean, self as compare,
+    self as completions, self as doctor, self as hunt, self as list, self as maelstrom, self as matrix,
+    self as merge, self as send_shard, self as new, self as node, self as replay, self as run,
+    self as shrink, self as target_helper,
 };
 use terminal::BAD;
 
@@ -144,6 +146,9 @@ enum Verb {
     /// (internal) A helper process that a target's node needs
     #[command(hide = true)]
     Helper(target_helper::Arguments),
+    /// (internal) Carries out a run's requests on another machine, or beside a container
+    #[command(hide = true)]
+    Agent(agent::Arguments),
     /// (internal) Sends a shard to the machine that started it
     #[command(hide = true)]
     SendShard(send_shard::Arguments),
@@ -273,7 +278,7 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
         Verb::Replay(arguments) => replay::main(&arguments),
         Verb::Shrink(arguments) => shrink::main(&arguments),
         Verb::Report(arguments) => report::main(&arguments),
-        Verb::Hunt(arguments) => hunt::main(arguments),
+        Verb::Hunt(arguments) => hunt::main(&arguments),
         Verb::Matrix(arguments) => matrix::main(&arguments),
         Verb::Merge(arguments) => merge::main(&arguments),
         Verb::SendShard(arguments) => send_shard::main(&arguments),
@@ -285,6 +290,7 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
         Verb::Clean(arguments) => clean::main(&arguments),
         Verb::Completions(arguments) => completions::main(&arguments),
         Verb::Man(arguments) => man::main(&arguments),
+        Verb::Agent(arguments) => agent::main(&arguments),
         Verb::Node(arguments) => node::main(arguments),
         Verb::Helper(arguments) => target_helper::main(&arguments),
         Verb::JoinEtcd(rest) => target_helper::run("etcd", &rest),

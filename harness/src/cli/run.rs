@@ -13,7 +13,7 @@ use partita_reports::run::Summary;
 use super::{Failure, config_file, last_run, say, terminal};
 use crate::files;
 use crate::maelstrom_store::Store;
-use crate::plan::{Options, Plan};
+use crate::plan::{Options, Plan, hosts};
 use crate::run::directory::Location;
 use crate::run::gossip_figures::Figures;
 use crate::run::node_programs::Programs;
@@ -48,11 +48,10 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             "--runs-dir must be valid UTF-8, as it is passed to the nodes"
         )));
     }
-    let plan = match &arguments.plan {
+    let plan = hosts::plan_with_agents(|| match &arguments.plan {
         Some(path) => Plan::read(path),
-        None => Plan::new(arguments.options),
-    }
-    .map_err(Failure::Usage)?;
+        None => Plan::new(arguments.options.clone()),
+    })?;
     let results = Results {
         runs_dir: &arguments.runs_dir,
         json: arguments.json,
@@ -103,7 +102,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         summary.command.push_str(" --no-config");
     }
     if !quiet {
-        announce(plan, &summary, &run.directory);
+        announce(plan, &run.programs, &summary, &run.directory);
     }
     let mut execute = || run.runtime.block_on(phases::execute(&run, &mut summary));
     let ran = match results.store {
@@ -121,7 +120,15 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
 }
 
 /// Says what is about to run, and where its results will be.
-fn announce(plan: &Plan, summary: &Summary, directory: &Path) {
+fn announce(plan: &Plan, programs: &Programs, summary: &Summary, directory: &Path) {
+    for (node, container) in &programs.containers {
+        say(&format!("{node} is {container}"));
+    }
+    if !plan.attach.is_empty() && plan.nemesis.is_empty() {
+        say(
+            "no faults: a cluster that already runs gets only those that --nemesis names, and `standard` does not count",
+        );
+    }
     for (fault, why) in &plan.left_out {
         say(&format!("left out: {fault}: {why}"));
     }

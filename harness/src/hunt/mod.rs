@@ -63,6 +63,8 @@ pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usiz
     }
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let default = match plan.target.is_ours() {
+        // Our cores say nothing about theirs.
+        _ if !plan.hosts.is_empty() => 1,
         true => OURS_PER_CORE * cores,
         false => cores / 2,
     };
@@ -88,7 +90,31 @@ fn common(options: Options) -> Options {
     }
 }
 
+/// The state of a hunt with these options before its first episode. `given` names the options on the command line.
+pub(crate) fn not_begun(options: Options, given: &BTreeSet<String>) -> anyhow::Result<Corpus> {
+    let varied = varied(&options, given);
+    Ok(Corpus::new(words(&common(options), Path::new(""))?, varied))
+}
+
 impl Hunt {
+    /// Begins a hunt like the one in this file, with a seed that depends on the shard's number.
+    pub(crate) fn begin_shard(directory: &Path, like: &Path, number: u64) -> anyhow::Result<Hunt> {
+        let about = || format!("`{}`", like.display());
+        let corpus =
+            Corpus::parse(&std::fs::read_to_string(like).with_context(about)?).with_context(about)?;
+        let mut options = Options::parse(&corpus.command)?;
+        options.seed = partita_generator::random(options.seed, &format!("shard {number}"))
+            .random::<u32>()
+            .into();
+        Hunt::begin(directory, options, corpus.varied)
+    }
+
+    /// The same hunt, with the faults that are possible now.
+    pub(crate) fn planned_anew(self) -> anyhow::Result<Hunt> {
+        let options = Options::parse(&self.dir.corpus.command)?;
+        Hunt::new(self.dir, options)
+    }
+
     /// Resumes the hunt in this directory if there is one, and begins a new one otherwise. `given` names the options on the
     /// command line.
     ///
@@ -222,7 +248,7 @@ fn remove_seed(words: &mut Vec<String>) {
 }
 
 /// Replaces `TIME` at the end of the directory's name, as in the default one, with the time.
-fn stamped(directory: &Path) -> PathBuf {
+pub(crate) fn stamped(directory: &Path) -> PathBuf {
     let name = directory.file_name().unwrap_or_default().to_string_lossy();
     match name.strip_suffix("TIME") {
         Some(name) => directory.with_file_name(format!("{name}{}", stamp(SystemTime::now()))),

@@ -15,6 +15,7 @@ const REPLAYS: u64 = 5;
 const EXPECTED_HITS: u64 = 2;
 
 /// How a violation can be repeated.
+#[derive(Default)]
 pub(crate) struct Reproduction {
     /// How often the same schedule failed the same way again.
     pub(crate) hits: u64,

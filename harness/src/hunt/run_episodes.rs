@@ -215,6 +215,8 @@ impl Shared<'_> {
         on_episode: &dyn Fn(&Corpus, Episode<'_>),
     ) -> anyhow::Result<()> {
         self.broken += 1;
+        // An agent was lost, or a container ended by itself: this episode may have had a violation.
+        self.hunt.undecided += u64::from(self.hunt.plan.has_containers() || !self.hunt.plan.hosts.is_empty());
         if number == FIRST {
             self.first_broke += 1;
             self.is_first_due = self.first_broke == 1;

@@ -4,12 +4,12 @@
 //! - [`canary`]: runs with a deliberate bug that must be found.
 //! - [`scheduler`]: runs all cells: in which order, how many at a time, and until when.
 //! - [`run_cell`]: runs one cell as a child process. [`cell_verdict`]: judges its attempts.
-//! - [`remote`]: runs the shards of a night on other machines.
+//! - [`on_machines`]: runs the shards of a night on other machines.
 
 mod canary;
 mod cell_verdict;
 mod config;
-pub(crate) mod remote;
+pub(crate) mod on_machines;
 mod run_cell;
 pub(crate) mod scheduler;
 mod toml_line_numbers;

@@ -1,34 +1,58 @@
 //! The option `--attach`: the nodes of a cluster that already runs, and which other options go with it.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
 use std::str::FromStr;
+use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{anyhow, bail};
 use partita_nemesis::check_names;
+use partita_nemesis::containers::{Access, Cli, Name};
 use partita_targets::Target;
 use serde::{Deserialize, Serialize};
 
-use super::{Options, nemesis};
+use super::{Options, Plan, nemesis};
 
-/// A node that already runs, as in `n1=127.0.0.1:2379`.
+/// A node that already runs, as in `n1=127.0.0.1:2379`; or a selector, until it is replaced by the nodes that it finds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub(crate) struct AttachedNode {
-    pub(crate) node: String,
-    pub(crate) address: SocketAddr,
-    /// The name by which the address was given. It is looked up each time that a plan is read.
-    pub(crate) host: Option<String>,
+pub(crate) enum AttachedNode {
+    Address {
+        node: String,
+        address: SocketAddr,
+        /// The name by which the address was given. It is looked up each time that a plan is read.
+        host: Option<String>,
+    },
+    Container(String, Name),
+    Selector(String),
+}
+
+impl AttachedNode {
+    fn node(&self) -> &str {
+        match self {
+            AttachedNode::Address { node, .. }
+            | AttachedNode::Container(node, _)
+            | AttachedNode::Selector(node) => node,
+        }
+    }
 }
 
 impl FromStr for AttachedNode {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (node, address) =
-            (text.split_once('=')).ok_or("expected a name, a host and a port, as in n1=127.0.0.1:2379")?;
-        let (node, (address, host)) = (node.to_owned(), partita_targets::resolve(address)?);
-        Ok(AttachedNode { node, address, host })
+        if Name::is_selector(text) {
+            return Ok(AttachedNode::Selector(text.to_owned()));
+        }
+        let (node, place) = (text.split_once('=')).ok_or(
+            "expected a name and an address or a container, as in n1=127.0.0.1:2379 or n1=docker:etcd1",
+        )?;
+        if Name::is_meant(place) {
+            return Ok(AttachedNode::Container(node.to_owned(), place.parse()?));
+        }
+        let (node, (address, host)) = (node.to_owned(), partita_targets::resolve(place)?);
+        Ok(AttachedNode::Address { node, address, host })
     }
 }
 
@@ -42,16 +66,76 @@ impl TryFrom<String> for AttachedNode {
 
 impl fmt::Display for AttachedNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.host {
-            Some(host) => write!(f, "{}={host}:{}", self.node, self.address.port()),
-            None => write!(f, "{}={}", self.node, self.address),
+        match self {
+            AttachedNode::Address {
+                node,
+                address,
+                host: Some(host),
+            } => write!(f, "{node}={host}:{}", address.port()),
+            AttachedNode::Address {
+                node,
+                address,
+                host: None,
+            } => write!(f, "{node}={address}"),
+            AttachedNode::Container(node, name) => write!(f, "{node}={name}"),
+            AttachedNode::Selector(text) => f.write_str(text),
         }
+    }
+}
+
+impl Options {
+    /// The nodes that are attached as containers: all or none.
+    pub(crate) fn containers(&self) -> impl Iterator<Item = (&String, &Name)> {
+        self.attach.iter().filter_map(|attached| match attached {
+            AttachedNode::Container(node, name) => Some((node, name)),
+            _ => None,
+        })
+    }
+
+    /// Fixes the context, so that later runs of this plan hit the same containers even if the user has switched to another.
+    pub(super) fn pin_context(&mut self) {
+        if self.context.is_none() {
+            let current = self
+                .containers()
+                .next()
+                .and_then(|(_, name)| Cli::current_context(name.engine()));
+            self.context = current;
+        }
+    }
+
+    pub(crate) fn has_containers(&self) -> bool {
+        self.containers().next().is_some()
     }
 }
 
 impl From<AttachedNode> for String {
     fn from(attached: AttachedNode) -> String {
         attached.to_string()
+    }
+}
+
+impl Plan {
+    /// Says so if links between containers are cut for long. TCP may then stay silent for as long again, and we can't shorten that.
+    pub(crate) fn long_cut_of_containers(&self) -> Option<String> {
+        let cuts = self
+            .planned()
+            .filter(|(fault, _)| self.has_containers() && fault.on_containers() == Some(Access::Network));
+        let longest = cuts
+            .map(|(_, planned)| Duration::from_millis(planned.for_ms))
+            .max()?;
+        (2 * longest > self.target.recovery_limit()).then(|| {
+            format!(
+                "after a fault of {} s, TCP in containers may wait for as long again",
+                longest.as_secs()
+            )
+        })
+    }
+
+    /// What its faults need of containers.
+    pub(crate) fn container_access(&self) -> BTreeSet<Access> {
+        self.planned()
+            .filter_map(|(fault, _)| fault.on_containers())
+            .collect()
     }
 }
 
@@ -63,15 +147,24 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     if options.attach.is_empty() {
         let defined = target.attached().iter().cloned();
         options.attach = defined
-            .map(|(node, address)| AttachedNode {
+            .map(|(node, address)| AttachedNode::Address {
                 node,
                 address,
                 host: None,
             })
             .collect();
     }
-    if options.attach.is_empty() {
-        return Ok(());
+    select(&mut options.attach, options.context.as_deref())?;
+    let engines = BTreeSet::from_iter(options.containers().map(|(_, name)| name.engine()));
+    match options.containers().count() {
+        0 if options.agent_image.is_some() || options.context.is_some() => {
+            bail!("--agent-image and --context are for nodes that are attached as containers: leave them out")
+        }
+        containers if containers != 0 && containers != options.attach.len() || engines.len() > 1 => {
+            bail!("attach all nodes as containers of one engine, or all by their addresses")
+        }
+        _ if options.attach.is_empty() => return Ok(()),
+        _ => {}
     }
     if !target.can_be_attached() {
         bail!(
@@ -80,6 +173,7 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
         );
     }
     let for_own_clusters = [
+        ("--hosts", !options.hosts.is_empty()),
         ("--binary", options.binary.is_some()),
         ("--binary-b", options.binary_b.is_some()),
         ("--defect", options.defect.is_some()),
@@ -92,12 +186,26 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     let nodes: Vec<String> = options
         .attach
         .iter()
-        .map(|attached| attached.node.clone())
+        .map(|attached| attached.node().to_owned())
         .collect();
     check_names(&nodes)?;
     options.nodes = nodes;
-    // It is the default, and none of its faults is possible.
+    // It is the default, and what is not ours gets only faults that were named.
     options.nemesis.retain(|asked| asked != nemesis::DEFAULT);
+    Ok(())
+}
+
+/// Replaces each selector by the containers that it finds, which are named by their positions.
+fn select(attached: &mut Vec<AttachedNode>, context: Option<&str>) -> anyhow::Result<()> {
+    for given in std::mem::take(attached) {
+        let AttachedNode::Selector(text) = &given else {
+            attached.push(given);
+            continue;
+        };
+        for name in Name::select(text, context).map_err(|why| anyhow!("--attach {text}: {why}"))? {
+            attached.push(AttachedNode::Container(format!("n{}", attached.len() + 1), name));
+        }
+    }
     Ok(())
 }
 
@@ -126,9 +234,28 @@ mod tests {
     #[test]
     fn a_host_name_is_looked_up_and_kept() {
         let plan = asked("etcd --attach n1=localhost:2379").unwrap();
-        assert!(plan.attach[0].address.ip().is_loopback());
+        assert!(
+            matches!(plan.attach[0], AttachedNode::Address { address, .. } if address.ip().is_loopback())
+        );
         assert_eq!(plan.cluster_options("run".as_ref()).hosts["n1"], "localhost");
         assert!(toml::to_string(&plan).unwrap().contains("\"n1=localhost:2379\""));
+    }
+
+    #[test]
+    fn containers_get_only_faults_that_are_named_and_possible_on_them() {
+        let line = "etcd --attach n1=pod:db/a,n2=pod:db/b:2379,n3=pod:db/c --context lab";
+        assert!(asked(line).unwrap().faults.is_empty());
+        let plan = asked(&format!("{line} --nemesis hard")).unwrap();
+        assert!(plan.left_out["power-cut"].contains("did not start") && !plan.left_out.contains_key("loss"));
+        assert_eq!(
+            toml::from_str::<Options>(&toml::to_string(&plan).unwrap()).unwrap(),
+            *plan
+        );
+        assert!(refused(&format!("{line} --nemesis clock-jump")).contains("is not possible here"));
+        assert!(refused(&format!("{line},n4=127.0.0.1:1")).contains("attach all nodes as containers"));
+        assert!(
+            refused("etcd --agent-image partita").contains("are for nodes that are attached as containers")
+        );
     }
 
     #[test]

@@ -34,6 +34,7 @@ pub(super) struct Constraints<'a> {
     /// The network as asked for.
     pub(super) network: NetworkChoice,
     pub(super) has_other_program: bool,
+    pub(super) has_containers: bool,
     pub(super) obstacle: Obstacle,
 }
 
@@ -106,8 +107,11 @@ impl Constraints<'_> {
             NetworkChoice::Proxy => Some(NetworkKind::Proxy),
             NetworkChoice::Attached => Some(NetworkKind::Attached),
         };
-        if let Some(network) = network.filter(|kind| !fault.networks().contains(kind)) {
-            return Some(fault::why_unsupported_network(fault, network));
+        match network.filter(|kind| !fault.networks().contains(kind)) {
+            Some(_) if self.has_containers && fault.on_containers().is_some() => {}
+            Some(_) if self.has_containers => return Some("Partita did not start these containers".into()),
+            Some(network) => return Some(fault::why_unsupported_network(fault, network)),
+            None => {}
         }
         let lacking = fault
             .needs()
@@ -136,7 +140,7 @@ impl Constraints<'_> {
             Some(_) if !fault.runs_twins() => None,
             _ => fault::why_no_shape(fault, self.nodes.len(), self.target.has_leader()),
         };
-        of_all_shapes.or_else(|| (self.obstacle)(fault))
+        of_all_shapes.or_else(|| (self.obstacle)(fault).filter(|_| !self.has_containers))
     }
 
     /// The faults asked for, each once, in the shapes that are possible with these nodes; and what was left out of a

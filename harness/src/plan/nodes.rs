@@ -7,7 +7,7 @@ use anyhow::bail;
 use partita_nemesis::check_names;
 use partita_targets::{ClusterOptions, LatencyDistribution, Role, Target};
 
-use super::{Options, Plan, node_names};
+use super::{AttachedNode, Options, Plan, node_names};
 
 /// A larger cluster of servers is surely a mistake.
 const SERVERS_MAX: usize = 9;
@@ -89,10 +89,10 @@ impl Plan {
         options.node_arguments.clone_from(&self.node_args);
         options.latency = Duration::from_millis(self.latency_ms);
         options.latency_distribution = self.latency_dist;
-        let hosts = self
-            .attach
-            .iter()
-            .filter_map(|it| Some((it.node.clone(), it.host.clone()?)));
+        let hosts = self.attach.iter().filter_map(|it| match it {
+            AttachedNode::Address { node, host, .. } => Some((node.clone(), host.clone()?)),
+            _ => None,
+        });
         options.hosts = hosts.collect();
         options.has_twins = self.has_twins();
         options

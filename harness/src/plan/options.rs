@@ -59,7 +59,8 @@ pub(crate) struct Options {
     /// follows a colon, as in consul:stale
     #[arg(default_value = "raft", value_parser = target)]
     pub(crate) target: String,
-    /// Test a cluster that already runs, as in n1=127.0.0.1:2379,n2=db2:2379. Partita starts and stops none of its nodes
+    /// Test a cluster that already runs, as in n1=127.0.0.1:2379,n2=db2:2379. For Partita's own faults, name containers:
+    /// n1=docker:NAME, n1=pod:NAMESPACE/NAME, compose:PROJECT or pods:NAMESPACE/LABEL=VALUE
     #[arg(
         long,
         value_name = "NODE=ADDRESS",
@@ -68,6 +69,18 @@ pub(crate) struct Options {
     )]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) attach: Vec<AttachedNode>,
+    /// The image of Partita from which agents join those containers [default: partita]
+    #[arg(long, value_name = "IMAGE")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) agent_image: Option<String>,
+    /// The context of docker or kubectl that they are in [default: the current one]
+    #[arg(long, value_name = "NAME")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) context: Option<String>,
+    /// Run the nodes on these machines, over ssh: one on each, unless --nodes is given
+    #[arg(long, value_name = "HOST,...", value_delimiter = ',')]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) hosts: Vec<String>,
     /// Number of nodes [default: depends on the target, mostly 5]
     #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = nodes)]
     pub(crate) nodes: Nodes,
@@ -244,9 +257,9 @@ impl Default for Options {
 }
 
 impl Options {
-    /// May nodes run another program than the one that the target finds?
+    /// May nodes run another program than the one that the target finds here?
     pub(crate) fn names_other_programs(&self) -> bool {
-        self.binary.is_some() || self.binary_b.is_some() || !self.attach.is_empty()
+        self.binary.is_some() || self.binary_b.is_some() || !self.attach.is_empty() || !self.hosts.is_empty()
     }
 
     /// Parses the words of a command line, `run` first.

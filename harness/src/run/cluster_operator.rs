@@ -1,9 +1,7 @@
 //! Starts nodes, and changes the cluster as its operator would when a fault needs it.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -75,10 +73,11 @@ impl Launcher {
     ///
     /// # Errors
     /// When they can't be written.
-    pub(crate) fn prepare(&self, node: usize) -> anyhow::Result<()> {
+    pub(crate) fn prepare(&self, cluster: &Cluster, node: usize) -> anyhow::Result<()> {
         let data = self.data(node);
         self.target
             .prepare(&self.nodes, &self.nodes[node], &data)
+            .and_then(|()| cluster.send_files(node))
             .with_context(|| format!("failed to write into {}", data.display()))
     }
 
@@ -150,19 +149,16 @@ impl Operator {
 
     /// Writes a wiped node's files anew. A power cut must not take them: it is not the node that failed to sync them.
     fn prepare(&self, node: usize) -> anyhow::Result<()> {
-        self.launcher.prepare(node)?;
+        self.launcher.prepare(&self.cluster, node)?;
         self.cluster.settle_disk(node);
         Ok(())
     }
 
     async fn lose_disk(&self, node: usize) -> anyhow::Result<usize> {
-        let data = self.launcher.data(node);
-        let files = files(&data)?;
-        let wiped = wipe(data).await;
+        let wiped = self.cluster.wipe(node, SYNCED).await;
         // Even after an error the directory may be empty, and the node will be restarted.
         self.prepare(node)?;
-        wiped?;
-        Ok(files)
+        Ok(wiped?)
     }
 
     async fn restart_empty(&self, node: usize) -> anyhow::Result<i32> {
@@ -175,7 +171,7 @@ impl Operator {
             {
                 bail!("pid {pid} still runs after {} s", GONE.as_secs());
             }
-            let wiped = wipe(self.launcher.data(node)).await;
+            let wiped = self.cluster.wipe(node, SYNCED).await;
             wiped.context("can't delete its data")?;
             self.prepare(node)?;
             // If another fault has started the node meanwhile, it may have read the old data.
@@ -266,57 +262,5 @@ impl Administrator for Operator {
                 .await
                 .map_err(|error| format!("{error:#}"))
         })
-    }
-}
-
-/// How many files there are in a directory, and in those in it.
-fn files(directory: &Path) -> io::Result<usize> {
-    let mut files = 0;
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        files += if entry.file_type()?.is_dir() {
-            self::files(&entry.path())?
-        } else {
-            1
-        };
-    }
-    Ok(files)
-}
-
-/// Empties a directory durably: a power cut must not bring its content back. Fails if the disk takes too long.
-async fn wipe(data: PathBuf) -> io::Result<()> {
-    empty(&data)?;
-    // In its own thread, because a fault may delay it. It does no harm if it ends later.
-    let synced = tokio::task::spawn_blocking(move || fs::File::open(&data)?.sync_all());
-    match tokio::time::timeout(SYNCED, synced).await {
-        Ok(synced) => synced.unwrap_or_else(|panic| Err(io::Error::other(panic))),
-        Err(_) => Err(io::ErrorKind::TimedOut.into()),
-    }
-}
-
-/// Leaves an empty directory.
-fn empty(data: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(data) {
-        // The content is deleted first. The directory itself can't be while one of our disks is mounted there.
-        Err(error) if error.kind() == io::ErrorKind::ResourceBusy => Ok(()),
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => fs::create_dir_all(data),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_wiped_directory_is_there_and_empty() {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
-        wipe(data.clone()).await.unwrap();
-        fs::create_dir(data.join("wal")).unwrap();
-        fs::write(data.join("wal/segment"), "promises").unwrap();
-        assert_eq!(files(&data).unwrap(), 1);
-        wipe(data.clone()).await.unwrap();
-        assert_eq!(fs::read_dir(&data).unwrap().count(), 0);
     }
 }

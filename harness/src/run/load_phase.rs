@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use futures_util::future::OptionFuture;
-use partita_nemesis::schedule;
+use partita_nemesis::{Cluster, schedule};
 use tokio::sync::watch;
 
 use super::checks::protocol_invariants::InvariantChecker;
@@ -43,6 +43,10 @@ pub(super) async fn apply(
     observed.ended = tokio::select! {
         () = run.progress.show(|| (recorder.now(), recorder.counts())) => unreachable!("progress is shown until the load ends"),
         () = driver.until_the_end(online) => EndReason::TimeLimit,
+        lost = lost_agent(&live.faults.cluster) => {
+            saved = Err(anyhow!(lost));
+            EndReason::Unknown
+        }
         () = run.progress.interrupted() => EndReason::Interrupted,
         Some(()) = broken, if stops => EndReason::Violation,
         alarm = online.alarm(), if stops => {
@@ -76,6 +80,16 @@ pub(super) async fn apply(
         observed.fact("controller CPU per operation", format!("{each} us"));
     }
     Ok(next)
+}
+
+/// Waits until an agent is lost, and says which.
+async fn lost_agent(cluster: &Cluster) -> String {
+    loop {
+        tokio::time::sleep(Duration::from_millis(250)).await;
+        if let Some(lost) = cluster.lost_agent() {
+            return lost;
+        }
+    }
 }
 
 /// The nemesis of the cluster, which records and shows each fault.

@@ -1,10 +1,13 @@
-//! Finds the programs that the nodes run, and identifies them by a checksum.
+//! Finds the programs, the image or the containers that the nodes run, and identifies them for the report.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
+use std::sync::Arc;
 
-use anyhow::anyhow;
+use anyhow::{anyhow, bail};
+use partita_nemesis::containers::Container;
+use partita_nemesis::image::Image;
 use partita_nemesis::sandbox::SearchPath;
 use partita_targets::{Compatibility, Options, Program};
 
@@ -20,6 +23,9 @@ pub(crate) struct Programs {
     pub(crate) first: Program,
     /// The program of `--binary-b`, which the fault `upgrade` changes nodes to.
     pub(crate) other: Option<Program>,
+    pub(crate) image: Option<Arc<Image>>,
+    /// The nodes, if they are attached as containers.
+    pub(crate) containers: Vec<(String, Container)>,
 }
 
 impl Programs {
@@ -47,7 +53,7 @@ impl Programs {
             };
             found.map_err(|error| Failure::Usage(anyhow!("{flag}: {error}")))
         };
-        let first = match &plan.binary {
+        let mut first = match &plan.binary {
             Some(path) => named("--binary", path)?,
             None => deployment
                 .program(plan.target, &options)
@@ -64,10 +70,24 @@ impl Programs {
         {
             return Err(Failure::Usage(anyhow!("--binary-b: {why}")));
         }
+        let image = plan.target.image().filter(|_| plan.attach.is_empty());
+        let image = image
+            .map(Image::open)
+            .transpose()
+            .map_err(|why| Failure::Usage(anyhow!(why)))?;
+        if let Some(image) = &image {
+            first.version = format!("the image {} ({})", first.version, image.id());
+        } else if !plan.hosts.is_empty() && !plan.target.is_ours() && plan.binary.is_none() {
+            first
+                .version
+                .push_str(" on the controller; the hosts run what is installed there");
+        }
         Ok(Programs {
             options,
             first,
             other,
+            image: image.map(Arc::new),
+            containers: containers(plan).map_err(Failure::Usage)?,
         })
     }
 
@@ -81,8 +101,28 @@ impl Programs {
         if let Some(other) = &self.other {
             facts.push(("other program", format!("{}, {}", identify(other), other.version)));
         }
+        if !self.containers.is_empty() {
+            let each = self
+                .containers
+                .iter()
+                .map(|(node, container)| format!("{node} is {container}"));
+            facts.push(("containers", Vec::from_iter(each).join(". ")));
+        }
         facts
     }
+}
+
+fn containers(plan: &Plan) -> anyhow::Result<Vec<(String, Container)>> {
+    let mut found: Vec<(String, Container)> = Vec::new();
+    for (node, name) in plan.containers() {
+        let container = Container::find(name, plan.context.as_deref(), &plan.container_access())
+            .map_err(|why| anyhow!("--attach {node}={name}: {why}"))?;
+        if let Some((other, _)) = found.iter().find(|(_, other)| other.is(&container)) {
+            bail!("--attach: {other} and {node} are the same container");
+        }
+        found.push((node.clone(), container));
+    }
+    Ok(found)
 }
 
 /// The path and checksum of a program.

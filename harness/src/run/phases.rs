@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use futures_util::future::OptionFuture;
+use partita_checker::Verdict;
 use partita_history::History;
 use partita_nemesis::Cluster;
 use partita_reports::run::Summary;
@@ -49,6 +50,9 @@ pub(crate) async fn execute(
     let tested = test(run, &cluster, tap, &online, invariants.as_ref(), &mut observed).await;
     let stopped = teardown::stop_nodes(run, &cluster, &mut observed).await;
     let invariants = OptionFuture::from(invariants.map(InvariantChecker::finish)).await;
+    if let Some(lost) = cluster.lost_agent() {
+        bail!("{lost}");
+    }
     let tested = tested?;
     stopped?;
     observed.invariants = invariants.transpose()?;
@@ -59,9 +63,17 @@ pub(crate) async fn execute(
     };
 
     // 6. The checkers judge the history, and all results join to the worst.
-    judge(run, offline, online, tap, &mut observed, summary)
-        .await
-        .map(Some)
+    let pending = judge(run, offline, online, tap, &mut observed, summary).await?;
+    let has_anomaly = summary.checks.iter().any(|check| !check.anomalies.is_empty());
+    if summary.verdict == Verdict::Invalid
+        && !has_anomaly
+        && let Some(why) = cluster
+            .disturbance()
+            .or_else(|| run.plan.long_cut_of_containers())
+    {
+        bail!("{}; but the system may not be to blame: {why}", summary.reason);
+    }
+    Ok(Some(pending))
 }
 
 /// From the start of the nodes to the last read. Returns the online checker's tap and the offline checker, which is already

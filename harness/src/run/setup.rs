@@ -106,7 +106,7 @@ impl<'a> RunContext<'a> {
 /// Checks that everything in the plan is possible on this machine.
 fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<()> {
     for fault in plan.asked_by_name() {
-        if !fault.networks().contains(&sandbox.kind()) {
+        if !fault.networks().contains(&sandbox.kind()) && !plan.has_containers() {
             bail!(
                 "fault `{}` is not possible here: {} ({}); or leave it out",
                 fault.name(),
@@ -123,6 +123,13 @@ fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<()> {
         );
     }
     let disk_faults = plan.disk_faults();
+    if plan.has_containers() && !disk_faults.is_empty() {
+        bail!("failpoints are not possible here: Partita did not start these containers");
+    }
+    if !plan.hosts.is_empty() {
+        // The rest is about this machine.
+        return Ok(());
+    }
     if !disk_faults.is_empty()
         && let Some(obstacle) = sandbox.why_no_disk_faults()
     {

@@ -40,7 +40,7 @@ pub(crate) struct SmokeTest {
 pub(crate) async fn attempt(run: &RunContext<'_>) -> anyhow::Result<SmokeTest> {
     let cluster = run
         .deployment
-        .connect(run.plan, &run.sandbox, &run.directory)
+        .connect(run.plan, &run.programs, &run.sandbox, &run.directory)
         .await?;
     let seen = with_cluster(run, &cluster).await;
     cluster.stop_all(teardown::STOP_LIMIT).await;

@@ -43,7 +43,10 @@ pub(super) async fn prepare_hosts(
     }
     let left_out = plan.left_out.iter().map(|(fault, why)| format!("{fault}: {why}"));
     observed.list("left out of the faults", &Vec::from_iter(left_out));
-    let cluster = run.deployment.connect(plan, &run.sandbox, &run.directory).await?;
+    let cluster = run
+        .deployment
+        .connect(plan, &run.programs, &run.sandbox, &run.directory)
+        .await?;
     let for_healing = Arc::downgrade(&cluster);
     run.progress.before_exit(move || {
         if let Some(cluster) = for_healing.upgrade() {
@@ -104,6 +107,9 @@ pub(super) async fn start_nodes(
         directory: run.directory.clone(),
     };
     launcher.programs.options.steps = steps;
+    if let Some(image) = &run.programs.image {
+        cluster.use_image(image, &run.directory)?;
+    }
     let (target, nodes, source) = (&*launcher.target, &launcher.nodes, cluster.control_source());
     cluster.start_relay(|network| target.relay(nodes, network))?;
     let observer = target.observer(nodes, source, STATUS_TIMEOUT);

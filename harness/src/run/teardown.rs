@@ -1,6 +1,5 @@
 //! Stops the nodes, and finds out whether the machine is to blame for any that exited earlier.
 
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -33,7 +32,7 @@ pub(super) async fn stop_nodes(
         .deployment
         .sees_processes()
         .then(|| unexpected_exits::unexpected_exits(cluster));
-    let machine_failed = machine_failed(cluster, &run.directory);
+    let machine_failed = machine_failed(cluster);
     observed.facts.extend(cluster.facts().clone());
     observed.list("ended because of a fault", &cluster.excused_exits());
     let left = cluster.stop_all(STOP_LIMIT).await;
@@ -47,7 +46,7 @@ pub(super) async fn stop_nodes(
 }
 
 /// Why the machine, and not the target, is to blame for nodes that ended; `None` if it isn't.
-fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<String> {
+fn machine_failed(cluster: &Cluster) -> Option<String> {
     let exits = cluster.unexpected_exits();
     let first = exits.first()?;
     if let Some(killed) = exits.iter().find(|exit| exit.exit.signal() == Some(KILLED)) {
@@ -69,7 +68,6 @@ fn machine_failed(cluster: &Cluster, directory: &Path) -> Option<String> {
             first.node
         ));
     }
-    let disk = nix::sys::statvfs::statvfs(directory).ok()?;
-    let free = disk.blocks_available() * disk.fragment_size();
+    let free = cluster.free_bytes(cluster.find(&first.node)?)?;
     (free < FREE_BYTES_MIN).then(|| format!("{} ended, and the disk is full", first.node))
 }

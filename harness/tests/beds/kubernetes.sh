@@ -1,17 +1,7 @@
-# Kubernetes with one node, and the image `localhost/partita:bed` of the program $PARTITA. See `bed.rs` for how it is started.
-bed=$PWD node=10.99.0.1
+# Kubernetes with one node. See `bed.rs` for how it is started.
+. "${0%/*}/engine.sh"
 
-# The kubelet and the runtime write to the machine's folders, kernel settings and control groups. Give them private or read-only ones.
-for folder in /run /var/lib /var/log; do
-    mkdir -p "private$folder"
-    mount --bind "private$folder" $folder
-done
-mkdir changes scratch
-mount -t overlay overlay -o "lowerdir=/etc,upperdir=$bed/changes,workdir=$bed/scratch" /etc
-findmnt -lno TARGET -t cgroup,cgroup2 | xargs -n1 mount -o remount,bind,ro
-mount --bind /proc/sys /proc/sys
-mount --bind /proc/sys/net /proc/sys/net
-mount -o remount,bind,ro /proc/sys
+# The kubelet would change these settings of the machine.
 expected() { echo "$2" >"setting-${1##*/}" && mount --bind "setting-${1##*/}" "/proc/sys/$1"; }
 expected vm/overcommit_memory 1
 expected vm/panic_on_oom 0
@@ -19,41 +9,8 @@ expected kernel/panic 10
 expected kernel/panic_on_oops 1
 expected kernel/keys/root_maxkeys 1000000
 expected kernel/keys/root_maxbytes 25000000
-mount --make-rshared /
-cat >runc-without-cgroups <<'END'
-#!/bin/sh
-for word; do
-    if [ "$last" = --bundle ]; then
-        config=$(jq 'del(.linux.cgroupsPath, .linux.resources)' "$word/config.json") && printf %s "$config" >"$word/config.json"
-    fi
-    last=$word
-done
-exec runc --rootless=true "$@"
-END
-chmod +x runc-without-cgroups
 
-hostname bed
-rm -f /etc/hosts /etc/resolv.conf
-echo "127.0.0.1 localhost
-$node bed" >/etc/hosts
-touch /etc/resolv.conf
-ip link set lo up
-ip link add nowhere up type bridge
-ip address add $node/24 dev nowhere
-ip route add default dev nowhere
-
-# The image also serves as the pods' sandbox.
-mkdir -p image/bin image/tmp image/etc networks
-chmod 1777 image/tmp
-cp "$PARTITA" "$(command -v busybox)" image/bin
-ln -s busybox image/bin/sh
-ldd "$PARTITA" | grep -o '/[^ ]*' | xargs cp --parents -Lt image
-tar -cf layer -C image .
-jq -n --arg sum "sha256:$(sha256sum layer | cut -d' ' -f1)" --arg cpu "$(dpkg --print-architecture)" '{
-    os: "linux", architecture: $cpu, rootfs: {type: "layers", diff_ids: [$sum]},
-    config: {User: "991", Env: ["PATH=/bin"], Cmd: ["busybox", "sleep", "1d"]}}' >settings
-jq -n '[{RepoTags: ["localhost/partita:bed"], Config: "settings", Layers: ["layer"]}]' >manifest.json
-
+mkdir networks
 jq -n '{cniVersion: "0.4.0", name: "bed", type: "ptp", ipam: {type: "host-local", subnet: "10.99.1.0/24"}}' >networks/bed.conf
 cat >containerd.toml <<END
 version = 2
@@ -86,7 +43,7 @@ users: [{name: tester, user: {token: "$token"}}]
 clusters: [{name: bed, cluster: {server: "https://$node:6443", certificate-authority: "$bed/certificates/apiserver.crt"}}]
 END
 until kubectl get --raw /readyz; do sleep 1; done
-tar -c manifest.json settings layer | ctr --namespace k8s.io images import -
+for name in partita etcd; do ctr --namespace k8s.io images import $name.tar; done
 
 access=(--kubeconfig "$KUBECONFIG")
 kube-scheduler "${access[@]}" --leader-elect=false &

@@ -1,4 +1,5 @@
-# Two machines, `one` and `two`, behind real SSH servers. Each has its own network, and its own /tmp in the folder of its name.
+# Three machines, `one`, `two` and `three`, behind real SSH servers. Each has its own network, and its own /tmp and /var/tmp in the
+# folder of its name. The user `guest` may use FUSE.
 # `ip link set one down` cuts a cable. See `bed.rs` for how it is started.
 bed=$PWD
 mount -t tmpfs tmpfs /run
@@ -19,11 +20,15 @@ IdentitiesOnly yes
 IdentityFile $bed/client
 UserKnownHostsFile $bed/known_hosts
 END
+if [ -e /dev/fuse ]; then
+    mknod -m 666 fuse c 10 229
+    mount --bind fuse /dev/fuse
+fi
 # The servers see nothing of our /tmp.
 cp server client.pub /run
 cp "$(command -v sshd)" /run/sshd
 number=0
-for name in one two; do
+for name in one two three; do
     number=$((number + 1))
     mkdir -m 1777 $name
     ip netns add $name
@@ -34,7 +39,7 @@ for name in one two; do
     ip -n $name link set cable up
     ip -n $name link set lo up
     printf 'Host %s\nHostName 10.99.%s.2\n' $name $number >>config
-    ip netns exec $name sh -ec "mount --bind $name /tmp; cd /
+    ip netns exec $name sh -ec "mount --bind $name /var/tmp; mount --bind /var/tmp /tmp; cd /
         exec /run/sshd/sshd -De -f /dev/null -h /run/server -o AuthorizedKeysFile=/run/client.pub -o StrictModes=no" &
     until ssh -F config $name true; do sleep 0.2; done </dev/null
 done

@@ -254,6 +254,7 @@ const FLOORS: &[(&str, &[&str])] = &[
             "replay check_target shrink",
             "hunt maelstrom_store",
             "calibrate serve compare",
+            "remote",
             "matrix",
             "cli",
             "cargo_test_api",

@@ -1,4 +1,4 @@
-//! A test bed: other machines or a Kubernetes cluster, in namespaces that end with the test. The scripts are in `tests/beds`.
+//! A test bed: other machines, Docker or a Kubernetes cluster, in namespaces that end with the test. The scripts are in `tests/beds`.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -8,6 +8,14 @@ use tempfile::TempDir;
 
 use crate::support::{printed, root, skip_optional, until};
 
+/// The scripts, each with the programs that it needs.
+pub(crate) const SSH: (&str, &str) = ("ssh.sh", "ssh sshd ssh-keygen ip etcd jq");
+pub(crate) const DOCKER: (&str, &str) = ("docker.sh", "dockerd docker containerd runc busybox etcd jq");
+pub(crate) const KUBERNETES: (&str, &str) = (
+    "kubernetes.sh",
+    "kube-apiserver kube-controller-manager kube-scheduler kubelet kubectl containerd ctr runc busybox etcd jq",
+);
+
 pub(crate) struct Bed {
     /// `unshare`. Its child is the first process inside, and ends when its input does.
     outside: Child,
@@ -16,7 +24,7 @@ pub(crate) struct Bed {
 
 impl Bed {
     /// Runs a script as root in an empty folder. None, and the test is skipped, without root or these programs.
-    pub(crate) fn start(script: &str, programs: &str) -> Option<Bed> {
+    pub(crate) fn start((script, programs): (&str, &str)) -> Option<Bed> {
         let needs = format!("[ $(id -u) = 0 ] && unshare -nmp true && type {programs}");
         let found = Command::new("bash").args(["-c", &needs]).output();
         let is_there = found.is_ok_and(|found| found.status.success());
@@ -61,6 +69,56 @@ impl Bed {
         command
     }
 
+    /// `partita` with these words, which are separated by spaces.
+    pub(crate) fn partita(&self, line: &str) -> Command {
+        let mut command = self.command(env!("CARGO_BIN_EXE_partita"));
+        command.args(line.split(' '));
+        command
+    }
+
+    /// Whether a run shows an anomaly, with one of a few seeds.
+    pub(crate) fn finds(&self, line: &str) -> bool {
+        let line = |seed| format!("{line} --json --on-violation stop --seed {seed}");
+        (1..=4).any(|seed| crate::defects::tells_an_anomaly(&self.partita(&line(seed)).output().unwrap()))
+    }
+
+    /// Starts a run in which these faults begin one after the other and never end, and waits until all have taken effect.
+    pub(crate) fn begin_faults(&self, line: &str, faults: &[&str]) -> Child {
+        let table = |(at, fault)| {
+            format!(
+                "[[schedule]]\nfaults = [\"{fault}\"]\nat_ms = {}\nfor_ms = 3000000\n",
+                1000 + 2500 * at
+            )
+        };
+        fs::write(
+            self.path().join("all.toml"),
+            faults.iter().enumerate().map(table).collect::<String>(),
+        )
+        .unwrap();
+        let runs = tempfile::tempdir_in(self.path()).unwrap().keep();
+        let mut run = self.partita(&format!(
+            "{line} --schedule all.toml --time-limit 1h --rate 50 --quiet --runs-dir"
+        ));
+        let mut run = run
+            .arg(&runs)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        until("all faults have taken effect", || {
+            assert_eq!(
+                run.try_wait().unwrap(),
+                None,
+                "{}",
+                std::io::read_to_string(run.stderr.take().unwrap()).unwrap()
+            );
+            let recorded = fs::read_to_string(runs.join("latest/faults.jsonl")).unwrap_or_default();
+            assert!(!recorded.contains("\"skipped\""), "{recorded}");
+            recorded.matches("\"injected\"").count() == faults.len()
+        });
+        run
+    }
+
     /// What a shell command prints. It must succeed.
     pub(crate) fn shell(&self, line: &str) -> String {
         let output = self.command("sh").args(["-c", line]).output().unwrap();
@@ -78,6 +136,7 @@ fn at_home<'c>(command: &'c mut Command, folder: &Path) -> &'c mut Command {
         .env("PATH", path)
         .env("HOME", folder);
     command.envs(std::env::var_os("CNI_PATH").map(|plugins| ("CNI_PATH", plugins)));
+    command.env("DOCKER_HOST", format!("unix://{}/docker.sock", folder.display()));
     command.env("KUBECONFIG", folder.join(".kube/config"))
 }
 

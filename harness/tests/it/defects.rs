@@ -9,7 +9,7 @@ use crate::support::{copy_for_all, json, partita, printed, root, run, skip_witho
 const TRIES: u64 = 4;
 
 /// Whether the run told of an anomaly, whole.
-fn tells_an_anomaly(output: &Output) -> bool {
+pub(crate) fn tells_an_anomaly(output: &Output) -> bool {
     match output.status.code() {
         Some(1) => {}
         // Nothing was found this time.

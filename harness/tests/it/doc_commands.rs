@@ -22,7 +22,7 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("./apache-zookeeper-", "it needs ZooKeeper's own archive"),
     ("partita serve", "it never ends; `serving` tests it"),
     ("--attach ", "it needs a cluster that runs; `attached` tests it"),
-    ("etcd-in-docker.toml", "it acts on the machine's containers"),
+    ("--hosts ", "it needs other machines; `hosts` tests it"),
     (
         "matrix --resume",
         "it needs a night that was killed; `nightly` tests it",
@@ -32,7 +32,7 @@ const NOT_RUN: &[(&str, &str)] = &[
         "it is a part of an hour's night; `shards` tests it",
     ),
     ("merge shard-", "it needs those parts"),
-    ("matrix --on ", "it needs other machines; `shards` tests it"),
+    (" --on ", "it needs other machines; `shards` tests it"),
     ("--shards 8  ", "it needs Kubernetes; `shards` tests it"),
     (
         "compare runs/night-",

@@ -10,6 +10,7 @@ mod change_stream;
 mod checking;
 mod config_file;
 mod consistency_levels;
+mod containers;
 mod control_characters;
 mod controller_killed;
 mod defects;
@@ -24,7 +25,9 @@ mod foreign_histories;
 #[path = "../../src/documented_formats.rs"]
 mod formats;
 mod history_formats;
+mod hosts;
 mod hunting;
+mod images;
 mod invariants;
 mod json_output;
 mod known_bugs;

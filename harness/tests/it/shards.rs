@@ -6,7 +6,8 @@ use std::process::{Child, Stdio};
 
 use serde_json::Value;
 
-use crate::bed::Bed;
+use crate::bed::{Bed, KUBERNETES, SSH};
+use crate::formats::assert_documented;
 use crate::support::{json, partita, printed, processes_with, turn, until};
 
 /// A canary, a planted bug and three correct protocols, in virtual time.
@@ -111,6 +112,34 @@ fn begin(bed: &Bed, name: &str, machines: &str) -> (Child, String) {
     (night, shard.unwrap())
 }
 
+/// A hunt on two machines ends with its first violation, long before its time, and otherwise with both shards.
+fn hunt(bed: &Bed, machines: &str) {
+    let hunt = |more: &str| {
+        let line = format!("hunt raft --nodes 3 --nemesis partition,kill --jobs 1 --json {machines} {more}");
+        let output = bed.partita(&line).output().unwrap();
+        let told = json(&output);
+        assert_documented("partita hunt --on HOSTS --json", &told);
+        (told, printed(&output))
+    };
+    let (found, said) = hunt("--defect stale-reads --time 1h --dir found");
+    let mut runs = found["shards"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|shard| shard["run_dir"].as_str());
+    assert!(
+        found["verdict"] == "invalid" && runs.any(|run| bed.path().join(run).join("report.html").exists()),
+        "{said}"
+    );
+    let (nothing, said) = hunt("--time 1s --dir nothing");
+    assert_eq!(
+        nothing["reason"], "nothing was violated in 2 episodes of 2 shards",
+        "{said}"
+    );
+    let commands = bed.shell("jq -c .command nothing/*/corpus.json | sort -u");
+    assert_eq!(commands.lines().count(), 2, "{commands}");
+}
+
 fn exit_code(night: &mut Child) -> Option<i32> {
     until("the night is over", || night.try_wait().unwrap().is_some());
     night.wait().unwrap().code()
@@ -120,17 +149,20 @@ fn exit_code(night: &mut Child) -> Option<i32> {
 #[ignore = "second tier"]
 fn a_night_over_ssh_leaves_nothing_on_the_machines() {
     let _turn = turn();
-    let Some(bed) = Bed::start("ssh.sh", "ssh sshd ssh-keygen ip") else {
+    let Some(bed) = Bed::start(SSH) else {
         return;
     };
     let until_clean = || {
         until("the machines are clean", || {
-            bed.shell("find one two -mindepth 1").is_empty() && processes_with("send-shard\0night").is_empty()
+            bed.shell("find one two -mindepth 1").is_empty() && processes_with("send-shard\0shard").is_empty()
         });
     };
     let (mut night, _) = begin(&bed, "night", "--on one,two");
     assert_eq!(exit_code(&mut night), Some(1));
     assert_whole(&bed.path().join("night"), 8);
+    until_clean();
+
+    hunt(&bed, "--on one,two");
     until_clean();
 
     // One machine sees the end of its input. The other hears nothing any more.
@@ -148,8 +180,7 @@ fn a_night_over_ssh_leaves_nothing_on_the_machines() {
 #[ignore = "second tier"]
 fn a_night_as_a_job_survives_the_loss_of_a_pod() {
     let _turn = turn();
-    let programs = "kube-apiserver kube-controller-manager kube-scheduler kubelet kubectl containerd ctr runc busybox etcd jq";
-    let Some(bed) = Bed::start("kubernetes.sh", programs) else {
+    let Some(bed) = Bed::start(KUBERNETES) else {
         return;
     };
     let machines = "--kubernetes localhost/partita:bed --shards 4";
@@ -173,6 +204,9 @@ fn a_night_as_a_job_survives_the_loss_of_a_pod() {
         "{said}"
     );
     assert_whole(&bed.path().join("night"), 8);
+    until_clean();
+
+    hunt(&bed, "--kubernetes localhost/partita:bed --shards 2");
     until_clean();
 
     let (mut killed, _) = begin(&bed, "killed", machines);

@@ -130,6 +130,20 @@ pub(crate) fn run(runs: &Path, arguments: &[&str]) -> Output {
         .unwrap()
 }
 
+/// Checks that a run found nothing, and that each of these faults took effect. A slow machine may do too little otherwise.
+pub(crate) fn assert_survived(output: &Output, faults: &str) -> serde_json::Value {
+    assert!(matches!(output.status.code(), Some(0 | 3)), "{}", printed(output));
+    let told = json(output);
+    for fault in faults.split(',') {
+        assert!(
+            told["faults"][fault]["took"].as_u64() > Some(0),
+            "{fault}: {}",
+            printed(output)
+        );
+    }
+    told
+}
+
 /// What `run --json` printed.
 pub(crate) fn json(output: &Output) -> serde_json::Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", printed(output)))

@@ -2,8 +2,10 @@
 
 mod command_faults;
 mod corrupted_nodes;
+mod node_environment;
 mod node_names;
 mod stdio_cluster;
+mod through_agents;
 mod twin;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +26,6 @@ use crate::network::{Endpoint, Interference, Link, LinkFault, Netns, Network, Po
 use crate::node::{AttachedNode, CommandSpec, LocalNode, Node, OsError, ProcessState, UnexpectedExit};
 use crate::sandbox::{NetworkKind, Sandbox};
 use crate::shape::CLIENTS;
-use crate::{clock, disk};
 
 /// Why a cluster can't be built or controlled. This is a failure of the harness, not of the system under test.
 #[derive(Debug, thiserror::Error)]
@@ -100,6 +101,7 @@ pub struct Cluster {
     pub(crate) imposed: Mutex<BTreeMap<u64, Instant>>,
     relay: stdio_cluster::RelaySlot,
     twins: twin::Twins,
+    image: Mutex<Option<crate::image::Mounted>>,
 }
 
 impl Cluster {
@@ -126,7 +128,7 @@ impl Cluster {
         }
         let network = match sandbox.netns() {
             Some(setup) => Network::Netns(
-                Netns::build(setup, threads)
+                Netns::build(setup, threads, &[])
                     .await
                     .map_err(ClusterError::Network)?,
             ),
@@ -179,6 +181,7 @@ impl Cluster {
             imposed: Mutex::default(),
             relay: stdio_cluster::RelaySlot::default(),
             twins: twin::Twins::new(sandbox),
+            image: Mutex::default(),
         }
     }
 
@@ -202,74 +205,6 @@ impl Cluster {
             answers.push(task.await.expect("a request does not panic"));
         }
         answers
-    }
-
-    /// Puts each node's data (the folder `data` in its [folder](Cluster::folder)) on a disk that can be made to fail. Call it
-    /// before the first node is started. Returns which faults the disks support here.
-    pub fn mount_disks(&self, options: disk::Options) -> Result<disk::DiskSupport, ClusterError> {
-        // If no backend works, the better one reports why.
-        let (support, _) = disk::detect(self.has_own_mounts);
-        let support = support.unwrap_or(disk::DiskSupport::Everything);
-        for (node, name) in self.nodes.iter().zip(&self.names) {
-            node.mount_disk(support, options)
-                .map_err(|source| ClusterError::Disk {
-                    node: name.clone(),
-                    source: source.into(),
-                })?;
-        }
-        Ok(support)
-    }
-
-    /// Makes the mounted disks [strict](crate::fault::Fault::needs_strict_disks). Call it before the first node is started.
-    pub fn make_disks_strict(&self) {
-        self.nodes.iter().for_each(|node| node.make_disk_strict());
-    }
-
-    /// Makes everything that the nodes have written durable, as in a cluster that has run for a long time.
-    pub fn settle_disks(&self) {
-        self.nodes.iter().for_each(|node| node.settle_disk());
-    }
-
-    /// The same for one node, whose files the controller has just written.
-    pub fn settle_disk(&self, node: usize) {
-        self.nodes[node].settle_disk();
-    }
-
-    /// The system calls that a node has made and that the file system under its data lacks, such as `setxattr`.
-    pub fn refused_calls(&self, node: usize) -> Vec<&'static str> {
-        let refused = self.nodes[node].refused_calls();
-        let was_made = |call: &&str| refused.iter().any(|made| made == call);
-        disk::UNSUPPORTED_CALLS.into_iter().filter(was_made).collect()
-    }
-
-    /// Prepares the nodes for [clock faults](crate::fault::Fault::bends_clocks), on machines where the clocks of a running
-    /// program can't be changed. Call it before the first node is started. Returns how clocks are changed; `None` if they
-    /// can't be.
-    pub fn prepare_clocks(&self) -> Result<Option<String>, ClusterError> {
-        let Ok(mechanism) = clock::mechanism() else {
-            return Ok(None);
-        };
-        if let clock::Mechanism::Preload(library) = &mechanism {
-            if self.has_own_mounts {
-                let program = std::env::current_exe().unwrap_or_default();
-                clock::own_shared_memory(&[&program, self.folder(0)])
-                    .map_err(system("mount private shared memory"))?;
-            }
-            for (node, name) in self.nodes.iter().zip(&self.names) {
-                node.preload_clock(library.clone())
-                    .map_err(|source| ClusterError::Clock {
-                        node: name.clone(),
-                        source: source.into(),
-                    })?;
-            }
-        }
-        Ok(Some(mechanism.to_string()))
-    }
-
-    /// The path at which the controller reaches a node's data, bypassing faults of its disk.
-    pub fn data(&self, node: usize) -> PathBuf {
-        let plain = || self.folders[node].join(disk::DATA);
-        self.nodes[node].data_path().unwrap_or_else(plain)
     }
 
     /// The number of nodes.
@@ -565,27 +500,31 @@ impl Cluster {
         })
     }
 
-    /// Kills every node with all its children. Returns the names of those that were not gone in time.
+    /// Kills every node that it started, with all its children, and ends all agents. Returns the names of the nodes that were not
+    /// gone in time.
     pub async fn stop_all(&self, timeout: Duration) -> Vec<String> {
-        let killed: Vec<(usize, i32)> = (0..self.len())
-            .filter_map(|node| Some((node, self.kill(node)?)))
-            .collect();
         let mut left = Vec::new();
-        for (node, pid) in killed {
+        for (node, pid) in self.kill_ours() {
             if self.wait_for_exit(node, pid, timeout).await.is_none() {
                 left.push(self.name(node).to_owned());
             }
         }
+        self.dismiss_agents();
+        drop(self.image.lock().take());
         left
+    }
+
+    /// Returns the nodes that ran, with their pids.
+    fn kill_ours(&self) -> Vec<(usize, i32)> {
+        let ours = (0..self.len()).filter(|&node| self.nodes[node].is_ours());
+        ours.filter_map(|node| Some((node, self.kill(node)?))).collect()
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
         self.heal_on_exit();
-        for node in 0..self.len() {
-            self.kill(node);
-        }
+        self.kill_ours();
     }
 }
 

@@ -91,6 +91,9 @@ impl SyncHandler {
         // The file that the thread has open. A thread that has ended since needs no answer.
         let file = format!("/proc/{}/fd/{}", call.thread, call.descriptor);
         let file = fs::read_link(file).unwrap_or_default();
+        // A node from an image has its folder at the same path below its own root.
+        let root = fs::read_link(format!("/proc/{}/root", call.thread)).unwrap_or_default();
+        let file = Path::new("/").join(file.strip_prefix(root).unwrap_or(&file));
         let Ok(below) = file.strip_prefix(folder).map(Path::to_owned) else {
             return listener.answer(call, None);
         };

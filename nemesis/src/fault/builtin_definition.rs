@@ -11,6 +11,7 @@ use super::{
     BoxFuture, Capability, Category, Context, Failpoint, Fault, Injected, LENGTHS_MS, Setting, Shape,
     ShapeFacts,
 };
+use crate::containers::Access;
 use crate::disk::{self, DiskSupport};
 use crate::sandbox::NetworkKind;
 use crate::shape::{ShapeDef, Shapes, nodes, shapes};
@@ -29,6 +30,7 @@ pub(super) struct Builtin {
     pub(super) least_nodes: usize,
     pub(super) lengths_ms: &'static [RangeInclusive<u64>],
     pub(super) networks: &'static [NetworkKind],
+    pub(super) on_containers: Option<Access>,
     /// Which faults the victims' disks must support.
     pub(super) needs_disk: Option<DiskSupport>,
     pub(super) needs_strict_disks: bool,
@@ -69,6 +71,7 @@ impl Builtin {
         least_nodes: 1,
         lengths_ms: LENGTHS_MS,
         networks: NetworkKind::ALL,
+        on_containers: None,
         needs_disk: None,
         needs_strict_disks: false,
         needs_connections: false,
@@ -98,7 +101,9 @@ impl Builtin {
 
     async fn try_inject(&self, context: &Context, planned: &PlannedFault) -> Injection {
         let (cluster, def) = (&context.cluster, self.find(&planned.shape));
-        if !self.networks.contains(&cluster.kind()) {
+        if !(self.networks.contains(&cluster.kind())
+            || self.on_containers.is_some() && cluster.has_containers())
+        {
             return Err(super::why_unsupported_network(self, cluster.kind()));
         }
         if let Some(time) = def.and_then(|def| (self.wait)(context, def)) {
@@ -142,6 +147,7 @@ impl Fault for Builtin {
         category: Category,
         lengths_ms: &'static [RangeInclusive<u64>],
         networks: &'static [NetworkKind],
+        on_containers: Option<Access>,
         needs_strict_disks: bool,
         needs_connections: bool,
         needs: Option<Capability>,

@@ -6,6 +6,7 @@ use super::builtin_definition::Builtin;
 use super::kill;
 use super::pending_injection::{Hit, Injection};
 use crate::cluster::Cluster;
+use crate::containers::Access;
 use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;
 
@@ -15,6 +16,7 @@ pub(super) const STOP: Builtin = Builtin {
     nodes_were: "stopped",
     isolates: true,
     inject: |hit| Box::pin(inject(hit)),
+    on_containers: Some(Access::Restart),
     ..Builtin::PLAIN
 };
 

@@ -8,6 +8,7 @@ use super::Context;
 use super::builtin_definition::Builtin;
 use super::pending_injection::{Hit, Injection};
 use crate::cluster::Cluster;
+use crate::containers::Access;
 use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;
 
@@ -20,6 +21,7 @@ pub(super) const KILL: Builtin = Builtin {
     is_outage: true,
     crash_rank: 1,
     inject: |hit| Box::pin(inject(hit)),
+    on_containers: Some(Access::Restart),
     ..Builtin::PLAIN
 };
 

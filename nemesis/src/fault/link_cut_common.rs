@@ -10,6 +10,7 @@ use super::flapping_partition::Flapping;
 use super::pending_injection::{ByHand, Hit, Injection};
 use super::{Category, await_snapshot_lag};
 use crate::cluster::Cluster;
+use crate::containers::Access;
 use crate::fault_evidence::Evidence;
 use crate::network::{Interference, Link};
 use crate::shape::{Course, Draw, links};
@@ -21,6 +22,7 @@ pub(super) const CUT: Builtin = Builtin {
     shapes_on_request: links::CUT_ON_REQUEST,
     by_hand: ByHand::Links,
     isolates: true,
+    on_containers: Some(Access::Network),
     ..Builtin::PLAIN
 };
 

@@ -9,6 +9,7 @@ use rand::RngExt as _;
 use super::builtin_definition::Builtin;
 use super::pending_injection::{ByHand, Hit, Injection};
 use super::{Allowed, BoxFuture, Setting};
+use crate::containers::Access;
 use crate::network::{Interference, Share};
 use crate::sandbox::{self, NetworkKind};
 use crate::shape::links;
@@ -18,6 +19,7 @@ pub(super) const STREAMS: Builtin = Builtin {
     shapes: links::TRAFFIC,
     by_hand: ByHand::Links,
     networks: &[NetworkKind::Switch, NetworkKind::Proxy],
+    on_containers: Some(Access::Network),
     ..Builtin::PLAIN
 };
 

@@ -81,6 +81,7 @@ pub use self::named_sets::{SETS, Set};
 pub use self::registry::{add, all, find, find_with};
 pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
+use crate::containers::Access;
 #[expect(deprecated, reason = "the old paths stay")]
 pub use crate::deprecated::{Need, Standing, not_over, obstacle, obstacle_to_all};
 use crate::sandbox::NetworkKind;
@@ -281,6 +282,12 @@ pub trait Fault: Sync {
         NetworkKind::ALL
     }
 
+    /// What it needs of [containers that already run](crate::containers); `None` if it is not possible on them, unless
+    /// [`networks`](Fault::networks) has [`NetworkKind::Attached`].
+    fn on_containers(&self) -> Option<Access> {
+        None
+    }
+
     /// Whether links can be given instead of a shape.
     fn takes_grudges(&self) -> bool {
         false
@@ -442,7 +449,8 @@ pub fn grudge(fault: &dyn Fault, shape: &str, nodes: &[String]) -> Option<Result
 /// Says that a fault is not possible on a network, and on which it is.
 pub fn why_unsupported_network(fault: &dyn Fault, kind: NetworkKind) -> String {
     if kind == NetworkKind::Attached {
-        return "the cluster already runs, and Partita breaks it only by commands that its definition gives"
+        return "the cluster already runs, and Partita breaks it only by commands that its definition gives, unless its nodes are \
+                attached as containers"
             .into();
     }
     let names: Vec<String> = fault.networks().iter().map(ToString::to_string).collect();

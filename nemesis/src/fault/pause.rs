@@ -6,6 +6,7 @@ use super::builtin_definition::Builtin;
 use super::pending_injection::{Hit, Injection};
 use super::{Context, PAUSES_MS};
 use crate::cluster::Cluster;
+use crate::containers::Access;
 use crate::fault_evidence::Evidence;
 
 pub(super) const PAUSE: Builtin = Builtin {
@@ -17,6 +18,7 @@ pub(super) const PAUSE: Builtin = Builtin {
     is_standard: true,
     is_outage: true,
     inject: |hit| Box::pin(inject(hit)),
+    on_containers: Some(Access::Pause),
     ..Builtin::PLAIN
 };
 

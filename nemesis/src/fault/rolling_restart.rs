@@ -3,6 +3,7 @@
 use super::builtin_definition::Builtin;
 use super::pending_injection::{Hit, Injection, nothing_to_heal};
 use super::{graceful_stop, kill};
+use crate::containers::Access;
 use crate::fault_evidence::Evidence;
 use crate::shape::nodes::{ALL, FOLLOWERS};
 use crate::shape::shapes;
@@ -14,6 +15,7 @@ pub(super) const ROLLING_RESTART: Builtin = Builtin {
     shapes: shapes![ALL.summary("all nodes"), FOLLOWERS],
     lasts: false,
     inject: |hit| Box::pin(inject(hit)),
+    on_containers: Some(Access::Restart),
     ..Builtin::PLAIN
 };
 
@@ -27,6 +29,10 @@ async fn inject(hit: Hit<'_>) -> Injection {
         restarted.push(node);
         evidence.add(graceful_stop::stop(hit.cluster, &[node]).await);
         evidence.add(kill::restart(hit.context.clone(), vec![node]).await);
+        if hit.cluster.has_containers() && hit.cluster.status(node).has_ended() {
+            // The user's cluster must not lose one node after the other.
+            break;
+        }
     }
     Ok(hit.injected(hit.or_none_ran(restarted)?, evidence, nothing_to_heal))
 }

@@ -87,8 +87,7 @@ async fn stall(cluster: &Cluster, nodes: &[usize], seed: u64) -> io::Result<Vec<
             break;
         }
         let looked = Instant::now();
-        let pids = (0..cluster.len()).filter_map(|node| cluster.status(node).pid());
-        let clients = client_connection::client_processes(pids);
+        let clients = client_connection::client_processes();
         let mut busy = ClientConnection::all(&clients, |from, to| {
             nodes.iter().any(|&node| leads_to(cluster, node, from, to))
         });
@@ -129,9 +128,8 @@ fn leads_to(cluster: &Cluster, node: usize, from: SocketAddr, to: SocketAddr) ->
 
 fn waiting(cluster: &Cluster, node: usize, connection: &ClientConnection) -> u64 {
     cluster
-        .status(node)
-        .pid()
-        .map_or(0, |pid| connection.waiting(pid))
+        .node(node)
+        .unsent_bytes(connection.remote(), connection.local())
 }
 
 async fn heal(context: Context, mut stalled: Vec<Stalled>, began: Instant) -> Evidence {

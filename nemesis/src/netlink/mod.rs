@@ -1,6 +1,7 @@
 //! Makes and configures interfaces through rtnetlink(7), in the calling thread's network namespace. We need too little of it
 //! to depend on a program or a library.
 
+pub(crate) mod nftables;
 pub(crate) mod redirect;
 pub(crate) mod socket_diag;
 
@@ -152,17 +153,13 @@ impl Netlink {
     /// Sends one request and returns the body of the answer, which the kernel has ready when the request is sent.
     fn get(&self, kind: u16, flags: libc::c_int, body: &[u8]) -> io::Result<Vec<u8>> {
         let number = self.asked.fetch_add(1, Relaxed) + 1;
-        let flags = u16::try_from(flags | libc::NLM_F_REQUEST).map_err(io::Error::other)?;
-        let length = u32::try_from(HEADER + body.len()).map_err(io::Error::other)?;
-        let mut message = Vec::with_capacity(HEADER + body.len());
-        message.extend(length.to_ne_bytes());
-        message.extend(kind.to_ne_bytes());
-        message.extend(flags.to_ne_bytes());
-        message.extend(number.to_ne_bytes());
-        message.extend([0; 4]);
-        message.extend(body);
+        self.exchange(&message(kind, flags, number, body)?, number)
+    }
+
+    /// Sends requests that have this number, and returns the body of the first answer.
+    fn exchange(&self, message: &[u8], number: u32) -> io::Result<Vec<u8>> {
         let socket = self.socket.as_raw_fd();
-        sendto(socket, &message, &NetlinkAddr::new(0, 0), MsgFlags::empty())?;
+        sendto(socket, message, &NetlinkAddr::new(0, 0), MsgFlags::empty())?;
         let mut answer = [0; 4_096];
         loop {
             let length = match recv(socket, &mut answer, MsgFlags::empty()) {
@@ -185,6 +182,19 @@ impl Netlink {
             }
         }
     }
+}
+
+fn message(kind: u16, flags: libc::c_int, number: u32, body: &[u8]) -> io::Result<Vec<u8>> {
+    let flags = u16::try_from(flags | libc::NLM_F_REQUEST).map_err(io::Error::other)?;
+    let length = u32::try_from(HEADER + body.len()).map_err(io::Error::other)?;
+    let mut message = Vec::with_capacity(HEADER + body.len());
+    message.extend(length.to_ne_bytes());
+    message.extend(kind.to_ne_bytes());
+    message.extend(flags.to_ne_bytes());
+    message.extend(number.to_ne_bytes());
+    message.extend([0; 4]);
+    message.extend(body);
+    Ok(message)
 }
 
 fn ask(kind: u16, flags: libc::c_int, body: &[u8]) -> io::Result<()> {

@@ -15,8 +15,8 @@ use nix::libc;
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, getpid, pidfd_getfd, pidfd_open};
 use socket2::{SockFilter, SockRef};
 
-use super::tcp_table::{self, TcpSocket};
 use crate::procfs;
+use crate::tcp_table::{self, TcpSocket};
 
 const OFFSET_OF_FLAGS: u32 = 13;
 const FIN: u32 = 1;
@@ -110,14 +110,6 @@ impl ClientConnection {
         Some(Duration::from_millis(info.tcpi_last_data_recv.into()))
     }
 
-    /// How many bytes wait at the other end, which is in the network namespace of this process.
-    pub(crate) fn waiting(&self, pid: i32) -> u64 {
-        let is_other_end =
-            |other: &TcpSocket| (other.remote, other.local) == (self.socket.local, self.socket.remote);
-        let other = tcp_table::read(pid).into_iter().find(is_other_end);
-        other.map_or(0, |other| other.waiting)
-    }
-
     /// Lets no more data arrive, until it is [resumed](Self::resume) or dropped. False if the client has closed it.
     pub(crate) fn stall(&mut self) -> io::Result<bool> {
         if let Some(socket) = self.borrow() {
@@ -143,13 +135,9 @@ impl Drop for ClientConnection {
     }
 }
 
-/// The controller and its descendants, but for these nodes and theirs.
-pub(crate) fn client_processes(nodes: impl Iterator<Item = i32>) -> Vec<i32> {
-    let mut processes = procfs::family(getpid().as_raw_pid());
-    for pid in nodes.flat_map(procfs::family) {
-        processes.remove(&pid);
-    }
-    Vec::from_iter(processes)
+/// The controller and its descendants.
+pub(crate) fn client_processes() -> Vec<i32> {
+    Vec::from_iter(procfs::family(getpid().as_raw_pid()))
 }
 
 fn copy_descriptor(pid: Pid, descriptor: RawFd) -> io::Result<OwnedFd> {
@@ -202,7 +190,10 @@ mod tests {
                 sent += more;
             }
             server.set_nonblocking(false).unwrap();
-            assert_eq!(connection.waiting(own), sent as u64);
+            assert_eq!(
+                tcp_table::waiting(own, connection.remote(), connection.local()),
+                sent as u64
+            );
             // More than can be sent without acknowledgements.
             std::thread::scope(|scope| {
                 scope.spawn(|| (&client).write_all(&vec![1; 8 << 20]).unwrap());

@@ -5,9 +5,10 @@ use std::fmt;
 use std::time::Duration;
 
 use rand::RngExt as _;
+use serde::{Deserialize, Serialize};
 
 /// One end of a link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Endpoint {
     /// A node, by its position in the list of nodes.
     Node(usize),
@@ -22,10 +23,22 @@ impl Endpoint {
             Endpoint::Clients => None,
         }
     }
+
+    /// As a number in messages.
+    pub(crate) fn code(self) -> u32 {
+        self.node().map_or(u32::MAX, |node| node as u32)
+    }
+
+    pub(crate) fn from_code(code: u32) -> Endpoint {
+        match code {
+            u32::MAX => Endpoint::Clients,
+            node => Endpoint::Node(node as usize),
+        }
+    }
 }
 
 /// One direction between two ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Link {
     /// The sender.
     pub from: Endpoint,
@@ -55,7 +68,7 @@ pub(crate) fn all_links(nodes: usize) -> BTreeSet<Link> {
 }
 
 /// A share of all packets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Share(u32);
 
 impl Share {
@@ -79,7 +92,7 @@ impl fmt::Display for Share {
 }
 
 /// How delays vary above their minimum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Jitter {
     /// Uniformly, up to this much.
     Even(Duration),
@@ -98,7 +111,7 @@ impl Jitter {
 }
 
 /// What a fault does to a link. Several can be in force at once; the later variants are applied first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Interference {
     /// What is sent arrives later by this much, in the same order.
     Delay {
@@ -179,7 +192,7 @@ impl fmt::Display for Interference {
 }
 
 /// What one fault does to a link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct LinkFault {
     pub(crate) interference: Interference,
     pub(crate) fault: u64,

@@ -48,7 +48,7 @@ impl Network {
     /// What the switch has counted on these links, if there is one.
     fn tally(&self, links: &BTreeSet<Link>) -> Option<Counters> {
         match self {
-            Network::Netns(netns) => netns.tally(links),
+            Network::Netns(netns) | Network::Containers(netns, _) => netns.tally(links),
             Network::Messages(switch) => Some(switch.tally(links)),
             Network::Proxy(_) | Network::Attached(_) => None,
         }
@@ -58,7 +58,7 @@ impl Network {
     pub(crate) async fn probe_cut(&self, links: &BTreeSet<Link>) -> (Evidence, Period) {
         let period = self.begin_period(links);
         let evidence = match self {
-            Network::Netns(netns) => probe_by_datagrams(netns).await,
+            Network::Netns(netns) | Network::Containers(netns, _) => probe_by_datagrams(netns).await,
             Network::Messages(switch) => probe_by_messages(switch).await,
             Network::Proxy(proxy) => watch_cut(proxy, &period).await,
             Network::Attached(_) => Evidence::uncertain(NOT_OURS),
@@ -70,7 +70,9 @@ impl Network {
     /// the probe of the cut has seen.
     pub(crate) async fn probe_refusal(&self, links: &BTreeSet<Link>) -> Option<Evidence> {
         match self {
-            Network::Netns(netns) => Some(packet_fault_probe::probe_refusal(netns, links).await),
+            Network::Netns(netns) | Network::Containers(netns, _) => {
+                Some(packet_fault_probe::probe_refusal(netns, links).await)
+            }
             Network::Proxy(_) | Network::Messages(_) | Network::Attached(_) => None,
         }
     }
@@ -84,7 +86,9 @@ impl Network {
         links: &BTreeSet<Link>,
     ) -> Evidence {
         match self {
-            Network::Netns(netns) => packet_fault_probe::probe(netns, fault, interference, links).await,
+            Network::Netns(netns) | Network::Containers(netns, _) => {
+                packet_fault_probe::probe(netns, fault, interference, links).await
+            }
             Network::Messages(switch) => {
                 packet_fault_probe::probe_messages(switch, interference, links).await
             }
@@ -99,7 +103,7 @@ impl Network {
     /// Probes whether these links carry again, as far as no other fault cuts them.
     pub(crate) async fn probe_healed(&self, period: &Period) -> Evidence {
         let mut evidence = match self {
-            Network::Netns(netns) => probe_by_datagrams(netns).await,
+            Network::Netns(netns) | Network::Containers(netns, _) => probe_by_datagrams(netns).await,
             Network::Messages(switch) => probe_by_messages(switch).await,
             Network::Proxy(proxy) => watch_healed(proxy, period).await,
             Network::Attached(_) => Evidence::uncertain(NOT_OURS),
@@ -114,7 +118,7 @@ impl Network {
     /// Probes whether nothing is done to these links any more, as far as other faults let them be.
     pub(crate) async fn probe_cleared(&self, period: &Period, links: &BTreeSet<Link>) -> Evidence {
         let carried = self.probe_healed(period).await;
-        let Network::Netns(netns) = self else {
+        let (Network::Netns(netns) | Network::Containers(netns, _)) = self else {
             return carried;
         };
         let clear = packet_fault_probe::probe_clear(netns, links).await;
@@ -124,7 +128,8 @@ impl Network {
     /// Describes the links that don't carry traffic although no fault is in force.
     pub(crate) async fn leftovers(&self) -> Option<String> {
         let evidence = match self {
-            Network::Netns(netns) => probe_by_datagrams(netns).await,
+            Network::Containers(netns, _) if !netns.has_probes() => return None,
+            Network::Netns(netns) | Network::Containers(netns, _) => probe_by_datagrams(netns).await,
             Network::Messages(switch) => probe_by_messages(switch).await,
             Network::Proxy(_) | Network::Attached(_) => return None,
         };

@@ -1,6 +1,9 @@
 //! The network between nodes and clients, and how its links are cut.
 
 pub(crate) mod client_connection;
+pub(crate) mod connection_relay;
+pub(crate) mod container_filter;
+mod end;
 mod iptables;
 mod link;
 mod link_probe;
@@ -10,18 +13,19 @@ mod packet_fault_probe;
 mod proxy;
 pub(crate) mod shorten_tcp_backoff;
 pub(crate) mod switch;
-mod tcp_table;
 mod udp_prober;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
+use connection_relay::Front;
+pub(crate) use end::PORT;
 pub(crate) use iptables::Iptables;
 pub(crate) use link::LinkFault;
 pub use link::{Endpoint, Interference, Jitter, Link, Share};
 pub(crate) use message_switch::MessageSwitch;
-pub(crate) use netns::{Netns, NetnsBackend, NetnsSetup};
+pub(crate) use netns::{Netns, NetnsBackend, NetnsSetup, join_switch};
 pub(crate) use proxy::Proxy;
 
 /// Which of a node's two ports.
@@ -37,6 +41,8 @@ pub enum PortRole {
 #[derive(Debug)]
 pub(crate) enum Network {
     Netns(Netns),
+    /// That of containers, with the two ports that stand for each: for clients, and for control.
+    Containers(Netns, Vec<[Arc<Front>; 2]>),
     Proxy(Proxy),
     /// The nodes have no addresses: a relay carries their messages.
     Messages(Arc<MessageSwitch>),
@@ -58,6 +64,7 @@ impl Network {
     pub(crate) fn listen(&self, node: usize, role: PortRole) -> SocketAddr {
         match self {
             Network::Netns(_) => (netns::address(Endpoint::Node(node)), fixed_port(role)).into(),
+            Network::Containers(_, fronts) => fronts[node][1].address(),
             Network::Proxy(proxy) => proxy.listen(node, role),
             Network::Messages(_) => (Ipv4Addr::LOCALHOST, 0).into(),
             Network::Attached(addresses) => addresses[node],
@@ -67,6 +74,7 @@ impl Network {
     pub(crate) fn dial(&self, node: usize, role: PortRole) -> SocketAddr {
         match self {
             Network::Netns(_) | Network::Messages(_) | Network::Attached(_) => self.listen(node, role),
+            Network::Containers(_, fronts) => fronts[node][0].address(),
             Network::Proxy(proxy) => proxy.front(node, role),
         }
     }
@@ -74,13 +82,13 @@ impl Network {
     pub(crate) fn control_source(&self) -> Option<IpAddr> {
         match self {
             Network::Netns(_) => Some(netns::control_source()),
-            Network::Proxy(_) | Network::Messages(_) | Network::Attached(_) => None,
+            Network::Containers(..) | Network::Proxy(_) | Network::Messages(_) | Network::Attached(_) => None,
         }
     }
 
     pub(crate) fn facts(&self) -> BTreeMap<String, String> {
         match self {
-            Network::Netns(netns) => netns.facts(),
+            Network::Netns(netns) | Network::Containers(netns, _) => netns.facts(),
             Network::Proxy(_) => BTreeMap::from([(
                 "recovery of tcp".into(),
                 "the forwarder keeps connections open: held bytes are delivered when a link is healed".into(),
@@ -96,7 +104,7 @@ impl Network {
     /// Begins to interfere; returns once it is in force.
     pub(crate) async fn impose(&self, force: LinkFault, links: BTreeSet<Link>) -> Result<(), String> {
         match self {
-            Network::Netns(netns) => netns.impose(force, links).await,
+            Network::Netns(netns) | Network::Containers(netns, _) => netns.impose(force, links).await,
             Network::Proxy(proxy) => proxy.impose(force, links),
             Network::Messages(switch) => {
                 switch.impose(force, links);
@@ -109,7 +117,7 @@ impl Network {
     /// Undoes what one fault did; returns the links that it had interfered with.
     pub(crate) async fn lift(&self, fault: u64) -> Result<BTreeSet<Link>, String> {
         match self {
-            Network::Netns(netns) => netns.lift(fault).await,
+            Network::Netns(netns) | Network::Containers(netns, _) => netns.lift(fault).await,
             Network::Proxy(proxy) => Ok(proxy.lift(fault)),
             Network::Messages(switch) => Ok(switch.change(|table| table.lift(fault).links)),
             Network::Attached(_) => Ok(BTreeSet::new()),
@@ -119,7 +127,7 @@ impl Network {
     /// Undoes everything, blocking the calling thread for some milliseconds.
     pub(crate) fn lift_all(&self) -> Result<BTreeSet<Link>, String> {
         match self {
-            Network::Netns(netns) => netns.lift_all(),
+            Network::Netns(netns) | Network::Containers(netns, _) => netns.lift_all(),
             Network::Proxy(proxy) => Ok(proxy.lift_all()),
             Network::Messages(switch) => Ok(switch.change(|table| table.lift_all().links)),
             Network::Attached(_) => Ok(BTreeSet::new()),
@@ -129,7 +137,7 @@ impl Network {
     /// The links that nothing is meant to get through now.
     pub(crate) fn cut(&self) -> BTreeSet<Link> {
         match self {
-            Network::Netns(netns) => netns.cut(),
+            Network::Netns(netns) | Network::Containers(netns, _) => netns.cut(),
             Network::Proxy(proxy) => proxy.cut(),
             Network::Messages(switch) => switch.cut(),
             Network::Attached(_) => BTreeSet::new(),

@@ -8,23 +8,29 @@
 //! The namespaces have no names and belong to threads, so two sandboxes on one machine use the same addresses and
 //! never meet. With packet filters a link a > b is cut where it ends: the filter of b drops what comes from a. What
 //! the controller itself wants to know of a node it asks from the control address, which no fault cuts.
+//!
+//! A node on another machine has an empty namespace here, whose frames its agent relays to the real one. Containers bring their own
+//! namespaces and addresses, and are cut by [filters in their agents](super::container_filter).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use tokio::task::{JoinHandle, spawn_blocking};
 
+use super::container_filter::ContainerFilters;
+use super::end::{self, End, Ends, LocalEnd, RemoteEnd};
 use super::iptables::{self, Iptables};
 use super::link::{Endpoint, Lifted, Link, LinkFault, LinkFaults, all_links};
-use super::shorten_tcp_backoff::{Recovery, TcpChoice, reset_connections, write_setting};
-use super::switch::{Counters, Switch};
-use super::udp_prober::{End, PORT, Prober, open_end};
+use super::shorten_tcp_backoff::{Recovery, TcpChoice, write_setting};
+use super::switch::{Counters, Switch, relay_frames};
+use super::udp_prober::Prober;
+use crate::channel::Channel;
 use crate::namespaces::NetnsThread;
 use crate::netlink;
 
@@ -34,8 +40,6 @@ const NODES_MAX: usize = 30;
 
 pub(super) const CLIENTS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 254);
 pub(super) const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 253);
-/// How long one waits for an answer to a knock.
-const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The links for which a probe has an expectation. Slow or lossy links may show either result.
 #[derive(Debug, PartialEq, Eq)]
@@ -66,17 +70,23 @@ pub(crate) struct NetnsSetup {
 #[derive(Debug)]
 enum Fabric {
     /// A bridge, and a packet filter at each end.
-    Filters(Iptables),
+    Filters(Iptables, Namespaces),
     /// A switch of our own, in the namespace of the hub.
-    Switch { switch: Switch, _hub: NetnsThread },
+    Switch {
+        switch: Switch,
+        _hub: NetnsThread,
+        _namespaces: Namespaces,
+    },
+    /// The network of containers, and a filter in each of their agents.
+    Containers(Arc<ContainerFilters>),
 }
+
+type Namespaces = BTreeMap<Endpoint, Arc<NetnsThread>>;
 
 #[derive(Debug)]
 pub(crate) struct Netns {
     means: Fabric,
-    netns_threads: Vec<Arc<NetnsThread>>,
-    /// A namespace in the controller's own namespace.
-    controller: NetnsThread,
+    ends: Ends,
     faults: Arc<Mutex<LinkFaults>>,
     prober: Arc<Mutex<Prober>>,
     recovery: Recovery,
@@ -110,10 +120,12 @@ pub(crate) fn control_source() -> IpAddr {
 }
 
 impl Netns {
-    /// Joins the threads, each of which has a network namespace of its own, to a network.
+    /// Joins the threads, each of which has a network namespace of its own, to a network. If there are `agents`, one for each
+    /// thread, the nodes are on their machines.
     pub(crate) async fn build(
         setup: &NetnsSetup,
         netns_threads: Vec<Arc<NetnsThread>>,
+        agents: &[Arc<Channel>],
     ) -> Result<Netns, String> {
         if netns_threads.len() > NODES_MAX {
             return Err(format!("it has room for {NODES_MAX} nodes"));
@@ -121,57 +133,89 @@ impl Netns {
         let open = |name, own_network| {
             NetnsThread::open(name, own_network).map_err(|error| format!("make the {name}: {error}"))
         };
-        let controller = open("hall", false)?;
+        let controller = Arc::new(open("hall", false)?);
         let recovery = Recovery::choose(setup.tcp, setup.ss.clone());
         // The pairs of interfaces have to be there before the nodes' ends can be set up.
         let cables = cables(&netns_threads, &controller);
+        let mut namespaces: Namespaces = (0..).map(Endpoint::Node).zip(netns_threads).collect();
+        namespaces.insert(Endpoint::Clients, Arc::clone(&controller));
         let means = match &setup.backend {
+            NetnsBackend::Filters(_) if !agents.is_empty() => {
+                return Err("other machines need the switch".into());
+            }
             NetnsBackend::Filters(tools) => {
                 answer(controller.start(move || build_bridge(&cables).map_err(context("lay the bridge"))))
                     .await?;
-                Fabric::Filters(tools.clone())
+                Fabric::Filters(tools.clone(), namespaces.clone())
             }
             NetnsBackend::Switch => {
                 let hub = open("hub", true)?;
                 let laid = hub.start(move || build_hub(&cables).map_err(context("lay the hub")));
-                let switch = answer(laid).await?;
-                Fabric::Switch { switch, _hub: hub }
+                Fabric::Switch {
+                    switch: answer(laid).await?,
+                    _hub: hub,
+                    _namespaces: namespaces.clone(),
+                }
             }
         };
-        let ends = (0..netns_threads.len())
-            .map(Endpoint::Node)
-            .chain([Endpoint::Clients]);
-        let configured: Vec<_> = ends
-            .map(|end| {
-                let netns_thread = thread_of(&netns_threads, &controller, end);
-                let filters = match &setup.backend {
-                    NetnsBackend::Filters(tools) => Some((tools.clone(), netns_thread.lock_file())),
-                    NetnsBackend::Switch => None,
-                };
-                let recovery = recovery.clone();
-                (
-                    end,
-                    netns_thread.start(move || configure(end, filters, &recovery)),
-                )
+        let agent_of = |end: Endpoint| agents.get(end.node()?).cloned();
+        let begin = |(&end, thread): (&Endpoint, &Arc<NetnsThread>)| {
+            let filters = match &setup.backend {
+                NetnsBackend::Filters(tools) => Some((tools.clone(), thread.lock_file())),
+                NetnsBackend::Switch => None,
+            };
+            let (recovery, agent) = (recovery.clone(), agent_of(end));
+            thread.start(move || match agent {
+                Some(agent) => relay_frames(INTERFACE, &agent).map_err(context("relay frames")),
+                None => configure(end, filters, &recovery),
             })
-            .collect();
-        let mut ends = BTreeMap::new();
-        for (end, opened) in configured {
-            ends.insert(end, answer(opened).await?);
+        };
+        for configured in Vec::from_iter(namespaces.iter().map(begin)) {
+            answer(configured).await?;
         }
-        Ok(Netns {
+        let mut ends = Ends::new();
+        for (end, thread) in namespaces {
+            let opened: Arc<dyn End> = match agent_of(end) {
+                Some(agent) => {
+                    let remote = RemoteEnd::default();
+                    remote.connect(&agent);
+                    Arc::new(remote)
+                }
+                None => open_end(end, thread, recovery.clone())?,
+            };
+            ends.insert(end, opened);
+        }
+        Ok(Netns::new(means, ends, Arc::default(), recovery))
+    }
+
+    /// The network of these containers.
+    pub(crate) fn of_containers(filters: Arc<ContainerFilters>) -> Netns {
+        let ends = filters.ends.iter().map(|end| Arc::clone(end) as Arc<dyn End>);
+        let (ends, faults) = (
+            (0..).map(Endpoint::Node).zip(ends).collect(),
+            Arc::clone(&filters.faults),
+        );
+        Netns::new(Fabric::Containers(filters), ends, faults, Recovery::KernelDefault)
+    }
+
+    fn new(means: Fabric, ends: Ends, faults: Arc<Mutex<LinkFaults>>, recovery: Recovery) -> Netns {
+        let prober = Arc::new(Mutex::new(Prober::new(ends.clone())));
+        Netns {
             means,
-            netns_threads,
-            controller,
-            faults: Arc::default(),
-            prober: Arc::new(Mutex::new(Prober::new(ends))),
+            ends,
+            faults,
+            prober,
             recovery,
-        })
+        }
     }
 
     pub(crate) fn facts(&self) -> BTreeMap<String, String> {
         let cut_by = match &self.means {
-            Fabric::Filters(tools) => ("packet filter".into(), tools.restore.display().to_string()),
+            Fabric::Filters(tools, _) => ("packet filter".into(), tools.restore.display().to_string()),
+            Fabric::Containers(_) => (
+                "packet filter".into(),
+                "nftables, in the agent of each container".into(),
+            ),
             Fabric::Switch { switch, .. } => {
                 let others = match switch.obstacle() {
                     None => "links without a fault are left to the kernel".to_owned(),
@@ -191,7 +235,7 @@ impl Netns {
 
     /// Begins to interfere with links. Returns once it is in force.
     pub(crate) async fn impose(&self, force: LinkFault, links: BTreeSet<Link>) -> Result<(), String> {
-        if let Fabric::Filters(_) = self.means
+        if let Fabric::Filters(..) = self.means
             && let Some(obstacle) = iptables::obstacle(force.interference)
         {
             return Err(obstacle);
@@ -215,17 +259,15 @@ impl Netns {
         let mut result = Ok(());
         match &self.means {
             Fabric::Switch { switch, .. } => result = set_switch(switch, &self.faults.lock()),
-            Fabric::Filters(tools) => {
-                let ends = (0..self.netns_threads.len())
-                    .map(Endpoint::Node)
-                    .chain([Endpoint::Clients]);
-                for end in ends {
-                    result = result.and(self.netns_thread(end).run(self.enforcement(tools, end)));
+            Fabric::Containers(filters) => result = filters.enforce(),
+            Fabric::Filters(tools, namespaces) => {
+                for (&end, thread) in namespaces {
+                    result = result.and(thread.run(self.enforcement(tools, end, thread)));
                 }
             }
         }
-        for (end, reset_job) in self.resets(&opened) {
-            result = result.and(self.netns_thread(end).run(reset_job));
+        for (end, peers) in self.peers(&opened) {
+            result = result.and(end.reset_connections(peers));
         }
         result.map(|()| links)
     }
@@ -239,11 +281,28 @@ impl Netns {
         self.faults.lock().in_force()
     }
 
+    pub(crate) fn has_probes(&self) -> bool {
+        !matches!(&self.means, Fabric::Containers(filters) if !filters.are_on)
+    }
+
+    fn links(&self) -> BTreeSet<Link> {
+        all_links(self.ends.keys().filter_map(|end| end.node()).count())
+    }
+
+    /// The links from and to ends that are down. They can't be probed.
+    pub(crate) fn down(&self) -> BTreeSet<Link> {
+        let is_down = |end| self.ends.get(&end).is_some_and(|end| !end.is_up());
+        self.links()
+            .into_iter()
+            .filter(|link| is_down(link.from) || is_down(link.to))
+            .collect()
+    }
+
     /// What is to be seen of links now.
     pub(crate) fn expected(&self) -> Expected {
+        let mut open = &self.links() - &self.down();
         let table = self.faults.lock();
         let in_force = table.in_force();
-        let mut open = all_links(self.netns_threads.len());
         open.retain(|link| !in_force.contains_key(link));
         Expected {
             cut: table.cut(),
@@ -257,25 +316,22 @@ impl Netns {
         work: impl FnOnce(&mut Prober) -> T + Send + 'static,
     ) -> Result<T, String> {
         let prober = Arc::clone(&self.prober);
-        let done = tokio::task::spawn_blocking(move || work(&mut prober.lock())).await;
+        let done = spawn_blocking(move || work(&mut prober.lock())).await;
         done.map_err(|error| error.to_string())
     }
 
     /// Begins a connection over a link; whether it is refused. Nothing but the link refuses it.
-    pub(crate) fn start_connect(&self, link: Link) -> oneshot::Receiver<bool> {
-        let listener = SocketAddr::new(address(link.to).into(), PORT);
-        let connect = move || {
-            let answer = TcpStream::connect_timeout(&listener, TIMEOUT);
-            answer.is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
-        };
-        self.netns_thread(link.from).start(connect)
+    pub(crate) fn start_connect(&self, link: Link) -> JoinHandle<bool> {
+        let end = Arc::clone(end::sender(&self.ends, link));
+        spawn_blocking(move || end.is_refused(link))
     }
 
     /// What the switch has counted on these links, if it is one.
     pub(crate) fn tally(&self, links: &BTreeSet<Link>) -> Option<Counters> {
         match &self.means {
             Fabric::Switch { switch, .. } => Some(switch.tallies(links).into_values().sum()),
-            Fabric::Filters(_) => None,
+            Fabric::Containers(filters) => Some(filters.tally(links)),
+            Fabric::Filters(..) => None,
         }
     }
 
@@ -284,20 +340,17 @@ impl Netns {
         matches!(&self.means, Fabric::Switch { switch, .. } if switch.leaves(links))
     }
 
-    fn netns_thread(&self, end: Endpoint) -> &NetnsThread {
-        thread_of(&self.netns_threads, &self.controller, end)
-    }
-
     /// Has what the table says be in force on these links: all at once, or, with filters, end by end.
     async fn enforce(&self, links: &BTreeSet<Link>) -> Result<(), String> {
-        let tools = match &self.means {
+        let (tools, namespaces) = match &self.means {
             Fabric::Switch { switch, .. } => return set_switch(switch, &self.faults.lock()),
-            Fabric::Filters(tools) => tools,
+            Fabric::Containers(filters) => return filters.enforce(),
+            Fabric::Filters(tools, namespaces) => (tools, namespaces),
         };
         let ends: BTreeSet<Endpoint> = links.iter().map(|link| link.to).collect();
         let begun: Vec<_> = ends
             .into_iter()
-            .map(|end| self.netns_thread(end).start(self.enforcement(tools, end)))
+            .map(|end| namespaces[&end].start(self.enforcement(tools, end, &namespaces[&end])))
             .collect();
         let mut result = Ok(());
         for enforced in begun {
@@ -312,12 +365,9 @@ impl Netns {
         &self,
         tools: &Iptables,
         end: Endpoint,
+        thread: &NetnsThread,
     ) -> impl FnOnce() -> Result<(), String> + Send + use<> + 'static {
-        let (tools, faults, lock) = (
-            tools.clone(),
-            Arc::clone(&self.faults),
-            self.netns_thread(end).lock_file(),
-        );
+        let (tools, faults, lock) = (tools.clone(), Arc::clone(&self.faults), thread.lock_file());
         move || {
             let in_force = faults.lock().in_force();
             tools.restore(&lock, &iptables::rules(end, &in_force))
@@ -326,46 +376,49 @@ impl Netns {
 
     /// Resets the connections over links that dropped everything, on kernels where TCP's back-off can't be bounded.
     async fn reset_opened(&self, links: &BTreeSet<Link>) -> Result<(), String> {
-        let resets = self.resets(links).into_iter();
-        let begun: Vec<_> = resets
-            .map(|(end, reset_job)| self.netns_thread(end).start(reset_job))
-            .collect();
-        for done in begun {
-            answer(done).await?;
+        let reset = |(end, peers): (Arc<dyn End>, _)| spawn_blocking(move || end.reset_connections(peers));
+        for done in Vec::from_iter(self.peers(links).into_iter().map(reset)) {
+            done.await.map_err(|error| error.to_string())??;
         }
         Ok(())
     }
 
-    /// What has to be done for that at each end.
-    fn resets(
-        &self,
-        links: &BTreeSet<Link>,
-    ) -> BTreeMap<Endpoint, impl FnOnce() -> Result<(), String> + Send + 'static> {
-        let Recovery::ResetConnections(ss) = &self.recovery else {
-            return BTreeMap::new();
-        };
+    /// Each end of these links, with its peers on them.
+    fn peers(&self, links: &BTreeSet<Link>) -> Vec<(Arc<dyn End>, BTreeSet<Endpoint>)> {
         let mut peers: BTreeMap<Endpoint, BTreeSet<Endpoint>> = BTreeMap::new();
-        for link in links {
+        for link in links
+            .iter()
+            .filter(|_| !matches!(self.means, Fabric::Containers(_)))
+        {
             peers.entry(link.to).or_default().insert(link.from);
             peers.entry(link.from).or_default().insert(link.to);
         }
-        let job = |(end, peers)| {
-            let ss = ss.clone();
-            (end, move || reset_connections(&ss, end, &peers))
-        };
-        peers.into_iter().map(job).collect()
+        let with_end = |(end, peers)| Some((Arc::clone(self.ends.get(&end)?), peers));
+        peers.into_iter().filter_map(with_end).collect()
     }
 }
 
-fn thread_of<'a>(
-    netns_threads: &'a [Arc<NetnsThread>],
-    controller: &'a NetnsThread,
-    end: Endpoint,
-) -> &'a NetnsThread {
-    match end {
-        Endpoint::Node(index) => &netns_threads[index],
-        Endpoint::Clients => controller,
-    }
+/// In an agent: connects the namespace of a node to the controller's switch.
+pub(crate) fn join_switch(
+    setup: &NetnsSetup,
+    node: usize,
+    thread: &Arc<NetnsThread>,
+    controller: &Arc<Channel>,
+) -> Result<(), String> {
+    let (end, recovery) = (
+        Endpoint::Node(node),
+        Recovery::choose(setup.tcp, setup.ss.clone()),
+    );
+    netlink::add_veth("cable", INTERFACE, thread.namespace()).map_err(context("make interfaces"))?;
+    relay_frames("cable", controller).map_err(context("relay frames"))?;
+    let own = recovery.clone();
+    thread.run(move || configure(end, None, &own))?;
+    end::serve(controller, open_end(end, Arc::clone(thread), recovery)?, None);
+    Ok(())
+}
+
+fn open_end(end: Endpoint, thread: Arc<NetnsThread>, recovery: Recovery) -> Result<Arc<LocalEnd>, String> {
+    LocalEnd::open(end, Arc::new(|end| Some(address(end))), thread, recovery)
 }
 
 async fn answer<T>(answer: oneshot::Receiver<Result<T, String>>) -> Result<T, String> {
@@ -446,7 +499,7 @@ fn configure(
     end: Endpoint,
     filters: Option<(Iptables, std::path::PathBuf)>,
     recovery: &Recovery,
-) -> Result<End, String> {
+) -> Result<(), String> {
     let address = address(end);
     if end != Endpoint::Clients {
         netlink::set_up("lo").map_err(context("set up loopback"))?;
@@ -468,5 +521,5 @@ fn configure(
     if let Some((tools, lock)) = filters {
         iptables::install(&tools, &lock)?;
     }
-    open_end(address).map_err(|error| format!("open a socket at {address}: {error}"))
+    Ok(())
 }

@@ -110,7 +110,7 @@ pub(super) async fn probe_messages(
 pub(super) async fn probe_clear(netns: &Netns, links: &BTreeSet<Link>) -> Evidence {
     let mut trials = Trials::begin();
     loop {
-        let busy: BTreeSet<Link> = netns.in_force().into_keys().collect();
+        let busy: BTreeSet<Link> = netns.in_force().into_keys().chain(netns.down()).collect();
         let clear: BTreeSet<Link> = links.difference(&busy).copied().collect();
         if clear.is_empty() {
             return Evidence::new(true, "other faults hold all of the links");
@@ -155,6 +155,7 @@ fn cut_by_others(netns: &Netns, fault: u64) -> BTreeSet<Link> {
                 .any(|force| force.fault != fault && force.interference.is_cut())
         })
         .map(|(link, _)| link)
+        .chain(netns.down())
         .collect()
 }
 
@@ -234,18 +235,15 @@ fn judge(interference: Interference, echoes: &BTreeMap<Link, Arrivals>) -> (bool
 
 /// Connects over each link, and counts the refusals. Every end has a listener, so only a link can refuse.
 pub(super) async fn probe_refusal(netns: &Netns, links: &BTreeSet<Link>) -> Evidence {
+    let links = links - &netns.down();
     let begun: Vec<_> = links.iter().map(|link| netns.start_connect(*link)).collect();
     let mut refused = 0;
     for connected in begun {
-        refused += usize::from(connected.await == Ok(true));
+        refused += usize::from(connected.await.unwrap_or(false));
     }
-    let drained = netns
-        .with_prober(|prober| prober.drain_connections())
-        .await
-        .is_ok();
     let count = links.len();
     Evidence::new(
-        refused == count && drained,
+        refused == count,
         format!("on {refused} of {count} links a new connection was refused at once"),
     )
 }

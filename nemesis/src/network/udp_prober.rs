@@ -1,14 +1,11 @@
 //! Sends UDP datagrams over links, to see which carry them and with what delay, loss and order.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4, TcpListener, UdpSocket};
 use std::time::{Duration, Instant};
 
-use super::link::{Endpoint, Link};
+use super::end::{Ends, sender};
+use super::link::{Endpoint, Link, all_links};
 
-/// The port that probe datagrams are sent to, and that answers those who knock.
-pub(super) const PORT: u16 = 7999;
 /// How long a cut link is watched, so that several datagrams have had the time to get through.
 const WATCH: Duration = Duration::from_millis(90);
 /// How long a link to which nothing is done is given until it carries.
@@ -19,18 +16,9 @@ const ROUND: Duration = Duration::from_millis(25);
 const CLOSE_ROUND: Duration = Duration::from_millis(5);
 const POLL: Duration = Duration::from_millis(1);
 
-/// The probe's sockets at one end. A socket stays in the namespace that it was made in, whichever thread uses it.
-#[derive(Debug)]
-pub(crate) struct End {
-    address: Ipv4Addr,
-    socket: UdpSocket,
-    /// Takes up connections of those who knock.
-    listener: TcpListener,
-}
-
 #[derive(Debug)]
 pub(crate) struct Prober {
-    ends: BTreeMap<Endpoint, End>,
+    ends: Ends,
     probes: u64,
 }
 
@@ -43,20 +31,6 @@ pub(crate) struct Arrivals {
     pub(crate) twice: u32,
     pub(crate) overtaken: u32,
     seen: BTreeSet<u32>,
-}
-
-/// Opens one end, in the calling thread's network namespace.
-pub(crate) fn open_end(address: Ipv4Addr) -> io::Result<End> {
-    let place = SocketAddrV4::new(address, PORT);
-    let socket = UdpSocket::bind(place)?;
-    socket.set_nonblocking(true)?;
-    let listener = TcpListener::bind(place)?;
-    listener.set_nonblocking(true)?;
-    Ok(End {
-        address,
-        socket,
-        listener,
-    })
 }
 
 /// What a probe datagram says.
@@ -89,7 +63,7 @@ impl Datagram {
 }
 
 impl Prober {
-    pub(crate) fn new(ends: BTreeMap<Endpoint, End>) -> Prober {
+    pub(crate) fn new(ends: Ends) -> Prober {
         Prober { ends, probes: 0 }
     }
 
@@ -97,7 +71,7 @@ impl Prober {
     /// arrived. Takes 0.1 s; longer if one that is awaited does not carry at once. Blocks.
     pub(crate) fn carried(&mut self, awaited: &BTreeSet<Link>) -> BTreeSet<Link> {
         self.probes += 1;
-        let links = super::link::all_links(self.ends.len() - 1);
+        let links = all_links(self.ends.keys().filter_map(|end| end.node()).count());
         let mut carried = BTreeSet::new();
         let begun = Instant::now();
         let mut sent: Option<Instant> = None;
@@ -160,38 +134,21 @@ impl Prober {
     fn send(&self, link: Link, number: u32, length: usize) -> bool {
         let datagram = Datagram {
             probe: self.probes,
-            from: code(link.from),
+            from: link.from.code().into(),
             number,
         };
-        let target = SocketAddrV4::new(self.ends[&link.to].address, PORT);
-        // One that can't be sent does not arrive: that is an answer too.
-        let sent = self.ends[&link.from]
-            .socket
-            .send_to(&datagram.bytes(length), target);
-        sent.is_ok()
+        sender(&self.ends, link).send_probe(link, &datagram.bytes(length))
     }
 
     fn receive(&self, mut hear: impl FnMut(Link, u32)) {
-        let mut bytes = [0; 2_048];
-        for (to, end) in &self.ends {
-            while let Ok(length) = end.socket.recv(&mut bytes) {
-                // A datagram of an earlier probe says nothing of now.
-                let ours = |datagram: &Datagram| datagram.probe == self.probes;
-                let Some(datagram) = Datagram::read(&bytes[..length]).filter(ours) else {
-                    continue;
-                };
-                let from = self.ends.keys().find(|end| code(**end) == datagram.from);
-                if let Some(from) = from {
-                    hear(Link::new(*from, *to), datagram.number);
-                }
+        for (to, bytes) in self.ends.values().flat_map(|end| end.receive_probes()) {
+            // A datagram of an earlier probe says nothing of now.
+            if let Some(datagram) = Datagram::read(&bytes).filter(|datagram| datagram.probe == self.probes) {
+                hear(
+                    Link::new(Endpoint::from_code(datagram.from as u32), to),
+                    datagram.number,
+                );
             }
-        }
-    }
-
-    /// Lets go of those who knocked.
-    pub(crate) fn drain_connections(&self) {
-        for end in self.ends.values() {
-            while end.listener.accept().is_ok() {}
         }
     }
 }
@@ -211,13 +168,6 @@ impl Arrivals {
     pub(crate) fn missing(&self) -> u32 {
         let arrived = u32::try_from(self.took.len()).unwrap_or(u32::MAX);
         self.sent.saturating_sub(arrived)
-    }
-}
-
-fn code(end: Endpoint) -> u64 {
-    match end {
-        Endpoint::Node(index) => index as u64,
-        Endpoint::Clients => u64::MAX,
     }
 }
 

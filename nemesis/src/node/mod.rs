@@ -1,8 +1,8 @@
 //! The interface to a node. Everything that the cluster or a built-in fault does to a node is a [`Request`].
 //!
 //! Requests and responses are plain, serialisable data, and each request runs to its end beside the node, with its loops and
-//! probes. A pid in one only identifies a process to the node that reported it. So a [`Node`] can be on another machine: an
-//! implementation only has to carry requests to a [`LocalNode`] there.
+//! probes. A pid in one only identifies a process to the node that reported it. So a [`Node`] can be on another machine, where an
+//! agent passes its requests to a [`LocalNode`].
 //!
 //! - [`requests`]: the list of requests. To add one, add a line there and a method of that name to `LocalNode`.
 //! - [`local`]: a node that Partita starts on this machine.
@@ -19,14 +19,32 @@ use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use local::{LocalNode, Pipes, Resource};
+pub(crate) use local::{LocalNode, Pipes, Resource, Root, poll, read_from, tail, tied_to_thread};
 pub use process_spec::{CommandSpec, Exit, ProcessState, UnexpectedExit};
-use requests::{Request, Response};
+pub(crate) use requests::{Request, Response};
 
 /// Carries out requests on one node. Call it through the typed methods that [`requests`] defines on `dyn Node`.
 pub(crate) trait Node: fmt::Debug + Send + Sync + 'static {
     /// Blocks until the request is done. The error says why this node can't serve it at all.
     fn handle(&self, request: Request) -> Result<Response, String>;
+
+    /// Whether it ends with the run.
+    fn is_ours(&self) -> bool {
+        true
+    }
+
+    /// Why its agent is gone, if it has one and that is so.
+    fn why_lost(&self) -> Option<String> {
+        None
+    }
+
+    /// What has happened to it, other than faults, that can make a correct system look slow or unavailable.
+    fn disturbance(&self) -> Option<String> {
+        None
+    }
+
+    /// Makes its agent heal everything and end, and waits for that.
+    fn dismiss(&self) {}
 }
 
 /// A node of a cluster that already runs. Partita has no access to its process, disk or clocks.

@@ -45,6 +45,15 @@ pub struct Exit(
 );
 
 impl Exit {
+    /// From an exit code as shells and container engines give it: 128 and the signal, if one ended the process.
+    pub(crate) fn of_code(code: i32) -> Exit {
+        Exit(if (129..=192).contains(&code) {
+            code - 128
+        } else {
+            code << 8
+        })
+    }
+
     /// The number of the signal that ended it, if one did.
     pub fn signal(self) -> Option<i32> {
         ExitStatus::from_raw(self.0).signal()

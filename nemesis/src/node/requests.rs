@@ -4,13 +4,14 @@
 //! directly, so that a fault that is cancelled can't change a node after the final healing.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::process_spec::Exits;
-use super::{CommandSpec, LocalNode, Node, OsError, ProcessState, Resource};
+use super::{CommandSpec, LocalNode, Node, OsError, ProcessState, Resource, Root};
 use crate::clock::{ClockFault, ClockKind};
 use crate::disk::{
     self, ChosenCall, Damage, DamageKind, DiskSupport, Extent, FilePattern, Hits, IoFault, Loss, Progress,
@@ -74,6 +75,8 @@ requests! {
     /// Selects its other program permanently: healing does not undo this.
     fn keep_other_program() -> ();
     fn keeps_other_program() -> bool;
+    /// Makes its programs start in the file system of an image. Call it before the first start.
+    fn use_root(root: Root) -> ();
     /// Checks that its process runs the selected program.
     fn probe_program() -> Evidence => Evidence::uncertain;
 
@@ -97,6 +100,9 @@ requests! {
     /// What its log has from this offset on (`None`: from its end), and the offset after that.
     fn read_log(from: Option<u64>) -> Option<(Vec<u8>, u64)>;
 
+    /// How many bytes wait on its connection between these addresses.
+    fn unsent_bytes(local: SocketAddr, remote: SocketAddr) -> u64;
+
     /// Lets it run for only this share of the time, also after a restart, until the fault is released.
     fn throttle_cpu(fault: u64, percent: u32) -> Result<(), String> => Err;
     /// Waits half a second, and samples its state. Returns how many samples showed it stopped, and how many there were.
@@ -113,6 +119,16 @@ requests! {
     /// Ends the fault's throttle, freeze, limit or watch for new files, without a probe.
     fn release(fault: u64) -> ();
 
+    /// Takes over the files that the controller has written into its folder.
+    fn fetch_files() -> Result<(), OsError> => failed;
+    /// The free space where its folder is, in bytes.
+    fn free_bytes() -> Option<u64>;
+    /// Empties its data directory. Returns how many files it had.
+    fn delete_data() -> Result<usize, OsError> => failed;
+    /// Waits until the list of files in that directory is durable, or for the timeout.
+    fn sync_data(timeout: Duration) -> Result<(), OsError> => failed;
+    /// Which disk faults are possible on its machine, with or without mounts of its own.
+    fn possible_disk(has_own_mounts: bool) -> Option<DiskSupport>;
     /// Puts its data on a disk that can be made to fail. Call it before the first start.
     fn mount_disk(support: DiskSupport, options: disk::Options) -> Result<(), OsError> => failed;
     /// Makes that disk promise only what POSIX does. Call it before the first start, too.
@@ -152,8 +168,9 @@ requests! {
     /// Ends that watch, and kills it if that has not happened yet. Returns the new file and the pid.
     fn finish_kill_on_new_file(fault: u64) -> (Option<PathBuf>, Option<i32>);
 
-    /// Makes its programs start with this libfaketime. Call it before the first start.
-    fn preload_clock(library: PathBuf) -> Result<(), OsError> => failed;
+    /// Makes its programs start with libfaketime, if its machine needs that. Call it before the first start. Returns how clocks
+    /// are changed there; `None` if they can't be.
+    fn prepare_clock(has_own_mounts: bool) -> Result<Option<String>, OsError> => failed;
     /// Waits to find out which of its clocks can be changed. The error says why none can.
     fn changeable_clocks() -> Result<Vec<ClockKind>, String> => Err;
     /// Changes its clocks, also after a restart, and waits until readings show that.

@@ -340,7 +340,7 @@ fn decide(options: SandboxOptions, search: &SearchPath) -> Result<Decision, Ente
     };
     if options.network == NetworkChoice::Attached {
         // The user's commands are for the host's processes and network, so they run among these.
-        let why = "the cluster already runs, so Partita starts and stops nothing; the only faults are commands in its definition";
+        let why = "the cluster already runs, and gets only the faults that were named";
         return Ok(Decision {
             why: why.into(),
             backend: None,

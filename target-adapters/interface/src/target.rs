@@ -137,6 +137,12 @@ pub trait Target: Send + Sync {
     /// When it is missing or does not run. The text says how to fix that.
     fn locate(&self, options: &Options) -> Result<Program, String>;
 
+    /// The container image in which its [`command`](Target::command) runs, if not on this machine's files: a name that the local
+    /// engine knows, or the absolute path of an archive.
+    fn image(&self) -> Option<&str> {
+        None
+    }
+
     /// Which changes between these two releases the nodes support. The fault `upgrade` makes them.
     fn compatibility(&self, from: &Program, to: &Program) -> Compatibility {
         let _ = (from, to);

@@ -87,6 +87,9 @@ impl Definition {
             .remove(0);
         let path = binary.map_or_else(|| PathBuf::from(&own), Path::to_owned);
         if let Some(binary) = binary {
+            if self.image.is_some() {
+                return Err("the nodes run an image: change `image` in the definition instead".into());
+            }
             executable::check(binary)?;
         }
         let ask = |command: &[Template]| {
@@ -100,6 +103,12 @@ impl Definition {
         let lacking = Vec::from_iter(self.requirements.iter().filter_map(lacks));
         if !lacking.is_empty() {
             return Err(lacking.join("\n"));
+        }
+        if let Some(image) = &self.image {
+            return Ok(Program {
+                path,
+                version: image.clone(),
+            });
         }
         // A setup command may be what builds the program.
         let is_built =

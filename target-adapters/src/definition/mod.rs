@@ -305,6 +305,10 @@ impl Target for DefinedTarget {
         self.definition.locate(options.binary.as_deref())
     }
 
+    fn image(&self) -> Option<&str> {
+        self.definition.image.as_deref()
+    }
+
     fn attached(&self) -> &[(String, SocketAddr)] {
         &self.definition.attached
     }
@@ -365,6 +369,12 @@ impl Target for DefinedTarget {
     ) -> Vec<String> {
         self.attach(node, data);
         let command = &self.node_spec(cluster, node, start).command;
+        if self.image().is_some() {
+            // The program is not on this machine.
+            return self.with_context(cluster, node, |context| {
+                self.definition.placeholders.words(command, context)
+            });
+        }
         let mut words = self.command_spec(command, cluster, node).words;
         // Another role may have another program.
         let is_replaced =

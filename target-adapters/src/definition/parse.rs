@@ -261,6 +261,13 @@ impl Source<'_> {
             ],
             nodes: self.nodes(&tables.run, roles)?,
             run_defaults: self.run_defaults(&tables.run)?,
+            image: node
+                .image
+                .as_ref()
+                .map(|image| match image.starts_with(['.', '/']) {
+                    true => folder.join(image).display().to_string(),
+                    false => image.clone(),
+                }),
             stop_signal: self.optional(&node.stop, signal)?,
             version: self.optional_command(node.version.as_ref(), OF_DEFINITION)?,
             headers: self.headers(&tables.client.headers, &saved)?,

@@ -120,6 +120,7 @@ pub(super) struct Role {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Node {
+    pub(super) image: Option<String>,
     pub(super) command: Option<Command>,
     pub(super) environment: BTreeMap<String, Text>,
     pub(super) files: BTreeMap<Spanned<String>, Text>,

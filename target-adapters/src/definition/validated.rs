@@ -48,6 +48,8 @@ pub(super) struct Definition {
     pub(super) run_defaults: RunDefaults,
     /// The number of the signal that asks a node to end, if not SIGTERM.
     pub(super) stop_signal: Option<i32>,
+    /// The image that nodes run in: its name, or the absolute path of its archive.
+    pub(super) image: Option<String>,
     /// What prints the version.
     pub(super) version: Option<Vec<Template>>,
     /// What goes with every HTTP request.

@@ -1,4 +1,4 @@
-//! A cluster that already runs (`--attach`). Partita knows only the client address of each node.
+//! A cluster that already runs (`--attach`). Partita knows only the client address of each node, or its container.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -8,8 +8,11 @@ use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Target};
 
-use super::{Deployment, Launcher};
-use crate::plan::Plan;
+use super::{Deployment, Launcher, Programs};
+use crate::plan::{AttachedNode, Plan};
+
+/// What `docker build -t partita .` makes.
+const AGENT_IMAGE: &str = "partita";
 
 pub(super) struct Attached;
 
@@ -28,15 +31,31 @@ impl Deployment for Attached {
     fn connect<'a>(
         &self,
         plan: &'a Plan,
+        programs: &'a Programs,
         sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
-        let nodes: Vec<_> = plan
-            .attach
-            .iter()
-            .map(|it| (it.node.clone(), it.address))
-            .collect();
-        Box::pin(async move { Ok(Cluster::attach(sandbox, &nodes, directory)?) })
+        Box::pin(async move {
+            if plan.has_containers() {
+                let (image, access) = (
+                    plan.agent_image.as_deref().unwrap_or(AGENT_IMAGE),
+                    plan.container_access(),
+                );
+                return Ok(Cluster::attach_containers(
+                    sandbox,
+                    &programs.containers,
+                    directory,
+                    image,
+                    &access,
+                )
+                .await?);
+            }
+            let addresses = plan.attach.iter().filter_map(|attached| match attached {
+                AttachedNode::Address { node, address, .. } => Some((node.clone(), *address)),
+                _ => None,
+            });
+            Ok(Cluster::attach(sandbox, &Vec::from_iter(addresses), directory)?)
+        })
     }
 
     fn start_node(&self, _: &Cluster, launcher: &Launcher, node: usize) -> anyhow::Result<()> {
@@ -62,7 +81,7 @@ impl Deployment for Attached {
         false
     }
 
-    fn log(&self, _: &Cluster, _: usize) -> Option<PathBuf> {
-        None
+    fn log(&self, cluster: &Cluster, node: usize) -> Option<PathBuf> {
+        Some(cluster.folder(node).join("node.log")).filter(|log| log.exists())
     }
 }

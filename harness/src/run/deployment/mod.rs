@@ -12,11 +12,12 @@ use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Target};
 
 use super::cluster_operator::Launcher;
+use super::node_programs::Programs;
 use crate::plan::Plan;
 
 /// One way to get at the nodes of a cluster.
 pub(crate) trait Deployment {
-    /// Whether others may use the cluster, too. It then gets only the faults that its definition has commands for, one run at
+    /// Whether others may use the cluster, too. It then gets only the faults that were named, one run at
     /// a time; its whole state is never read; and a run waits for it to recover even after a violation.
     fn is_shared(&self) -> bool;
 
@@ -27,6 +28,7 @@ pub(crate) trait Deployment {
     fn connect<'a>(
         &self,
         plan: &'a Plan,
+        programs: &'a Programs,
         sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>>;

@@ -1,4 +1,4 @@
-//! A cluster that Partita starts on this machine, with empty nodes.
+//! A cluster that Partita starts with empty nodes, on this machine or on others.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,8 +7,8 @@ use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Start, Target};
 
-use super::{Deployment, Launcher};
-use crate::plan::Plan;
+use super::{Deployment, Launcher, Programs};
+use crate::plan::{Plan, hosts};
 use crate::run::node_warnings;
 
 /// How many lines of each node's log are shown when the cluster does not start.
@@ -28,19 +28,31 @@ impl Deployment for Started {
     fn connect<'a>(
         &self,
         plan: &'a Plan,
+        programs: &'a Programs,
         sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
         Box::pin(async move {
             Ok(match plan.target.relays_messages() {
                 true => Cluster::relayed(sandbox, &plan.nodes, directory)?,
-                false => Cluster::start_network(sandbox, &plan.nodes, directory).await?,
+                false if plan.hosts.is_empty() => {
+                    Cluster::start_network(sandbox, &plan.nodes, directory).await?
+                }
+                false => {
+                    let given = [
+                        Some(&programs.options.own_program),
+                        plan.binary.as_ref(),
+                        plan.binary_b.as_ref(),
+                    ];
+                    let given = Vec::from_iter(given.into_iter().flatten().cloned());
+                    Cluster::on_hosts(sandbox, &plan.nodes, directory, hosts::connected(), &given).await?
+                }
             })
         })
     }
 
     fn start_node(&self, cluster: &Cluster, launcher: &Launcher, node: usize) -> anyhow::Result<()> {
-        launcher.prepare(node)?;
+        launcher.prepare(cluster, node)?;
         cluster.start(node, launcher.command(node, Start::Member)?)?;
         Ok(())
     }

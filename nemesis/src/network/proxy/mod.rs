@@ -5,7 +5,7 @@
 
 mod link_gate;
 mod relay;
-mod reserved_port;
+pub(super) mod reserved_port;
 mod socket_owner;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -8,8 +8,8 @@ use std::os::unix::net::{SocketAddr, UnixListener};
 
 /// A port that no other run takes while this exists, not even while the node that uses it is down.
 #[derive(Debug)]
-pub(super) struct ReservedPort {
-    pub(super) number: u16,
+pub(crate) struct ReservedPort {
+    pub(crate) number: u16,
     /// An abstract name, which only one process can hold, and which the kernel frees when that ends.
     _claim: UnixListener,
 }
@@ -21,7 +21,7 @@ const LOWEST: u16 = 10_000;
 
 /// Reserves so many free ports, below those that the kernel hands out: a node that is down must find its port
 /// free when it comes back.
-pub(super) fn reserve(count: usize) -> io::Result<Vec<ReservedPort>> {
+pub(crate) fn reserve(count: usize) -> io::Result<Vec<ReservedPort>> {
     let range = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
     let first = range
         .split_whitespace()

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use crate::netlink::socket_diag;
-use crate::network::tcp_table;
 use crate::procfs;
+use crate::tcp_table;
 
 /// Finds the end whose process holds the socket with this local address, connected to `remote`. `None` if it
 /// is gone. A process that is not a node's counts as a client. `leaders` are the nodes' pids by position.

@@ -5,7 +5,7 @@ use std::iter::Sum;
 use std::ops::Sub;
 
 /// Counted since the switch began.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Counters {
     /// Came to the link.
     pub(crate) arrived: u64,

@@ -9,13 +9,15 @@ use std::net::Ipv4Addr;
 /// The length of `struct virtio_net_hdr`.
 pub(super) const KERNEL_HEADER: usize = 10;
 const ETHERNET: usize = 14;
-const IP: usize = KERNEL_HEADER + ETHERNET;
+/// Where the IP packet begins.
+pub(crate) const IP: usize = KERNEL_HEADER + ETHERNET;
 /// The largest frame: an IPv4 packet with what stands before it.
-pub(super) const LENGTH_MAX: usize = IP + 65_535;
+pub(crate) const LENGTH_MAX: usize = IP + 65_535;
 
 const ETHERTYPE_IPV4: [u8; 2] = [0x08, 0x00];
 const ETHERTYPE_ARP: [u8; 2] = [0x08, 0x06];
 const TCP: u8 = 6;
+const UDP: u8 = 17;
 const TCP_LENGTH: usize = 20;
 const FIN: u8 = 1;
 const SYN: u8 = 2;
@@ -120,6 +122,33 @@ fn back(frame: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
     let checksum = checksum(&ip);
     ip[10..12].copy_from_slice(&checksum.to_be_bytes());
     [&[0; KERNEL_HEADER], from_card, to_card, &ETHERTYPE_IPV4[..], &ip].concat()
+}
+
+/// Readies an IP packet that was captured to be sent again. False if its header is corrupt: a raw socket would repair that.
+///
+/// Senders leave the checksums of TCP and UDP to the network card, and virtual cards never compute them.
+pub(crate) fn complete_checksums(packet: &mut [u8]) -> bool {
+    let length = packet.first().map_or(0, |first| usize::from(first & 0x0f) * 4);
+    let Some((header, segment)) = packet.split_at_mut_checked(length) else {
+        return false;
+    };
+    if length < 20 || checksum(header) != 0 {
+        return false;
+    }
+    let is_fragment = u16::from_be_bytes([header[6], header[7]]) & 0x3fff != 0;
+    match (header[9], segment.len()) {
+        _ if is_fragment => {}
+        (TCP, length @ TCP_LENGTH..) => {
+            segment[16..18].fill(0);
+            let length = (length as u16).to_be_bytes();
+            let sum = checksum(&[&header[12..20], &[0, TCP], &length, segment].concat());
+            segment[16..18].copy_from_slice(&sum.to_be_bytes());
+        }
+        // Zero says that there is none.
+        (UDP, 8..) => segment[6..8].fill(0),
+        _ => {}
+    }
+    true
 }
 
 /// The checksum of IP and TCP (RFC 1071).

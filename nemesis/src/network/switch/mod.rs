@@ -10,8 +10,9 @@
 
 mod counters;
 mod fast_path;
-mod frame;
+pub(super) mod frame;
 mod frame_decisions;
+mod frame_relay;
 mod socket;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +34,7 @@ pub(crate) use self::counters::Counters;
 use self::fast_path::FastPath;
 use self::frame::FrameKind;
 pub(super) use self::frame_decisions::{Action, Core};
+pub(super) use self::frame_relay::relay_frames;
 use self::socket::Port;
 use super::link::{Endpoint, Link, LinkFault};
 use super::netns::{end_of, is_control};

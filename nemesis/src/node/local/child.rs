@@ -1,7 +1,10 @@
 //! A node's child process: started, signalled, and watched by a thread that records how it ends.
 
+use std::collections::BTreeMap;
+use std::ffi::CString;
 use std::fs::{self, OpenOptions};
 use std::io;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::{CommandExt, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -13,8 +16,9 @@ use nix::sys::prctl;
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
-use nix::unistd::{Pid, getpid, getppid};
+use nix::unistd::{Pid, chdir, chroot, getpid, getppid};
 use parking_lot::{Condvar, Mutex};
+use serde::{Deserialize, Serialize};
 
 use super::expected_exit::{ExpectedExit, ExpectedExits};
 use crate::mark::{Mark, VARIABLE};
@@ -285,11 +289,46 @@ pub(super) fn reap_group(leader: i32) {
     }
 }
 
+/// The file system of an image, and what the image says about its processes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Root {
+    pub(crate) path: PathBuf,
+    /// It replaces the controller's.
+    pub(crate) environment: BTreeMap<String, String>,
+    /// The working directory, within the root.
+    pub(crate) directory: PathBuf,
+}
+
+impl Root {
+    fn put_into(&self, command: &mut Command) -> io::Result<()> {
+        let [root, directory] =
+            [&self.path, &self.directory].map(|path| CString::new(path.as_os_str().as_bytes()));
+        let (root, directory) = (root?, directory?);
+        command.env_clear().envs(&self.environment);
+        let enter = move || Ok(chroot(root.as_c_str()).and_then(|()| chdir(directory.as_c_str()))?);
+        #[expect(
+            unsafe_code,
+            reason = "between fork and exec it makes two system calls and allocates nothing"
+        )]
+        unsafe {
+            command.pre_exec(enter);
+        }
+        Ok(())
+    }
+}
+
 /// The command that starts a node: marked, logged, and in a process group of its own.
-pub(super) fn command(spec: &CommandSpec, folder: &Path, log: &Path, mark: &Mark) -> io::Result<Command> {
+pub(super) fn command(
+    spec: &CommandSpec,
+    folder: &Path,
+    log: &Path,
+    mark: &Mark,
+    root: Option<&Root>,
+) -> io::Result<Command> {
     fs::create_dir_all(folder)?;
     let log = OpenOptions::new().create(true).append(true).open(log)?;
     let mut command = Command::new(&spec.program);
+    root.map_or(Ok(()), |root| root.put_into(&mut command))?;
     command
         .args(&spec.args)
         .envs(&spec.env)
@@ -303,7 +342,7 @@ pub(super) fn command(spec: &CommandSpec, folder: &Path, log: &Path, mark: &Mark
 }
 
 /// Makes the kernel kill the child when the thread that starts it ends, and gives it our original limit on open files.
-fn tied_to_thread(mut command: Command) -> Command {
+pub(crate) fn tied_to_thread(mut command: Command) -> Command {
     let parent = getpid();
     let descriptors = fd_limit::given();
     let tie = move || {

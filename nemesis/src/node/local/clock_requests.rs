@@ -1,7 +1,6 @@
 //! Requests that change a local node's clocks, and probe them by reading them inside its process.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -24,9 +23,19 @@ const READING_INTERVAL: Duration = Duration::from_millis(15);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl LocalNode {
-    pub(in crate::node) fn preload_clock(&self, library: PathBuf) -> Result<(), OsError> {
-        std::fs::create_dir_all(&self.folder)?;
-        Ok(self.clock.preload(&library, &self.folder.join(OFFSET_FILE))?)
+    pub(in crate::node) fn prepare_clock(&self, has_own_mounts: bool) -> Result<Option<String>, OsError> {
+        let Ok(mechanism) = clock::mechanism() else {
+            return Ok(None);
+        };
+        if let Mechanism::Preload(library) = &mechanism {
+            // No node runs yet, so the mount of the last one hides nothing.
+            if has_own_mounts {
+                clock::own_shared_memory(&[&std::env::current_exe().unwrap_or_default(), &self.folder])?;
+            }
+            std::fs::create_dir_all(&self.folder)?;
+            self.clock.preload(library, &self.folder.join(OFFSET_FILE))?;
+        }
+        Ok(Some(mechanism.to_string()))
     }
 
     pub(in crate::node) fn changeable_clocks(&self) -> Result<Vec<ClockKind>, String> {

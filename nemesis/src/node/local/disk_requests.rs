@@ -30,6 +30,10 @@ impl LocalNode {
         self.disk.get().map_or_else(plain, |disk| disk.beneath())
     }
 
+    pub(in crate::node) fn possible_disk(&self, has_own_mounts: bool) -> Option<DiskSupport> {
+        disk::detect(has_own_mounts).0
+    }
+
     pub(in crate::node) fn mount_disk(
         &self,
         support: DiskSupport,

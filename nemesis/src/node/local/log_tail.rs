@@ -8,7 +8,7 @@ use std::path::Path;
 const LONGEST: u64 = 64 * 1024;
 
 /// The last lines of a file. Bytes that are not UTF-8 are replaced.
-pub(super) fn tail(path: &Path, lines: usize) -> io::Result<String> {
+pub(crate) fn tail(path: &Path, lines: usize) -> io::Result<String> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
     file.seek(SeekFrom::Start(length.saturating_sub(LONGEST)))?;
@@ -20,7 +20,7 @@ pub(super) fn tail(path: &Path, lines: usize) -> io::Result<String> {
 }
 
 /// The bytes of a file from this offset on (`None`: from its end), and the offset after them.
-pub(super) fn read_from(path: &Path, from: Option<u64>) -> io::Result<(Vec<u8>, u64)> {
+pub(crate) fn read_from(path: &Path, from: Option<u64>) -> io::Result<(Vec<u8>, u64)> {
     let mut file = File::open(path)?;
     let start = file.seek(from.map_or(SeekFrom::End(0), SeekFrom::Start))?;
     let mut bytes = Vec::new();

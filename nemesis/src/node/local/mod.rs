@@ -4,6 +4,7 @@
 
 mod child;
 mod clock_requests;
+mod data_directory;
 mod disk_requests;
 mod expected_exit;
 mod final_heal;
@@ -12,6 +13,7 @@ mod pause_throttle_freeze;
 mod rlimit;
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -20,9 +22,10 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-pub(crate) use self::child::Pipes;
 use self::child::Process;
+pub(crate) use self::child::{Pipes, Root, tied_to_thread};
 use self::expected_exit::ExpectedExit;
+pub(crate) use self::log_tail::{read_from, tail};
 pub(crate) use self::rlimit::Resource;
 use super::process_spec::Exits;
 use super::{CommandSpec, OsError, ProcessState};
@@ -32,7 +35,7 @@ use crate::disk::{Disk, SyncInterceptor};
 use crate::fault_evidence::Evidence;
 use crate::mark::Mark;
 use crate::namespaces::NetnsThread;
-use crate::procfs;
+use crate::{procfs, tcp_table};
 
 #[derive(Debug)]
 pub(crate) struct LocalNode {
@@ -45,6 +48,7 @@ pub(crate) struct LocalNode {
     process: Arc<Process>,
     clock: NodeClock,
     disk: OnceLock<Arc<Disk>>,
+    root: OnceLock<Root>,
     spec: Mutex<Option<CommandSpec>>,
     /// Whether it is started with its other program.
     on_other: AtomicBool,
@@ -77,6 +81,7 @@ impl LocalNode {
             process: Process::new(name, folder.join("node.log")),
             clock: NodeClock::new(),
             disk: OnceLock::new(),
+            root: OnceLock::new(),
             spec: Mutex::default(),
             on_other: AtomicBool::new(false),
             keeps_other: AtomicBool::new(false),
@@ -93,6 +98,7 @@ impl LocalNode {
             &self.folder,
             &self.process.log,
             &self.mark,
+            self.root.get(),
         )?;
         self.set_command(spec);
         let interceptor = self.disk.get().map(|disk| disk.watch(&mut command));
@@ -156,6 +162,10 @@ impl LocalNode {
         self.keeps_other.load(Relaxed)
     }
 
+    pub(super) fn use_root(&self, root: Root) {
+        self.root.get_or_init(|| root);
+    }
+
     pub(super) fn probe_program(&self) -> Evidence {
         let command = self.command().unwrap_or_default();
         let is_it = self.state().pid().is_some_and(|pid| runs(pid, &command));
@@ -207,6 +217,12 @@ impl LocalNode {
         log_tail::read_from(&self.process.log, from).ok()
     }
 
+    pub(super) fn unsent_bytes(&self, local: SocketAddr, remote: SocketAddr) -> u64 {
+        self.state()
+            .pid()
+            .map_or(0, |pid| tcp_table::waiting(pid, local, remote))
+    }
+
     pub(super) fn release(&self, fault: u64) {
         drop(self.take_held(fault));
     }
@@ -240,7 +256,7 @@ fn runs(pid: i32, command: &CommandSpec) -> bool {
 }
 
 /// Blocks until the condition holds. False on timeout.
-fn poll(timeout: Duration, mut holds: impl FnMut() -> bool) -> bool {
+pub(crate) fn poll(timeout: Duration, mut holds: impl FnMut() -> bool) -> bool {
     let began = Instant::now();
     while !holds() {
         if began.elapsed() >= timeout {

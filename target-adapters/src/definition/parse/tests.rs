@@ -54,8 +54,6 @@ fn the_definitions_that_come_with_partita_can_be_read() {
             "cassandra",
             "consul",
             "etcd-gateway",
-            "etcd-in-docker",
-            "etcd-in-kubernetes",
             "kafka",
             "mongodb",
             "ovsdb",

@@ -1,6 +1,7 @@
 //! The far end: sends the directory of a shard to standard output while it grows, as a tar file.
 //!
-//! `night.json` comes first, then the runs and the result of each cell as it ends, and `result.json` last. The receiver writes
+//! Of a night, `night.json` comes first, and then the runs and the result of each cell as it ends. Of a hunt, `corpus.json` comes
+//! whenever it has changed, after the runs with violations that it names. `result.json` is last. The receiver writes
 //! [`ALIVE`] to standard input every second, and [`RECEIVED`] once it has everything.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +26,7 @@ pub(super) const RECEIVED: u8 = b'!';
 /// A receiver that is silent for this long is gone.
 pub(super) const LEASE: Duration = Duration::from_secs(30);
 
-/// The file that says that a night has been fetched.
+/// The file that says that a shard has been fetched.
 const FETCHED: &str = ".fetched";
 const POLL: Duration = Duration::from_millis(250);
 
@@ -33,7 +34,7 @@ const POLL: Duration = Duration::from_millis(250);
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
     directory: PathBuf,
-    /// Also run the shard, with these options of `matrix`. It ends with this command, and its directory is removed
+    /// Also run the shard, with this command line. It ends with this command, and its directory is removed
     #[arg(last = true)]
     options: Vec<String>,
 }
@@ -51,13 +52,10 @@ pub(crate) fn main(Arguments { directory, options }: &Arguments) -> anyhow::Resu
         if directory.symlink_metadata().is_ok() {
             bail!("`{}` exists", directory.display());
         }
-        let mut matrix = run_subprocess::partita()?;
-        matrix
-            .args(["--quiet", "matrix", "--dir"])
-            .arg(directory)
-            .args(options);
+        let mut shard = run_subprocess::partita()?;
+        shard.arg("--quiet").args(options).arg("--dir").arg(directory);
         child = Some(
-            matrix
+            shard
                 .stdin(Stdio::null())
                 .stdout(Stdio::null())
                 .spawn()
@@ -120,29 +118,24 @@ fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
         header.set_mode(0o644);
         archive.append_data(&mut header, name, contents)
     };
-    while !directory.join(FILE).exists() {
+    while !has_begun(directory) {
         std::thread::sleep(POLL);
     }
-    add(&mut archive, FILE, &fs::read(directory.join(FILE))?)?;
-    let (mut cells, mut runs) = (BTreeMap::new(), BTreeSet::new());
+    let (mut texts, mut runs) = (BTreeMap::new(), BTreeSet::new());
     loop {
         // Before the cells, so that none of them is missed.
         let result = fs::read(directory.join(RESULT));
-        for (number, done) in NightDir::read(directory)?.done {
-            if cells.get(&number) == Some(&done) {
+        for (name, text, its_runs) in contents(directory)? {
+            if texts.get(&name) == Some(&text) {
                 continue;
             }
-            for run in done.attempts.iter().filter_map(|attempt| attempt.run.as_ref()) {
-                if let (true, Ok(opened)) = (runs.insert(run.clone()), File::open(directory.join(run))) {
+            for run in its_runs {
+                if let (true, Ok(opened)) = (runs.insert(run.clone()), File::open(directory.join(&run))) {
                     tar_download::append(&mut archive, &opened, &run.to_string_lossy())?;
                 }
             }
-            add(
-                &mut archive,
-                &cell_path(number),
-                &serde_json::to_vec_pretty(&done)?,
-            )?;
-            cells.insert(number, done);
+            add(&mut archive, &name, &text)?;
+            texts.insert(name, text);
         }
         if let Ok(result) = result {
             add(&mut archive, RESULT, &result)?;
@@ -153,7 +146,38 @@ fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
     }
 }
 
-/// Waits until a night has been fetched, but no longer than this.
+/// Whether this directory holds a night or a hunt.
+pub(super) fn has_begun(directory: &Path) -> bool {
+    [FILE, files::HUNT]
+        .iter()
+        .any(|name| directory.join(name).exists())
+}
+
+/// The files that say what a shard has done, in order: the name and text of each, and the runs that belong to it.
+fn contents(directory: &Path) -> anyhow::Result<Vec<(String, Vec<u8>, Vec<PathBuf>)>> {
+    if let Ok(corpus) = fs::read(directory.join(files::HUNT)) {
+        let found = serde_json::from_slice::<serde_json::Value>(&corpus)?["found"].take();
+        let runs = found
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|found| found["run"].as_str());
+        let runs = runs.map(|run| Path::new("runs").join(run)).collect();
+        return Ok(vec![(files::HUNT.into(), corpus, runs)]);
+    }
+    let mut contents = vec![(FILE.into(), fs::read(directory.join(FILE))?, Vec::new())];
+    for (number, done) in NightDir::read(directory)?.done {
+        let runs = done.attempts.iter().filter_map(|attempt| attempt.run.clone());
+        contents.push((
+            cell_path(number),
+            serde_json::to_vec_pretty(&done)?,
+            runs.collect(),
+        ));
+    }
+    Ok(contents)
+}
+
+/// Waits until a shard has been fetched, but no longer than this.
 pub(crate) fn linger(directory: &Path, time: Duration) {
     let began = Instant::now();
     while began.elapsed() < time && !directory.join(FETCHED).exists() {

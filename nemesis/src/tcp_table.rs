@@ -6,25 +6,33 @@ use std::net::{IpAddr, SocketAddr};
 use std::os::fd::RawFd;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct TcpSocket {
-    pub(super) local: SocketAddr,
-    pub(super) remote: SocketAddr,
-    pub(super) is_established: bool,
+pub(crate) struct TcpSocket {
+    pub(crate) local: SocketAddr,
+    pub(crate) remote: SocketAddr,
+    pub(crate) is_established: bool,
     /// How many of the bytes written to it the other end has not acknowledged.
-    pub(super) waiting: u64,
+    pub(crate) waiting: u64,
     /// 0 if it belongs to nobody any more.
-    pub(super) inode: u64,
+    pub(crate) inode: u64,
 }
 
 /// The sockets in the namespace of a process; none if it is gone.
-pub(super) fn read(process: impl Display) -> Vec<TcpSocket> {
+pub(crate) fn read(process: impl Display) -> Vec<TcpSocket> {
     let tables = ["tcp", "tcp6"].map(|table| fs::read_to_string(format!("/proc/{process}/net/{table}")));
     let lines = tables.iter().flatten().flat_map(|table| table.lines());
     lines.filter_map(socket).collect()
 }
 
+/// How many bytes wait to be sent on a connection in the namespace of a process.
+pub(crate) fn waiting(pid: i32, local: SocketAddr, remote: SocketAddr) -> u64 {
+    let socket = read(pid)
+        .into_iter()
+        .find(|socket| (socket.local, socket.remote) == (local, remote));
+    socket.map_or(0, |socket| socket.waiting)
+}
+
 /// The sockets that a process holds: their inodes, each with its descriptor.
-pub(super) fn held_by(pid: i32) -> impl Iterator<Item = (u64, RawFd)> {
+pub(crate) fn held_by(pid: i32) -> impl Iterator<Item = (u64, RawFd)> {
     let entries = fs::read_dir(format!("/proc/{pid}/fd"))
         .into_iter()
         .flatten()
@@ -34,7 +42,7 @@ pub(super) fn held_by(pid: i32) -> impl Iterator<Item = (u64, RawFd)> {
 }
 
 /// The inode of a process's descriptor, if that is a socket.
-pub(super) fn inode(pid: i32, descriptor: RawFd) -> Option<u64> {
+pub(crate) fn inode(pid: i32, descriptor: RawFd) -> Option<u64> {
     let link = fs::read_link(format!("/proc/{pid}/fd/{descriptor}")).ok()?;
     link.to_str()?
         .strip_prefix("socket:[")?

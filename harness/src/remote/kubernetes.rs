@@ -1,21 +1,22 @@
 //! Runs the shards as an Indexed Job. Kubernetes schedules the pods and replaces those that are evicted; we only fetch from them.
 
 use std::collections::BTreeSet;
-use std::io::Write;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::ScopedJoinHandle;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{anyhow, bail};
+use partita_nemesis::containers::Cli;
 use serde_json::{Value, json};
 
 use super::receive::receive;
+use super::send::has_begun;
 use super::{Progress, Report, Work};
-use crate::night::directory::{FILE, RESULT};
+use crate::night::directory::RESULT;
 
-const NIGHT: &str = "/runs/night";
+const SHARD: &str = "/runs/shard";
 const CONTAINER: &str = "partita";
 /// The cores that a pod asks for, for each cluster that it runs at a time.
 const CORES: u32 = 2;
@@ -27,15 +28,20 @@ const POLL: Duration = Duration::from_secs(1);
 /// For so many polls the API server may be unreachable, the Job may wait for its first pod, or a shard may send nothing.
 const FAILURES_MAX: usize = 60;
 
-/// The Job. Its pods have the matrix in an annotation, so there is no second object to clean up.
+/// The Job. Its pods have the file in an annotation, so there is no second object to clean up.
 pub(super) fn job(work: &Work, image: &str) -> Value {
     let jobs = work.jobs.unwrap_or(1);
-    let mut arguments = vec!["matrix".to_owned(), "/matrix/nightly.toml".to_owned()];
+    let mut arguments = Vec::from_iter(
+        work.command
+            .iter()
+            .chain(&["/partita/work"])
+            .map(|&word| word.to_owned()),
+    );
     arguments.extend(work.options.iter().cloned());
     arguments.extend([
         format!("--shard=auto/{}", work.shards),
         format!("--jobs={jobs}"),
-        format!("--dir={NIGHT}"),
+        format!("--dir={SHARD}"),
         format!("--linger={}s", LINGER.as_secs()),
     ]);
     // A small cluster runs the shards one after the other, each with its canaries.
@@ -45,12 +51,11 @@ pub(super) fn job(work: &Work, image: &str) -> Value {
         .as_secs()
         .saturating_mul(work.shards)
         .min(i32::MAX as u64);
-    let matrix =
-        json!({"path": "nightly.toml", "fieldRef": {"fieldPath": "metadata.annotations['partita/matrix']"}});
+    let file = json!({"path": "work", "fieldRef": {"fieldPath": "metadata.annotations['partita/work']"}});
     json!({
         "apiVersion": "batch/v1",
         "kind": "Job",
-        "metadata": {"generateName": "partita-night-"},
+        "metadata": {"generateName": format!("partita-{}-", work.command[0])},
         "spec": {
             "completionMode": "Indexed",
             "completions": work.shards,
@@ -64,7 +69,7 @@ pub(super) fn job(work: &Work, image: &str) -> Value {
             "activeDeadlineSeconds": deadline,
             "ttlSecondsAfterFinished": LINGER.as_secs(),
             "template": {
-                "metadata": {"annotations": {"partita/matrix": work.matrix}},
+                "metadata": {"annotations": {"partita/work": work.file}},
                 "spec": {
                     "restartPolicy": "Never",
                     "automountServiceAccountToken": false,
@@ -79,71 +84,18 @@ pub(super) fn job(work: &Work, image: &str) -> Value {
                         "terminationMessagePolicy": "FallbackToLogsOnError",
                         // No limit: throttling would disturb the clusters' timing.
                         "resources": {"requests": {"cpu": (CORES * u32::from(jobs)).to_string()}},
-                        "volumeMounts": [{"name": "matrix", "mountPath": "/matrix"}, {"name": "runs", "mountPath": "/runs"}],
+                        "volumeMounts": [{"name": "work", "mountPath": "/partita"}, {"name": "runs", "mountPath": "/runs"}],
                     }],
-                    "volumes": [{"name": "matrix", "downwardAPI": {"items": [matrix]}}, {"name": "runs", "emptyDir": {}}],
+                    "volumes": [{"name": "work", "downwardAPI": {"items": [file]}}, {"name": "runs", "emptyDir": {}}],
                 },
             },
         },
     })
 }
 
-/// `kubectl` with the options that keep it in one context and namespace, even if the user switches meanwhile.
-#[derive(Default)]
-struct Kubectl(Vec<String>);
-
-impl Kubectl {
-    fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new("kubectl");
-        command.args(&self.0).args(arguments);
-        command
-    }
-
-    fn output(&self, arguments: &[&str], input: &str) -> anyhow::Result<String> {
-        let mut command = self.command(arguments);
-        command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        let mut child = command
-            .spawn()
-            .context("can't start `kubectl`; install it, or print the Job with --dry-run")?;
-        // If it ends early, it says why.
-        let _ = child
-            .stdin
-            .take()
-            .map(|mut stdin| stdin.write_all(input.as_bytes()));
-        let output = child.wait_with_output()?;
-        if !output.status.success() {
-            bail!(
-                "`kubectl {}` failed: {}",
-                arguments.join(" "),
-                String::from_utf8_lossy(&output.stderr).trim()
-            );
-        }
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-    }
-
-    fn json(&self, arguments: &[&str], input: &str) -> anyhow::Result<Value> {
-        Ok(serde_json::from_str(&self.output(
-            &[arguments, &["-o", "json", "--request-timeout=30s"]].concat(),
-            input,
-        )?)?)
-    }
-
-    /// A process that deletes the Job when its input ends. That also happens if we are killed.
-    fn janitor(&self, job: &str) -> anyhow::Result<Child> {
-        let mut shell = Command::new("sh");
-        shell
-            .args(["-c", "read -r _; exec kubectl \"$@\"", "sh"])
-            .args(&self.0);
-        shell.args(["delete", "job", job, "--wait=false", "--request-timeout=30s"]);
-        // Ctrl-C must not reach it.
-        shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null());
-        shell
-            .spawn()
-            .with_context(|| format!("can't start a shell; delete the Job {job}"))
-    }
+fn ask(kubectl: &Cli, arguments: &[&str], input: &str) -> anyhow::Result<Value> {
+    let arguments = [arguments, &["-o", "json", "--request-timeout=30s"]].concat();
+    kubectl.json(&arguments, input).map_err(anyhow::Error::msg)
 }
 
 /// Returns the directories that the shards were fetched into: one for each connection to a pod.
@@ -152,23 +104,19 @@ pub(super) fn run(
     image: &str,
     folder: &Path,
     report: Report<'_>,
-) -> anyhow::Result<Vec<PathBuf>> {
-    let mut kubectl = Kubectl::default();
-    // Inside a pod there is no context.
-    let context = kubectl.output(&["config", "current-context"], "").ok();
-    kubectl.0.extend(
-        context
-            .iter()
-            .map(|context| format!("--context={}", context.trim())),
-    );
-    let created = kubectl.json(&["create", "-f", "-"], &job(work, image).to_string())?;
+) -> anyhow::Result<Vec<(u64, PathBuf)>> {
+    let kubectl = Cli::new("kubectl", None);
+    let created = ask(&kubectl, &["create", "-f", "-"], &job(work, image).to_string())?;
     let [name, namespace] = ["name", "namespace"].map(|member| text(&created["metadata"][member]));
-    kubectl.0.push(format!("--namespace={namespace}"));
-    let mut janitor = kubectl.janitor(name)?;
+    let kubectl = kubectl.with(format!("--namespace={namespace}"));
+    let janitor = kubectl.janitor(
+        None,
+        &format!("delete job {name} --wait=false --ignore-not-found --request-timeout=30s"),
+    );
+    let mut janitor = janitor.map_err(|why| anyhow!("{why}; delete the Job {name}"))?;
     report(Progress::Note(format!(
-        "{} shards run as the Job {name} ({})",
-        work.shards,
-        kubectl.0.join(" ")
+        "{} shards run as the Job {name} ({kubectl})",
+        work.shards
     )));
     let mut starts = vec![Vec::new(); work.shards as usize];
     let followed = std::thread::scope(|scope| {
@@ -176,6 +124,7 @@ pub(super) fn run(
             kubectl: &kubectl,
             scope,
             folder,
+            is_needless: &work.is_needless,
             report,
             fetches: starts.iter().map(|_| None).collect(),
             starts: &mut starts,
@@ -196,7 +145,8 @@ pub(super) fn run(
     if let Err(error) = followed {
         report(Progress::Note(format!("{error:#}")));
     }
-    Ok(starts.concat())
+    let numbered = |(shard, starts): (u64, Vec<PathBuf>)| starts.into_iter().map(move |start| (shard, start));
+    Ok((1..).zip(starts).flat_map(numbered).collect())
 }
 
 fn text(value: &Value) -> &str {
@@ -208,9 +158,10 @@ fn items(value: &Value) -> impl Iterator<Item = &Value> {
 }
 
 struct Follower<'scope, 'env, 's> {
-    kubectl: &'env Kubectl,
+    kubectl: &'env Cli,
     scope: &'scope std::thread::Scope<'scope, 'env>,
     folder: &'env Path,
+    is_needless: &'env Arc<AtomicBool>,
     report: Report<'env>,
     /// By shard.
     fetches: Vec<Option<ScopedJoinHandle<'scope, ()>>>,
@@ -222,12 +173,13 @@ impl Follower<'_, '_, '_> {
     /// Fetches from the Job's pods until all shards are here, or the Job is over.
     fn follow(&mut self, job: &str) -> anyhow::Result<()> {
         let (mut failures, mut without_pods) = (0, Some(0));
-        while !(0..self.starts.len()).all(|index| self.is_complete(index)) {
+        while !self.is_needless.load(Relaxed) && !(0..self.starts.len()).all(|index| self.is_complete(index))
+        {
             std::thread::sleep(POLL);
             let selector = format!("batch.kubernetes.io/job-name={job}");
-            let state = self.kubectl.json(&["get", "job", job], "");
+            let state = ask(self.kubectl, &["get", "job", job], "");
             let (state, pods) = match state
-                .and_then(|state| Ok((state, self.kubectl.json(&["get", "pods", "-l", &selector], "")?)))
+                .and_then(|state| Ok((state, ask(self.kubectl, &["get", "pods", "-l", &selector], "")?)))
             {
                 Ok(found) => found,
                 Err(error) if failures == FAILURES_MAX || error.to_string().contains("(NotFound)") => {
@@ -244,7 +196,10 @@ impl Follower<'_, '_, '_> {
                 .filter(|_| pods["items"][0].is_null())
                 .map(|polls| polls + 1);
             if without_pods == Some(FAILURES_MAX) {
-                let described = self.kubectl.output(&["describe", "job", job], "")?;
+                let described = self
+                    .kubectl
+                    .output(&["describe", "job", job], "")
+                    .map_err(anyhow::Error::msg)?;
                 let events = described.split_once("Events:").unwrap_or_default().1;
                 bail!("the Job got no pod. Its events:{events}");
             }
@@ -304,7 +259,7 @@ impl Follower<'_, '_, '_> {
             && !self.is_complete(index)
         {
             let in_vain = self.starts[index].iter().rev();
-            if in_vain.take_while(|start| !start.join(FILE).exists()).count() == FAILURES_MAX {
+            if in_vain.take_while(|start| !has_begun(start)).count() == FAILURES_MAX {
                 bail!("nothing can be fetched from the pod {name}");
             }
             let directory = self
@@ -321,10 +276,11 @@ impl Follower<'_, '_, '_> {
                 "--",
                 "partita",
                 "send-shard",
-                NIGHT,
+                SHARD,
             ]);
+            let is_needless = self.is_needless;
             self.fetches[index] = Some(self.scope.spawn(move || {
-                if let Err(error) = receive(exec, std::io::empty(), shard, &directory, report) {
+                if let Err(error) = receive(exec, std::io::empty(), shard, &directory, is_needless, report) {
                     report(Progress::Note(format!("shard {shard}: {error:#}")));
                 }
             }));

@@ -17,7 +17,7 @@ pub(super) fn run(
     hosts: &[String],
     folder: &Path,
     report: Report<'_>,
-) -> anyhow::Result<Vec<PathBuf>> {
+) -> anyhow::Result<Vec<(u64, PathBuf)>> {
     let program = own_executable::path()?;
     let on_host = |index: usize, host: &str, directory: &Path| {
         let program = File::open(&program).context("can't read this program")?;
@@ -34,8 +34,15 @@ pub(super) fn run(
             "-c",
             &quoted(&script),
         ]);
-        let files = program.chain(Cursor::new(work.matrix.clone()));
-        receive(ssh, files, work.shard(index).number, directory, report)
+        let files = program.chain(Cursor::new(work.file.clone()));
+        receive(
+            ssh,
+            files,
+            work.shard(index).number,
+            directory,
+            &work.is_needless,
+            report,
+        )
     };
     let directories: Vec<PathBuf> = (1..=hosts.len())
         .map(|number| folder.join(number.to_string()))
@@ -51,20 +58,21 @@ pub(super) fn run(
             });
         }
     });
-    Ok(directories)
+    Ok((1..).zip(directories).collect())
 }
 
-/// Reads a program of so many bytes and the matrix from standard input, and runs the shard.
+/// Reads a program of so many bytes and the file from standard input, and runs the shard.
 fn script(work: &Work, index: usize, bytes: u64) -> String {
     let mut options = work.options.clone();
     options.push(format!("--shard={}", work.shard(index)));
     options.extend(work.jobs.map(|jobs| format!("--jobs={jobs}")));
-    let (options, matrix) = (options.join(" "), work.matrix.len() as u64);
+    let command = work.command.join(" ");
+    let (options, file) = (options.join(" "), work.file.len() as u64);
     // One `head` reads the input, since some read ahead. Runs remember the last of them in XDG_STATE_HOME.
     format!(
         "set -e; d=$(mktemp -d); trap 'rm -rf \"$d\"' EXIT; trap exit HUP PIPE TERM; cd \"$d\"; \
-         head -c {both} >both; head -c {bytes} both >partita; tail -c {matrix} both >nightly.toml; rm both; \
-         chmod 700 partita; XDG_STATE_HOME=\"$d\" ./partita send-shard night -- {options}",
-        both = bytes + matrix
+         timeout 300 head -c {both} >both; head -c {bytes} both >partita; tail -c {file} both >work; rm both; \
+         chmod 700 partita; XDG_STATE_HOME=\"$d\" ./partita send-shard shard -- {command} work {options}",
+        both = bytes + file
     )
 }

@@ -4,6 +4,8 @@ use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::Path;
 use std::process::{ChildStdin, Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
@@ -13,8 +15,7 @@ use tar::{Archive, EntryType};
 use super::send::{ALIVE, GREETING, RECEIVED};
 use super::{Progress, Report};
 use crate::files;
-use crate::night::cell::CellResult;
-use crate::night::directory::RESULT;
+use crate::night::directory::{FILE, RESULT};
 
 /// How much may come before the greeting, and how much of standard error is quoted, in bytes.
 const NOISE_BYTES_MAX: u64 = 1 << 20;
@@ -29,6 +30,7 @@ pub(super) fn receive(
     files: impl Read + Send + 'static,
     shard: u64,
     directory: &Path,
+    is_needless: &Arc<AtomicBool>,
     report: Report<'_>,
 ) -> anyhow::Result<()> {
     let name = command.get_program().to_string_lossy().into_owned();
@@ -44,7 +46,8 @@ pub(super) fn receive(
     };
     let (ended, end) = mpsc::channel();
     // A broken pipe shows in the output too.
-    std::thread::spawn(move || keep_alive(input, files, &end));
+    let is_needless = Arc::clone(is_needless);
+    std::thread::spawn(move || keep_alive(input, files, &end, &is_needless));
     let (complained, complaint) = mpsc::channel();
     std::thread::spawn(move || {
         let mut first = Vec::new();
@@ -63,10 +66,16 @@ pub(super) fn receive(
     })
 }
 
-fn keep_alive(mut input: ChildStdin, mut files: impl Read, end: &mpsc::Receiver<bool>) -> io::Result<()> {
+fn keep_alive(
+    mut input: ChildStdin,
+    mut files: impl Read,
+    end: &mpsc::Receiver<bool>,
+    is_needless: &AtomicBool,
+) -> io::Result<()> {
     io::copy(&mut files, &mut input)?;
     loop {
         match end.recv_timeout(Duration::from_secs(1)) {
+            Err(RecvTimeoutError::Timeout) if is_needless.load(Relaxed) => return Ok(()),
             Err(RecvTimeoutError::Timeout) => input.write_all(&[ALIVE])?,
             Ok(true) => return input.write_all(&[RECEIVED]),
             Ok(false) | Err(RecvTimeoutError::Disconnected) => return Ok(()),
@@ -92,7 +101,7 @@ fn store(mut output: impl BufRead, shard: u64, directory: &Path, report: Report<
         ) {
             bail!("`{}` is not a file", name.display());
         }
-        fs::create_dir_all(directory.join("cells"))?;
+        fs::create_dir_all(directory.join(if name == Path::new(FILE) { "cells" } else { "" }))?;
         if name.starts_with("runs") {
             // This refuses paths that lead elsewhere.
             entry.unpack_in(directory)?;
@@ -108,13 +117,10 @@ fn store(mut output: impl BufRead, shard: u64, directory: &Path, report: Report<
         let file = file.context("the connection was lost")?;
         if name.starts_with("cells") {
             files::write(&directory.join("cells"), file, &text)?;
-            let done: CellResult = serde_json::from_str(&text)?;
-            if !done.unfinished {
-                report(Progress::Cell(shard, &done));
-            }
         } else {
             files::write(directory, file, &text)?;
         }
+        report(Progress::Arrived(shard, &name, &text));
         if name == Path::new(RESULT) {
             return Ok(());
         }

@@ -1,0 +1,27 @@
+//! `partita agent`: what `run --hosts` starts on each machine, and `run --attach` beside each container.
+
+use partita_checker::Verdict;
+use partita_nemesis::agent;
+
+use super::Failure;
+
+/// Arguments of `agent`.
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// Only keep this container running until the agent that is started in it has ended
+    #[arg(long)]
+    wait: bool,
+}
+
+pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    if arguments.wait {
+        agent::wait();
+    } else {
+        tracing_subscriber::fmt()
+            .with_max_level(super::terminal::log_level())
+            .with_writer(std::io::stderr)
+            .init();
+        agent::serve().map_err(anyhow::Error::msg)?;
+    }
+    Ok(Verdict::Valid)
+}

@@ -1,0 +1,183 @@
+//! Nodes on other machines (`--hosts`): behind a stand-in for ssh, and in the bed with real servers.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::bed::{Bed, SSH};
+use crate::support::{
+    assert_run_documented, assert_survived, has_netns, partita, printed, processes_with, root, skip_optional,
+    skip_without, turn, until, until_fault,
+};
+
+/// Runs the command here, after a greeting, with the host's folder for temporary files.
+const SSH_STAND_IN: &str = r#"#!/bin/sh
+while [ "$1" != -- ]; do shift; done
+[ -d "${0%/*}/$2" ] || { echo "Could not resolve hostname $2" >&2; exit 255; }
+export TMPDIR="${0%/*}/$2"
+shift 2
+printf 'Welcome'
+exec sh -c "$*"
+"#;
+
+/// The store is started by a script, which is found only through the translated path in a file.
+const DEFINITION: &str = r#"
+[node]
+command = "sh {data}/start odd_store.py"
+files = { start = "[ -f {data}/start ] && mkdir -p -m 500 {data}/kept && pwd && exec python3 $1 none {address}" }
+
+[register]
+read = { get = "/{key}", null = 404 }
+write = { put = "/{key}", body = "{value}" }
+"#;
+
+fn home() -> Option<tempfile::TempDir> {
+    let python = Command::new("python3").arg("--version").output();
+    if skip_without("python3", python.is_ok()) || skip_optional("network namespaces", has_netns()) {
+        return None;
+    }
+    let home = tempfile::tempdir().unwrap();
+    let at = |name| home.path().join(name);
+    fs::create_dir(at("far")).unwrap();
+    fs::write(at("ssh"), SSH_STAND_IN).unwrap();
+    fs::set_permissions(at("ssh"), fs::Permissions::from_mode(0o755)).unwrap();
+    fs::write(at("store.toml"), DEFINITION).unwrap();
+    fs::copy(
+        root().join("harness/tests/nodes/odd_store.py"),
+        at("odd_store.py"),
+    )
+    .unwrap();
+    Some(home)
+}
+
+fn run(home: &Path, more: &str) -> Command {
+    let mut run = partita(&["run", "./store.toml", "--json", "--rate=40", "--seed=1"]);
+    run.args(more.split(' ')).current_dir(home);
+    run.env(
+        "PATH",
+        format!("{}:{}", home.display(), std::env::var("PATH").unwrap()),
+    );
+    run
+}
+
+#[test]
+fn a_definition_runs_behind_an_agent_and_leaves_nothing() {
+    let _turn = turn();
+    let Some(home) = home() else { return };
+    let output = run(
+        home.path(),
+        "--hosts far --nemesis pause:all,delay:all-clients --time-limit 10s",
+    )
+    .output()
+    .unwrap();
+    let told = assert_survived(&output, "pause,delay");
+    assert_run_documented(&told);
+    let log = fs::read_to_string(home.path().join("runs/latest/nodes/n1/node.log")).unwrap();
+    assert!(
+        log.starts_with(&format!("{}/far/partita-", home.path().display())),
+        "{log}"
+    );
+    assert_eq!(fs::read_dir(home.path().join("far")).unwrap().count(), 0);
+
+    let output = run(home.path(), "--hosts far,nowhere").output().unwrap();
+    assert_eq!(output.status.code(), Some(255));
+    let said = printed(&output);
+    assert!(
+        said.contains("on nowhere: the connection ended: Could not resolve hostname"),
+        "{said}"
+    );
+    until("the other agent is gone", || {
+        fs::read_dir(home.path().join("far")).unwrap().count() == 0
+    });
+}
+
+#[test]
+fn a_lost_agent_is_a_failure_of_the_harness() {
+    let _turn = turn();
+    let Some(home) = home() else { return };
+    let mut run = run(home.path(), "--hosts far --nemesis pause:all --time-limit 1h");
+    let run = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    until_fault(&home.path().join("runs"), "injected");
+    let is_ours =
+        |pid: &i32| fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|exe| exe.starts_with(&home));
+    for agent in processes_with("partita\0agent").into_iter().filter(is_ours) {
+        let _ = kill(Pid::from_raw(agent), Signal::SIGKILL);
+    }
+    let output = run.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), Some(255), "{}", printed(&output));
+    assert!(
+        printed(&output).contains("lost the agent of n1 on far"),
+        "{}",
+        printed(&output)
+    );
+}
+
+const THREE: &str = "--hosts one,two,three";
+
+#[test]
+#[ignore = "second tier"]
+fn over_ssh_a_sound_system_survives_and_bugs_are_found() {
+    let _turn = turn();
+    let Some(bed) = Bed::start(SSH) else { return };
+    let hard = format!("run etcd {THREE} --nemesis hard --rate 100 --time-limit 90s --seed 1 --json");
+    let told = assert_survived(
+        &bed.partita(&hard).output().unwrap(),
+        "partition,loss,kill,clock-jump,power-cut",
+    );
+    assert!(
+        told["facts"]["left out of the faults"]
+            .as_str()
+            .unwrap()
+            .contains("freeze: on one"),
+        "{told}"
+    );
+    assert!(bed.finds(&format!(
+        "run {THREE} --defect stale-reads --nemesis partition:isolate-leader"
+    )));
+    assert!(bed.finds(&format!("run {THREE} --defect unsynced-acks --nemesis power-cut")));
+    assert_eq!(bed.shell("find one two three -mindepth 1"), "");
+}
+
+#[test]
+#[ignore = "second tier"]
+fn nothing_is_left_on_the_machines_after_a_kill_or_a_cut_cable() {
+    let _turn = turn();
+    let Some(bed) = Bed::start(SSH) else { return };
+    let faults = [
+        "stuck-fsync:all",
+        "clock-jump:all",
+        "cpu:all",
+        "delay:all",
+        "partition:halves",
+        "pause:all",
+    ];
+    // A folder goes when its agent has ended.
+    let left = || bed.shell("find one two three -mindepth 1 -maxdepth 1");
+    for is_killed in [true, false] {
+        let mut run = bed.begin_faults(&format!("run {THREE}"), &faults);
+        let folders = Vec::from_iter(
+            left()
+                .lines()
+                .map(|path| format!("{}/", path.split_once('/').unwrap().1)),
+        );
+        assert!(folders.len() == 3 && folders.iter().all(|folder| !processes_with(folder).is_empty()));
+        bed.shell("ip link set two down");
+        if is_killed {
+            run.kill().unwrap();
+        }
+        let output = run.wait_with_output().unwrap();
+        assert!(
+            is_killed || printed(&output).contains("lost the agent of n2 on two"),
+            "{}",
+            printed(&output)
+        );
+        until("the machines are clean", || {
+            left().is_empty() && folders.iter().all(|folder| processes_with(folder).is_empty())
+        });
+        bed.shell("ip link set two up");
+    }
+}

@@ -1,0 +1,177 @@
+//! Containers of Docker and Podman.
+
+use std::process::{Child, Command};
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::{Access, Cli, Engine, Inspected, Status, text};
+
+#[derive(Debug)]
+struct Docker {
+    cli: Cli,
+    /// The name could pass to another container.
+    id: String,
+}
+
+/// The names of the containers of a compose project, also of those that are down: a part of a cluster is no cluster.
+pub(super) fn of_project(
+    project: &str,
+    service: Option<&str>,
+    context: Option<&str>,
+) -> Result<Vec<String>, String> {
+    let labels = [("project", Some(project)), ("service", service)];
+    let filter = |(label, value): (&str, Option<&str>)| {
+        Some(format!("--filter=label=com.docker.compose.{label}={}", value?))
+    };
+    let filters = Vec::from_iter(labels.into_iter().filter_map(filter));
+    let arguments = Vec::from_iter(
+        ["ps", "--all", "--format={{.Names}}"]
+            .into_iter()
+            .chain(filters.iter().map(String::as_str)),
+    );
+    Ok(Cli::new("docker", context)
+        .output(&arguments, "")?
+        .lines()
+        .map(str::to_owned)
+        .collect())
+}
+
+fn describe(cli: &Cli, name: &str) -> Result<Value, String> {
+    Ok(cli.json(&["container", "inspect", name], "")?[0].clone())
+}
+
+pub(super) fn inspect(cli: Cli, name: &str) -> Result<Inspected, String> {
+    judge(&describe(&cli, name)?, cli, name)
+}
+
+fn judge(container: &Value, cli: Cli, name: &str) -> Result<Inspected, String> {
+    let (host, config, id) = (
+        &container["HostConfig"],
+        &container["Config"],
+        text(&container["Id"]),
+    );
+    // Engines also take a short name for the start of an id.
+    if text(&container["Name"]).trim_start_matches('/') != name && name.len() < 12 {
+        return Err("there is no container of that name".into());
+    }
+    if container["State"]["Status"] != "running" {
+        return Err(format!(
+            "it is {}: start it first",
+            text(&container["State"]["Status"])
+        ));
+    }
+    let (network, processes) = (text(&host["NetworkMode"]), text(&host["PidMode"]));
+    if network == "host" || network.contains(':') && !network.starts_with("slirp") {
+        return Err(format!(
+            "it shares its network (`{network}`), so faults would hit others: give it its own"
+        ));
+    }
+    if !["", "private"].contains(&processes) {
+        return Err(format!(
+            "it shares its PID namespace (`{processes}`), so faults would hit others: give it its own"
+        ));
+    }
+    if id.is_empty() || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Err("it has no id".into());
+    }
+    let ports = config["ExposedPorts"]
+        .as_object()
+        .into_iter()
+        .flat_map(|ports| ports.keys());
+    let removed =
+        "the engine removes it when it ends, so it can't be killed or stopped: start it without --rm";
+    let engine = std::env::var("DOCKER_HOST")
+        .map(|host| format!(" at {host}"))
+        .unwrap_or_default();
+    Ok(Inspected {
+        id: id.into(),
+        image: text(&config["Image"]).into(),
+        context: format!("by {cli}{engine}"),
+        ports: ports
+            .filter_map(|port| port.strip_suffix("/tcp")?.parse().ok())
+            .collect(),
+        obstacles: Vec::from_iter((host["AutoRemove"] == true).then(|| (Access::Restart, removed.into()))),
+        restart_note: format!(
+            "if the engine is out of reach while it is down, run `{cli} start {name}` later"
+        ),
+        engine: Arc::new(Docker { cli, id: id.into() }),
+    })
+}
+
+impl Engine for Docker {
+    fn status(&self) -> Result<Status, String> {
+        let state = &describe(&self.cli, &self.id)?["State"];
+        Ok(Status {
+            start: text(&state["StartedAt"]).into(),
+            is_running: ["running", "stopping", "paused"].contains(&text(&state["Status"])),
+            exit_code: state["ExitCode"].as_i64().unwrap_or(0) as i32,
+        })
+    }
+
+    fn agent(&self, image: &str, capabilities: &[&str], is_inner: bool) -> Result<Command, String> {
+        // The log would keep all that the agent sends.
+        let mut run = self.cli.command(&[
+            "run",
+            "--interactive",
+            "--rm",
+            "--pull=never",
+            "--log-driver=none",
+        ]);
+        run.args(["--user=0", "--entrypoint=partita", "--label=partita=agent"]);
+        run.arg(format!("--network=container:{}", self.id));
+        run.args(is_inner.then(|| format!("--pid=container:{}", self.id)));
+        run.args(
+            capabilities
+                .iter()
+                .map(|capability| format!("--cap-add={capability}")),
+        );
+        run.args(["--", image, "agent"]);
+        Ok(run)
+    }
+
+    fn follow_log(&self, since: Option<&Status>) -> Command {
+        let from = since.map_or("--tail=0".into(), |status| format!("--since={}", status.start));
+        self.cli.command(&["logs", "--follow", &from, &self.id])
+    }
+
+    fn keeps_network(&self) -> bool {
+        false
+    }
+
+    fn end(&self, is_graceful: Option<bool>) -> Result<Child, String> {
+        // Unlike a signal from within, neither sets off a restart policy. The time is longer than a fault waits.
+        let now = is_graceful
+            .map(|is_graceful| format!("{} {}", if is_graceful { "stop -t 20" } else { "kill" }, self.id));
+        self.cli.janitor(now.as_deref(), &format!("start {}", self.id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_container_that_shares_a_namespace_is_refused() {
+        let judged = |host: Value| {
+            let config = json!({"ExposedPorts": {"2380/tcp": {}, "53/udp": {}}});
+            let container = json!({"Id": "0a", "Name": "/db", "State": {"Status": "running"}, "HostConfig": host, "Config": config});
+            judge(&container, Cli::new("podman", None), "db")
+        };
+        for (option, value) in [
+            ("NetworkMode", "host"),
+            ("NetworkMode", "container:b"),
+            ("PidMode", "host"),
+            ("PidMode", "container:b"),
+        ] {
+            assert!(
+                judged(json!({option: value})).is_err_and(|why| why.contains("would hit others")),
+                "{option}"
+            );
+        }
+        let found = judged(json!({"NetworkMode": "db_default", "AutoRemove": true})).unwrap();
+        assert_eq!((found.ports, found.obstacles[0].0), (vec![2380], Access::Restart));
+    }
+}
