@@ -163,6 +163,12 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
         containers if containers != 0 && containers != options.attach.len() || engines.len() > 1 => {
             bail!("attach all nodes as containers of one engine, or all by their addresses")
         }
+        // The cluster would pull the default from a public registry, and run it with privileges.
+        _ if engines.contains("kubectl") && options.agent_image.is_none() => {
+            bail!(
+                "pods need --agent-image: an image of this Partita that the cluster can pull (docs/containers.md)"
+            )
+        }
         _ if options.attach.is_empty() => return Ok(()),
         _ => {}
     }
@@ -243,7 +249,8 @@ mod tests {
 
     #[test]
     fn containers_get_only_faults_that_are_named_and_possible_on_them() {
-        let line = "etcd --attach n1=pod:db/a,n2=pod:db/b:2379,n3=pod:db/c --context lab";
+        let line =
+            "etcd --attach n1=pod:db/a,n2=pod:db/b:2379,n3=pod:db/c --context lab --agent-image lab/partita";
         assert!(asked(line).unwrap().faults.is_empty());
         let plan = asked(&format!("{line} --nemesis hard")).unwrap();
         assert!(plan.left_out["power-cut"].contains("did not start") && !plan.left_out.contains_key("loss"));
@@ -251,6 +258,7 @@ mod tests {
             toml::from_str::<Options>(&toml::to_string(&plan).unwrap()).unwrap(),
             *plan
         );
+        assert!(refused("etcd --attach n1=pod:db/a").contains("pods need --agent-image"));
         assert!(refused(&format!("{line} --nemesis clock-jump")).contains("is not possible here"));
         assert!(refused(&format!("{line},n4=127.0.0.1:1")).contains("attach all nodes as containers"));
         assert!(

@@ -69,7 +69,7 @@ pub(crate) struct Options {
     )]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) attach: Vec<AttachedNode>,
-    /// The image of Partita from which agents join those containers [default: partita]
+    /// The image of Partita from which agents join those containers [default: partita; for pods, none]
     #[arg(long, value_name = "IMAGE")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) agent_image: Option<String>,

@@ -115,8 +115,8 @@ pub(super) fn run(
     );
     let mut janitor = janitor.map_err(|why| anyhow!("{why}; delete the Job {name}"))?;
     report(Progress::Note(format!(
-        "{} shards run as the Job {name} ({kubectl})",
-        work.shards
+        "the Job {name} runs {} ({kubectl})",
+        crate::units::counted(work.shards, "shard")
     )));
     let mut starts = vec![Vec::new(); work.shards as usize];
     let followed = std::thread::scope(|scope| {
@@ -242,7 +242,7 @@ impl Follower<'_, '_, '_> {
             let note = format!("shard {shard}, pod {name}: {reason}: {message}");
             if matches!(
                 reason,
-                "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName"
+                "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName" | "StartError"
             ) {
                 bail!(note);
             }

@@ -153,8 +153,11 @@ pub(super) fn has_begun(directory: &Path) -> bool {
         .any(|name| directory.join(name).exists())
 }
 
-/// The files that say what a shard has done, in order: the name and text of each, and the runs that belong to it.
-fn contents(directory: &Path) -> anyhow::Result<Vec<(String, Vec<u8>, Vec<PathBuf>)>> {
+/// The name and text of a file, and the runs that belong to it.
+type Item = (String, Vec<u8>, Vec<PathBuf>);
+
+/// The files that say what a shard has done, in order.
+fn contents(directory: &Path) -> anyhow::Result<Vec<Item>> {
     if let Ok(corpus) = fs::read(directory.join(files::HUNT)) {
         let found = serde_json::from_slice::<serde_json::Value>(&corpus)?["found"].take();
         let runs = found

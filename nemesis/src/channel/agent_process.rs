@@ -78,13 +78,27 @@ impl Agent {
         topic: Topic,
         request: &impl Serialize,
     ) -> io::Result<Vec<u8>> {
-        io::copy(&mut upload, &mut *self.channel.output.lock())?;
-        let (mut input, mut line) = (self.channel.input.lock(), Vec::new());
+        // If it has ended, what it printed says why.
+        let uploaded = io::copy(&mut upload, &mut *self.channel.output.lock());
+        let (mut input, mut line, mut last) = (self.channel.input.lock(), Vec::new(), String::new());
+        if uploaded.is_err() {
+            input.get_mut().timeout = Duration::ZERO;
+        }
         let mut noise = input.by_ref().take(NOISE_BYTES_MAX);
         while !line.starts_with(GREETING.as_bytes()) {
+            if !line.trim_ascii().is_empty() {
+                last = format!(", after `{:.200}`", String::from_utf8_lossy(line.trim_ascii()));
+            }
             line.clear();
-            if noise.read_until(b'\n', &mut line)? == 0 {
-                return Err(io::Error::other("it prints other things than an agent does"));
+            match noise.read_until(b'\n', &mut line) {
+                Ok(0) => return Err(io::Error::other("it prints other things than an agent does")),
+                Ok(_) => {}
+                Err(error) => {
+                    return Err(io::Error::other(format!(
+                        "{}{last}",
+                        uploaded.err().unwrap_or(error)
+                    )));
+                }
             }
         }
         drop(input);
@@ -202,6 +216,7 @@ mod tests {
                 "echo Welcome; echo 'partita agent 0.0.1/1'",
                 "the agent has version 0.0.1/1, and the controller",
             ),
+            ("echo 'No login'", "the connection ended, after `No login`"),
             ("echo 'no such image' >&2", "the connection ended: no such image"),
             (
                 "head -c 2000000 /dev/zero",

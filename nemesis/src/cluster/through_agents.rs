@@ -88,11 +88,15 @@ impl Cluster {
             })?))
         };
         let attach_all = || {
+            // A wrong image then leaves its trace in one pod only.
+            let first = attach(0)?;
             std::thread::scope(|scope| {
-                let begun = Vec::from_iter((0..nodes.len()).map(|index| scope.spawn(move || attach(index))));
-                begun
+                let begun = Vec::from_iter((1..nodes.len()).map(|index| scope.spawn(move || attach(index))));
+                let others = begun
                     .into_iter()
-                    .map(|node| node.join().expect("attaching does not panic"))
+                    .map(|node| node.join().expect("attaching does not panic"));
+                std::iter::once(Ok(first))
+                    .chain(others)
                     .collect::<Result<Vec<_>, _>>()
             })
         };

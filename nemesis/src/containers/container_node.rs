@@ -137,8 +137,12 @@ impl ContainerNode {
         let started =
             command.and_then(|command| Agent::start(command, io::empty(), Topic::Container, &assignment));
         let image = &self.agent_image;
-        let (agent, addresses): (_, Addresses) = started
-            .map_err(|why| format!("can't start an agent from the image `{image}` (--agent-image): {why}"))?;
+        let (agent, addresses): (_, Addresses) = started.map_err(|why| {
+            format!(
+                "can't start an agent from the image `{image}`: {why}\n\
+             `docker build -t partita .` in Partita's repository makes the image, and --agent-image names it"
+            )
+        })?;
         agent.channel.start();
         if serves_network {
             let v4 = addresses.iter().filter_map(|address| match address {

@@ -95,7 +95,7 @@ impl Name {
             (_, _) => return Err("expected pods:NAMESPACE/LABEL=VALUE".into()),
         };
         if names.is_empty() {
-            return Err("nothing matches it".into());
+            return Err("nothing matches it; check the names, and --context".into());
         }
         names.sort();
         Ok(names

@@ -105,15 +105,21 @@ async fn stall(cluster: &Cluster, nodes: &[usize], seed: u64) -> io::Result<Vec<
                 tried.extend(connection.stall()?.then_some((node, connection)));
             }
         }
-        tokio::time::sleep(if tried.is_empty() { POLL_INTERVAL } else { 2 * HELD }).await;
-        for (node, connection) in tried {
-            let waiting = waiting(cluster, node, &connection);
-            if waiting > 0 && connection.silence().is_some_and(|silence| silence >= HELD) {
-                stalled.push(Stalled {
-                    node,
-                    connection,
-                    waiting,
-                });
+        tokio::time::sleep(POLL_INTERVAL).await;
+        // Look often: an impatient client closes its connection soon after the bytes count as held.
+        let deadline = Instant::now() + 2 * HELD;
+        while !tried.is_empty() && Instant::now() < deadline {
+            tokio::time::sleep(HELD / 4).await;
+            for (node, connection) in std::mem::take(&mut tried) {
+                let is_silent = connection.silence().is_some_and(|silence| silence >= HELD);
+                match is_silent.then(|| waiting(cluster, node, &connection)) {
+                    Some(waiting @ 1..) => stalled.push(Stalled {
+                        node,
+                        connection,
+                        waiting,
+                    }),
+                    _ => tried.push((node, connection)),
+                }
             }
         }
     }

@@ -33,8 +33,13 @@ impl Image {
     pub fn open(name: &str) -> Result<Image, String> {
         let file = match Path::new(name).is_absolute() {
             true => File::open(name).map_err(|error| error.to_string()),
-            false => save("docker", name)
-                .or_else(|docker| save("podman", name).map_err(|podman| format!("{docker}; {podman}"))),
+            false => save("docker", name).or_else(|docker| {
+                save("podman", name).map_err(|podman| {
+                    format!(
+                        "{docker}; {podman}. Pull it first, or name an archive by a path such as ./image.tar"
+                    )
+                })
+            }),
         };
         let archive = file.and_then(|file| Archive::read(file).map_err(|error| error.to_string()));
         Ok(Image {

@@ -23,12 +23,15 @@ const TIMEOUT: Duration = Duration::from_millis(500);
 /// How many probe datagrams from an agent are kept until a probe reads them.
 const KEPT_MAX: usize = 10_000;
 
+/// Its receiver, and its bytes.
+pub(crate) type Datagram = (Endpoint, Vec<u8>);
+
 pub(crate) trait End: fmt::Debug + Send + Sync {
     /// Sends a datagram over a link that begins here. False if a full queue refuses it.
     fn send_probe(&self, link: Link, datagram: &[u8]) -> bool;
 
-    /// The datagrams that have arrived, each with its receiver.
-    fn receive_probes(&self) -> Vec<(Endpoint, Vec<u8>)>;
+    /// The datagrams that have arrived.
+    fn receive_probes(&self) -> Vec<Datagram>;
 
     /// Whether a connection over a link that begins here is refused. Blocks.
     fn is_refused(&self, link: Link) -> bool;
@@ -107,7 +110,7 @@ impl End for LocalEnd {
         (self.address_of)(link.to).is_some_and(|to| self.socket.send_to(datagram, (to, PORT)).is_ok())
     }
 
-    fn receive_probes(&self) -> Vec<(Endpoint, Vec<u8>)> {
+    fn receive_probes(&self) -> Vec<Datagram> {
         while self.listener.accept().is_ok() {}
         let mut bytes = [0; 2_048];
         let receive = || {
@@ -154,7 +157,7 @@ enum Request {
 #[derive(Debug, Default)]
 pub(crate) struct RemoteEnd {
     channel: Mutex<Option<Arc<Channel>>>,
-    arrived: Arc<Mutex<Vec<(Endpoint, Vec<u8>)>>>,
+    arrived: Arc<Mutex<Vec<Datagram>>>,
 }
 
 impl RemoteEnd {
@@ -188,7 +191,7 @@ impl End for RemoteEnd {
             .is_some_and(|channel| channel.send(Topic::Probe, number, datagram))
     }
 
-    fn receive_probes(&self) -> Vec<(Endpoint, Vec<u8>)> {
+    fn receive_probes(&self) -> Vec<Datagram> {
         std::mem::take(&mut self.arrived.lock())
     }
 

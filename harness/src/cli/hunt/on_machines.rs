@@ -63,6 +63,9 @@ pub(super) fn main(arguments: &Arguments, corpus: &Corpus, directory: &Path) -> 
             directory.display()
         )
     })?;
+    if corpus.command.iter().any(|word| word.starts_with('/')) {
+        say("no file is sent: the machines need the definition and the programs under the same paths");
+    }
     let shown = Mutex::new(BTreeMap::new());
     let report = |progress: Progress<'_>| match progress {
         Progress::Note(note) => say(&note),

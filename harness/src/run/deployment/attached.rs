@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
+use anyhow::anyhow;
 use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Target};
@@ -41,14 +42,9 @@ impl Deployment for Attached {
                     plan.agent_image.as_deref().unwrap_or(AGENT_IMAGE),
                     plan.container_access(),
                 );
-                return Ok(Cluster::attach_containers(
-                    sandbox,
-                    &programs.containers,
-                    directory,
-                    image,
-                    &access,
-                )
-                .await?);
+                return Cluster::attach_containers(sandbox, &programs.containers, directory, image, &access)
+                    .await
+                    .map_err(|error| anyhow!("{error}"));
             }
             let addresses = plan.attach.iter().filter_map(|attached| match attached {
                 AttachedNode::Address { node, address, .. } => Some((node.clone(), *address)),
@@ -66,7 +62,9 @@ impl Deployment for Attached {
     }
 
     fn not_ready(&self, _: &Cluster, _: &dyn Target, why: &str) -> String {
-        format!("the cluster that already runs is not ready: {why}")
+        format!(
+            "the cluster that already runs is not ready: {why}; check that --attach names all nodes, and the ports of their clients"
+        )
     }
 
     /// The cluster may still hold what earlier runs wrote.

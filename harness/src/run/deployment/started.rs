@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use anyhow::anyhow;
 use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Start, Target};
@@ -53,8 +54,14 @@ impl Deployment for Started {
 
     fn start_node(&self, cluster: &Cluster, launcher: &Launcher, node: usize) -> anyhow::Result<()> {
         launcher.prepare(cluster, node)?;
-        cluster.start(node, launcher.command(node, Start::Member)?)?;
-        Ok(())
+        let started = cluster.start(node, launcher.command(node, Start::Member)?);
+        let image = launcher
+            .target
+            .image()
+            .map(|image| format!(", in the image `{image}`"));
+        started
+            .map(drop)
+            .map_err(|error| anyhow!("{error}{}", image.unwrap_or_default()))
     }
 
     fn not_ready(&self, cluster: &Cluster, target: &dyn Target, why: &str) -> String {
@@ -63,7 +70,10 @@ impl Deployment for Started {
             format!("--- the end of {name}'s log\n{tail}")
         };
         let tails = Vec::from_iter((0..cluster.len()).map(tail)).join("\n");
-        let remarks = node_warnings::of_failed_start(cluster, target);
+        let mut remarks = node_warnings::of_failed_start(cluster, target);
+        if !hosts::connected().is_empty() && !target.is_ours() {
+            remarks.push_str("Only the files that a node's command names are copied to its host; install the rest there.\n");
+        }
         format!("{} did not start: {why}\n{remarks}{tails}", target.name())
     }
 
