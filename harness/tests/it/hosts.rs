@@ -1,9 +1,9 @@
 //! Nodes on other machines (`--hosts`): behind a stand-in for ssh, and in the bed with real servers.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use crate::bed::{Bed, SSH};
 use crate::support::{
     assert_run_documented, assert_survived, has_netns, partita, printed, processes_with, root, skip_optional,
-    skip_without, turn, until, until_fault,
+    skip_without, turn, until,
 };
 
 /// Runs the command here, after a greeting, with the host's folder for temporary files.
@@ -43,8 +43,15 @@ fn home() -> Option<tempfile::TempDir> {
     let home = tempfile::tempdir().unwrap();
     let at = |name| home.path().join(name);
     fs::create_dir(at("far")).unwrap();
-    fs::write(at("ssh"), SSH_STAND_IN).unwrap();
-    fs::set_permissions(at("ssh"), fs::Permissions::from_mode(0o755)).unwrap();
+    // A program can't be run while a process that another test forks has it open for writing.
+    fs::write(at("script"), SSH_STAND_IN).unwrap();
+    assert!(
+        Command::new("install")
+            .args([at("script"), at("ssh")])
+            .status()
+            .unwrap()
+            .success()
+    );
     fs::write(at("store.toml"), DEFINITION).unwrap();
     fs::copy(
         root().join("harness/tests/nodes/odd_store.py"),
@@ -96,23 +103,40 @@ fn a_definition_runs_behind_an_agent_and_leaves_nothing() {
 }
 
 #[test]
-fn a_lost_agent_is_a_failure_of_the_harness() {
+fn a_lost_or_stalled_agent_is_a_failure_of_the_harness() {
     let _turn = turn();
     let Some(home) = home() else { return };
-    let mut run = run(home.path(), "--hosts far --nemesis pause:all --time-limit 1h");
-    let run = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    until_fault(&home.path().join("runs"), "injected");
-    let is_ours =
-        |pid: &i32| fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|exe| exe.starts_with(&home));
-    for agent in processes_with("partita\0agent").into_iter().filter(is_ours) {
-        let _ = kill(Pid::from_raw(agent), Signal::SIGKILL);
-    }
-    let output = run.wait_with_output().unwrap();
-    assert_eq!(output.status.code(), Some(255), "{}", printed(&output));
-    assert!(
-        printed(&output).contains("lost the agent of n1 on far"),
-        "{}",
+    let disturb = |runs: &str, time: &str, signals: &[Signal]| {
+        let mut run = run(
+            home.path(),
+            &format!("--hosts far --nemesis none --availability total --time-limit {time} --runs-dir {runs}"),
+        );
+        let run = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let count = |kind| {
+            let history = fs::read_to_string(home.path().join(runs).join("latest/history.jsonl"));
+            history.unwrap_or_default().matches(kind).count()
+        };
+        until("clients work", || count("\"ok\"") > 0);
+        let is_ours =
+            |pid: &i32| fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|exe| exe.starts_with(&home));
+        for &signal in signals {
+            for agent in processes_with("partita\0agent").into_iter().filter(is_ours) {
+                let _ = kill(Pid::from_raw(agent), signal);
+            }
+            if signal == Signal::SIGSTOP {
+                std::thread::sleep(Duration::from_secs(5));
+            }
+        }
+        let output = run.wait_with_output().unwrap();
+        assert_eq!(output.status.code(), Some(255), "{}", printed(&output));
         printed(&output)
+    };
+    let said = disturb("lost", "1h", &[Signal::SIGKILL]);
+    assert!(said.contains("lost the agent of n1 on far"), "{said}");
+    let said = disturb("stalled", "12s", &[Signal::SIGSTOP, Signal::SIGCONT]);
+    assert!(
+        said.contains("may not be to blame: n1: the connection to its agent stalled"),
+        "{said}"
     );
 }
 

@@ -17,8 +17,8 @@ use crate::plan::Plan;
 
 /// One way to get at the nodes of a cluster.
 pub(crate) trait Deployment {
-    /// Whether others may use the cluster, too. It then gets only the faults that were named, one run at
-    /// a time; its whole state is never read; and a run waits for it to recover even after a violation.
+    /// Whether others may use the cluster, too. It then gets only the faults that were named, one run at a time; its
+    /// whole state is never read; and a run waits for it to recover even after a violation.
     fn is_shared(&self) -> bool;
 
     /// The program that the nodes run.
