@@ -258,9 +258,16 @@ mod tests {
             toml::from_str::<Options>(&toml::to_string(&plan).unwrap()).unwrap(),
             *plan
         );
+        assert_eq!(
+            plan.command(std::path::Path::new("plan.toml")),
+            "partita run etcd --attach n1=pod:db/a,n2=pod:db/b:2379,n3=pod:db/c --agent-image lab/partita \
+             --context lab --nemesis hard --seed 7"
+        );
         assert!(refused("etcd --attach n1=pod:db/a").contains("pods need --agent-image"));
         assert!(refused(&format!("{line} --nemesis clock-jump")).contains("is not possible here"));
-        assert!(refused(&format!("{line},n4=127.0.0.1:1")).contains("attach all nodes as containers"));
+        assert!(
+            refused(&format!("{line} --attach n4=127.0.0.1:1")).contains("attach all nodes as containers")
+        );
         assert!(
             refused("etcd --agent-image partita").contains("are for nodes that are attached as containers")
         );

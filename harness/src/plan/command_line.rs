@@ -68,8 +68,13 @@ pub(crate) fn words(options: &Options, file: &Path) -> anyhow::Result<Vec<String
             words.extend(repeated.flatten().flatten());
             continue;
         }
+        // Pods are refused without the image of their agents, and the image without containers.
+        let image = (options.agent_image.iter())
+            .filter(|_| key == "attach")
+            .flat_map(|image| ["--agent-image".to_owned(), image.clone()]);
         let longer = spellings(wanted.get(key), file).into_iter().find_map(|value| {
-            let longer: Vec<_> = words.iter().cloned().chain(name.clone()).chain(value).collect();
+            let option = name.iter().cloned().chain(value).chain(image.clone());
+            let longer: Vec<_> = words.iter().cloned().chain(option).collect();
             implied(&longer).then_some(longer)
         });
         words = longer.with_context(|| format!("no command line gives this value of `{key}`"))?;

@@ -41,12 +41,13 @@ fn changed(argument: &Arg, schedule: &Path) -> Plan {
         .chain([schedule.display().to_string()])
         .chain(targets);
     let default = stored(&Plan::new(Options::parse(["run"]).unwrap()).unwrap(), argument);
-    // Some options are for some workloads only.
-    let workloads: [&[&str]; 4] = [
+    // Some options are for some workloads only, or for containers.
+    let companions: [&[&str]; 5] = [
         &[],
         &["--workload", "txn-append"],
         &["--workload", "broadcast"],
         &["--workload", "set", "--consistency", "eventual"],
+        &["--attach", "n1=docker:db"],
     ];
     let lines = values.flat_map(|value| {
         let line = match argument.get_long() {
@@ -54,9 +55,9 @@ fn changed(argument: &Arg, schedule: &Path) -> Plan {
             Some(name) => vec![format!("--{name}")],
             None => vec![value],
         };
-        workloads.map(|workload| {
-            let workload = workload.iter().map(|word| (*word).to_owned());
-            line.iter().cloned().chain(workload).collect::<Vec<_>>()
+        companions.map(|companion| {
+            let companion = companion.iter().map(|word| (*word).to_owned());
+            line.iter().cloned().chain(companion).collect::<Vec<_>>()
         })
     });
     // Some options are for targets of their own kind: databases.
@@ -81,7 +82,7 @@ fn changed(argument: &Arg, schedule: &Path) -> Plan {
             Options::parse(words).and_then(Plan::new).ok()
         });
     let plan = plans.find(|plan| stored(plan, argument) != default);
-    plan.unwrap_or_else(|| panic!("no value for {argument}: add one to VALUES"))
+    plan.unwrap_or_else(|| panic!("no value for {}: add one to VALUES", argument.get_id()))
 }
 
 #[test]
@@ -95,10 +96,10 @@ fn every_option_comes_back_from_plan_toml_and_from_the_command() {
         let file = home.path().join("plan.toml");
         std::fs::write(&file, toml::to_string(&plan).unwrap()).unwrap();
         let read = Plan::read(&file).unwrap();
-        assert_eq!(read, plan, "{argument}");
+        assert_eq!(read, plan, "{}", argument.get_id());
 
         let command = read.command(&file);
-        assert!(!command.contains("--plan"), "{argument}: {command}");
+        assert!(!command.contains("--plan"), "{}: {command}", argument.get_id());
         if let Some(name) = argument.get_long() {
             assert!(command.contains(&format!(" --{name}")), "{command}");
         }
