@@ -2,7 +2,7 @@
 //!
 //! The controller of a run enters namespaces, which only a single-threaded process can do, and a test has threads. So
 //! [`Test::run`] starts the test program again, for this one test (see [`starter`]). There the same call finds its command
-//! line, and [forks](carry_out): a forked process has one thread.
+//! line, and [forks](fork_and_run): a forked process has one thread.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -124,7 +124,7 @@ impl Test {
             std::env::args_os().filter_map(|word| Some(word.as_bytes().strip_prefix(&[MARK])?.to_vec()));
         let words: Vec<_> = words.map(OsString::from_vec).collect();
         if !words.is_empty() {
-            carry_out(self.added, words);
+            fork_and_run(self.added, words);
         }
         match self.start() {
             Ok(outcome) => Run { outcome },
@@ -200,7 +200,7 @@ fn starter(folder: &Path, program: &Path, test: &str) -> anyhow::Result<PathBuf>
 }
 
 /// Carries out a command line in a test program that was started for it. The first word is the [`starter`].
-fn carry_out(added: Added, mut words: Vec<OsString>) -> ! {
+fn fork_and_run(added: Added, mut words: Vec<OsString>) -> ! {
     #[expect(unsafe_code, reason = "the starter opened it, and nobody else knows of it")]
     let results = unsafe { OwnedFd::from_raw_fd(RESULTS) };
     dup2_stdout(results).expect("the starter passes standard output");

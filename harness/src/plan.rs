@@ -8,23 +8,23 @@
 //! - [`command_line`]: from options back to a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, whose
 //!   values [`schedule_values`] reads.
-//! - [`roles`]: faults that are aimed at a role.
+//! - [`faults_by_role`]: faults that are aimed at a role.
 //! - [`flip_flop`]: the schedule of `--nemesis-flip-flop`.
-//! - [`conditions`]: what a fault waits for. [`failpoints`]: the moments at which random schedules crash nodes.
+//! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the moments at which random schedules crash nodes.
 //! - [`file`]: plans that are read from files.
 
 mod attach;
 mod checks;
 mod command_line;
-mod conditions;
 pub(crate) mod failpoints;
+mod fault_triggers;
+mod faults_by_role;
 mod file;
 mod flip_flop;
 pub(crate) mod hosts;
 mod nemesis;
 mod nodes;
 mod options;
-mod roles;
 mod schedule_tables;
 mod schedule_values;
 mod target_defaults;

@@ -13,7 +13,7 @@ use std::time::Duration;
 use crate::channel::{self, Channel, Hello, Topic};
 use crate::hosts::Machine;
 use crate::namespaces::NetnsThread;
-use crate::network::{self, connection_relay, container_filter};
+use crate::network::{self, container_filter, port_forward};
 use crate::node::{LocalNode, Node};
 use crate::sandbox::{self, NetworkChoice, SandboxOptions};
 use crate::{containers, fault, fd_limit, hosts, procfs};
@@ -140,7 +140,7 @@ fn join_container(
         claim_network().map_err(|error| {
             format!("another run is attached to this container: run one at a time ({error})")
         })?;
-        connection_relay::serve(controller, SocketAddr::from((own, assignment.port)));
+        port_forward::serve(controller, SocketAddr::from((own, assignment.port)));
     }
     if assignment.filters {
         if let Some(address) = addresses.iter().find(|address| address.is_ipv6()) {

@@ -78,7 +78,7 @@ enum Style {
 }
 
 /// The members of an operation's argument.
-type Members = Vec<(&'static str, Value)>;
+type Fields = Vec<(&'static str, Value)>;
 
 fn map(members: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
     Value::map(members.into_iter().map(|(name, value)| (name.into(), value)))

@@ -8,10 +8,10 @@ mod interner;
 mod key_groups;
 mod micro_op;
 mod operation;
+mod operation_view;
 mod pairing_error;
-mod row;
-pub(crate) mod tokens;
 mod value_store;
+pub(crate) mod value_tokens;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,12 +24,12 @@ pub use call_and_return::Call;
 pub use key_groups::KeyGroups;
 pub use micro_op::{MicroOp, MicroOps};
 pub use operation::{Moment, Operation, Outcome};
+pub use operation_view::Row;
 pub use pairing_error::PairingError;
-pub use row::Row;
 
 use interner::{ABSENT, Interner, NULL};
-use tokens::{Token, Tokens};
 use value_store::ValueStore;
+use value_tokens::{Token, Tokens};
 
 /// The number of an operation, in the order of their invocations, from 0.
 pub type OpId = usize;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_history::{History, OpId, Value, printable};
 
-use super::index::{Index, Key, Revision};
+use super::parse_requests::{Index, Key, Revision};
 use crate::prose::{Clock, client_via, list, sentence};
 use crate::specification::items_of;
 use crate::unreadable_results::shown;
@@ -19,7 +19,7 @@ const ITEMS_MAX: usize = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     FailedWriteVisible,
-    WentBack,
+    RevisionDecreased,
     LostWrite,
     SharedRevision,
     AppliedTwice,
@@ -54,7 +54,7 @@ impl Kind {
     pub(super) fn words(self) -> (&'static str, &'static str) {
         match self {
             Kind::FailedWriteVisible => ("failed write visible", "A write that was refused took effect."),
-            Kind::WentBack => ("revision went back", "The store's revision decreased, or a write got an old one."),
+            Kind::RevisionDecreased => ("revision went back", "The store's revision decreased, or a write got an old one."),
             Kind::LostWrite => ("lost write", "A read lacks an acknowledged write, though it is at a later revision."),
             Kind::SharedRevision => ("shared revision", "Two writes have one revision: one was lost, or members disagree."),
             Kind::AppliedTwice => ("write applied twice", "One write has two revisions."),

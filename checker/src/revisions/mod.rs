@@ -4,25 +4,25 @@
 //! and which each watch is compared with.
 
 mod change_log;
+mod fields;
 mod findings;
-mod index;
-mod members;
+mod parse_requests;
 mod real_time;
 mod replay;
 mod streams;
 #[cfg(test)]
 mod tests;
-mod untold_writes;
 mod watch_guarantees;
 mod watch_summary;
+mod writes_without_revision;
 
 use partita_history::{History, counted};
 
 use self::change_log::ChangeLog;
 use self::findings::Findings;
-use self::index::Index;
+use self::parse_requests::Index;
 use self::real_time::HighWater;
-use self::watch_guarantees::Owed;
+use self::watch_guarantees::ExpectedEvents;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::specification::Model;
@@ -60,7 +60,7 @@ pub fn watches(history: &History) -> Result<Vec<WatchSummary<'_>>, InputError> {
     let index = Index::new(history, true)?;
     let mut findings = Findings::new(history, &index, false);
     let log = check_store(history, &index, &mut findings);
-    let owed = Owed::new(&index, &log);
+    let owed = ExpectedEvents::new(&index, &log);
     let flaws = watch_guarantees::check(history, &index, &owed, &mut findings, &|| false);
     let watches = index.watches.iter().zip(flaws);
     Ok(watches
@@ -95,7 +95,7 @@ fn check_store<'a>(history: &'a History, index: &'a Index<'a>, findings: &mut Fi
     let reached = HighWater::new(history, &index.reached);
     real_time::check(history, index, &reached, findings);
     let mut log = ChangeLog::new(index, &reached, findings);
-    untold_writes::check_order(history, &log, findings);
+    writes_without_revision::check_order(history, &log, findings);
     replay::check(history, index, &reached, &mut log, findings);
     log.check_gaps(history, &reached, findings);
     log
@@ -152,7 +152,7 @@ impl HistoryChecker for RevisionsChecker {
         let index = Index::new(history, !self.only_streams)?;
         let mut findings = Findings::new(history, &index, self.only_streams);
         let log = check_store(history, &index, &mut findings);
-        let owed = Owed::new(&index, &log);
+        let owed = ExpectedEvents::new(&index, &log);
         let checked = watch_guarantees::check(history, &index, &owed, &mut findings, context.stop).len();
         let Some(found) = findings.counted() else {
             if checked < index.watches.len() {

@@ -3,21 +3,21 @@
 use partita_history::{History, OpId, Outcome};
 
 use super::findings::{Findings, Focus, Kind};
-use super::index::{Index, NEVER, Revision, Step, Told};
+use super::parse_requests::{Index, NEVER, ObservedRevision, Revision, Step};
 
 /// The highest revision that anybody had been told, at each position of the history.
-pub(super) struct HighWater(Vec<(u32, Told)>);
+pub(super) struct HighWater(Vec<(u32, ObservedRevision)>);
 
 impl HighWater {
-    pub(super) fn new(history: &History, told: &[Told]) -> HighWater {
-        let ended = |&told: &Told| Some((history.operation(told.1).completed?.position, told));
-        let mut marks: Vec<(u32, Told)> = told.iter().filter_map(ended).collect();
+    pub(super) fn new(history: &History, told: &[ObservedRevision]) -> HighWater {
+        let ended = |&told: &ObservedRevision| Some((history.operation(told.1).completed?.position, told));
+        let mut marks: Vec<(u32, ObservedRevision)> = told.iter().filter_map(ended).collect();
         marks.sort_unstable();
         marks.dedup_by(|later, earlier| later.1.0 <= earlier.1.0);
         HighWater(marks)
     }
 
-    pub(super) fn before(&self, position: u32) -> Option<Told> {
+    pub(super) fn before(&self, position: u32) -> Option<ObservedRevision> {
         self.0[..self.0.partition_point(|it| it.0 < position)]
             .last()
             .map(|it| it.1)
@@ -89,7 +89,7 @@ pub(super) fn check(history: &History, index: &Index<'_>, reached: &HighWater, f
 
 fn behind(
     history: &History,
-    (revision, op): Told,
+    (revision, op): ObservedRevision,
     wrote: bool,
     (floor, by): (Revision, OpId),
     findings: &mut Findings<'_>,
@@ -100,7 +100,9 @@ fn behind(
             Kind::WrongRefusal,
             "was refused as compacted, so the store had reached",
         ),
-        _ if wrote || later.node.is_some() && later.node == earlier.node => (Kind::WentBack, "was told"),
+        _ if wrote || later.node.is_some() && later.node == earlier.node => {
+            (Kind::RevisionDecreased, "was told")
+        }
         _ => (Kind::StaleRead, "was told"),
     };
     findings.add(kind, Focus::on(floor, None), |words| {

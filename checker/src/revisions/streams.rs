@@ -3,8 +3,8 @@
 use partita_history::{OpId, Operation, Outcome, Value, printable};
 use rustc_hash::FxHashMap;
 
-use super::index::{Index, NEVER, Revision, Selection, Source, Told};
-use super::members::{Parsed, asked_revision, flag, list, map, revision, text};
+use super::fields::{Parsed, asked_revision, flag, list, map, revision, text};
+use super::parse_requests::{Index, NEVER, ObservedRevision, Revision, Selection, Source};
 use crate::unreadable_results::shown;
 
 /// An event or a progress notification.
@@ -33,7 +33,7 @@ pub(super) struct Watch<'h> {
     pub(super) created: Option<(OpId, Option<Revision>)>,
     pub(super) arrivals: Vec<Arrival>,
     /// The compaction for which it was cancelled.
-    pub(super) compacted: Option<Told>,
+    pub(super) compacted: Option<ObservedRevision>,
     /// How many progress requests went before it on its stream.
     earlier_requests: usize,
 }

@@ -6,27 +6,27 @@ use partita_history::{History, OpId, Operation, counted, printable};
 
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
 use super::findings::{Findings, Focus, Kind, Words};
-use super::index::{Index, Key, NEVER, Revision, Source};
+use super::parse_requests::{Index, Key, NEVER, Revision, Source};
 use super::streams::{Arrival, Watch};
-use super::untold_writes::{self, Unseen};
+use super::writes_without_revision::{self, Unseen};
 use crate::prose::client_via;
 
 /// The changes that watches are owed.
-pub(super) struct Owed<'a> {
+pub(super) struct ExpectedEvents<'a> {
     pub(super) log: &'a ChangeLog<'a>,
     /// For each filter that a watch has.
-    passed: Vec<Passed>,
+    passed: Vec<FilteredChanges>,
 }
 
 /// The changes that pass a filter, by revision and by key.
-struct Passed {
+struct FilteredChanges {
     filter: Option<Source>,
     by_revision: Vec<(Revision, ChangeId)>,
     by_key: Vec<Vec<(Revision, ChangeId)>>,
 }
 
-impl<'a> Owed<'a> {
-    pub(super) fn new(index: &Index<'_>, log: &'a ChangeLog<'a>) -> Owed<'a> {
+impl<'a> ExpectedEvents<'a> {
+    pub(super) fn new(index: &Index<'_>, log: &'a ChangeLog<'a>) -> ExpectedEvents<'a> {
         let passed = |filter: Option<Source>| {
             let changes = log.changes.iter().enumerate();
             let changes = changes.filter(|(_, it)| !it.is_doubtful && passes(filter, it.is_delete));
@@ -36,7 +36,7 @@ impl<'a> Owed<'a> {
             for &(revision, id) in &by_revision {
                 by_key[log.changes[id].key as usize].push((revision, id));
             }
-            Passed {
+            FilteredChanges {
                 filter,
                 by_revision,
                 by_key,
@@ -44,7 +44,7 @@ impl<'a> Owed<'a> {
         };
         let filters = [None, Some(Source::PutEvent), Some(Source::DeleteEvent)].into_iter();
         let filters = filters.filter(|&filter| index.watches.iter().any(|it| it.filter == filter));
-        Owed {
+        ExpectedEvents {
             log,
             passed: filters.map(passed).collect(),
         }
@@ -101,12 +101,12 @@ pub(super) struct Flaw {
 pub(super) fn check<'a>(
     history: &'a History,
     index: &'a Index<'a>,
-    owed: &Owed<'_>,
+    owed: &ExpectedEvents<'_>,
     findings: &mut Findings<'a>,
     stop: &dyn Fn() -> bool,
 ) -> Vec<Vec<Flaw>> {
     let mut delivered = vec![(usize::MAX, 0); owed.log.changes.len()];
-    let unseen = untold_writes::unseen(history, index, owed.log);
+    let unseen = writes_without_revision::unseen(history, index, owed.log);
     let check = |(number, watch)| {
         let mut check = Check {
             history,
@@ -330,7 +330,7 @@ impl Check<'_, '_> {
     }
 
     /// A watch is owed every change up to its last event or progress notification. It need not have caught up beyond.
-    fn completeness(&mut self, owed: &Owed<'_>) {
+    fn completeness(&mut self, owed: &ExpectedEvents<'_>) {
         let watch = self.watch;
         let Some((start, end)) = watch
             .start()

@@ -2,9 +2,9 @@
 
 use partita_history::{History, OpId, Value};
 
-use super::index::{Index, Source};
+use super::parse_requests::{Index, Source};
 use super::streams::{Arrival, Watch};
-use super::watch_guarantees::{Flaw, Owed};
+use super::watch_guarantees::{ExpectedEvents, Flaw};
 
 /// How many events are kept on either side of a violation.
 const AROUND: usize = 4;
@@ -60,7 +60,7 @@ pub struct Mark<'h> {
 pub(super) fn summary<'h>(
     history: &'h History,
     index: &Index<'h>,
-    owed: &Owed<'_>,
+    owed: &ExpectedEvents<'_>,
     watch: &Watch<'h>,
     flaws: Vec<Flaw>,
 ) -> WatchSummary<'h> {

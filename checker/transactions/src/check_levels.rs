@@ -12,7 +12,7 @@ use crate::cycle::Link;
 use crate::found_anomalies::Findings;
 use crate::graph::Graph;
 use crate::level_subgraph::{Shape, Suspects, View, components};
-use crate::likely_order::Guess;
+use crate::likely_order::EstimatedTimes;
 use crate::version_index::{NONE, Txn, VersionIndex};
 use crate::version_order::{self, Decision, Refutation};
 use crate::visibility::{self, Violation};
@@ -56,7 +56,7 @@ struct LevelChecker<'s, 'a> {
     /// The order of some writes is unknown, and may matter.
     is_open: bool,
     /// Where the next search begins.
-    guess: OnceCell<Guess>,
+    guess: OnceCell<EstimatedTimes>,
     /// By level.
     holds: [Option<Holds>; Level::ALL.len()],
     /// By level: the steps of the last attempt that gave up, and why it did.
@@ -172,8 +172,9 @@ impl<'s, 'a> LevelChecker<'s, 'a> {
         self.suspects.cyclic(&View::of(&self.graph, level))
     }
 
-    fn guess(&self) -> &Guess {
-        self.guess.get_or_init(|| Guess::new(self.index, &self.graph))
+    fn guess(&self) -> &EstimatedTimes {
+        self.guess
+            .get_or_init(|| EstimatedTimes::new(self.index, &self.graph))
     }
 
     fn steps(&self, [in_all, each]: [u64; 2]) -> u64 {
@@ -267,7 +268,7 @@ impl<'s, 'a> LevelChecker<'s, 'a> {
         if is_weak(level) {
             budget.spend(4 * index.accesses.len())?;
             let consequences = if level == Level::Causal {
-                visibility::causal::consequences(
+                visibility::causal::infer_write_order(
                     index,
                     &view,
                     self.guess(),
@@ -276,7 +277,12 @@ impl<'s, 'a> LevelChecker<'s, 'a> {
                 )?
             } else {
                 let readers = (0..self.graph.txns).filter(|&txn| self.may_miss(txn));
-                visibility::atomic::consequences(index, level == Level::MonotonicAtomicView, readers, budget)?
+                visibility::atomic::infer_write_order(
+                    index,
+                    level == Level::MonotonicAtomicView,
+                    readers,
+                    budget,
+                )?
             };
             return Ok(consequences.violation(&view).map(Evidence::Visibility));
         }

@@ -9,11 +9,11 @@ use crate::version_index::{Dependency, NONE, Txn, VersionIndex};
 const FROM_FUTURE_SHARE: usize = 50;
 
 /// For each transaction, when it probably took its snapshot, and when it committed; in any unit.
-pub(crate) struct Guess(pub(crate) Vec<[u32; 2]>);
+pub(crate) struct EstimatedTimes(pub(crate) Vec<[u32; 2]>);
 
-impl Guess {
+impl EstimatedTimes {
     /// From real time; or from the clients' progress, if reads contradict that.
-    pub(crate) fn new(index: &VersionIndex<'_>, graph: &Graph) -> Guess {
+    pub(crate) fn new(index: &VersionIndex<'_>, graph: &Graph) -> EstimatedTimes {
         let history = index.history;
         let span = |txn: Txn| {
             let row = history.row(txn as usize);
@@ -34,17 +34,17 @@ impl Guess {
             }
         }
         if from_future * FROM_FUTURE_SHARE > reads {
-            return Guess::from_progress(graph);
+            return EstimatedTimes::from_progress(graph);
         }
         let thirds = spans.into_iter().map(|(begin, end)| {
             let third = if end == NONE { 0 } else { (end - begin) / 3 };
             [begin + third, begin + 2 * third]
         });
-        Guess(thirds.collect())
+        EstimatedTimes(thirds.collect())
     }
 
     /// Where each transaction is on the longest path of reads and process order through it.
-    fn from_progress(graph: &Graph) -> Guess {
+    fn from_progress(graph: &Graph) -> EstimatedTimes {
         let view = View::whole(graph, Dependency::Wr.bit() | Dependency::Process.bit());
         let (successors, backwards) = (view.successors(), components(&view, true).backwards);
         let [mut before, mut after] = [(); 2].map(|()| vec![1_u32; successors.len()]);
@@ -64,7 +64,7 @@ impl Guess {
         let progress = before.into_iter().zip(after).take(graph.txns as usize);
         let share =
             |(before, after): (u32, u32)| [((u64::from(before) << 31) / u64::from(before + after)) as u32; 2];
-        Guess(progress.map(share).collect())
+        EstimatedTimes(progress.map(share).collect())
     }
 
     /// A topological order of an acyclic view that is close to the guess. Transactions that only read come as early as they

@@ -8,13 +8,13 @@
 //! So only those pairs of writes are ever looked at that the likeliest order gets wrong. In a history with real time these are
 //! few, and each concerns only its neighbourhood.
 
-mod agenda;
+mod backtracking_repairs;
 mod chains;
 mod learning;
-mod long_moves;
+mod parallel_snapshot_isolation;
 mod refutation;
+mod repair_queue;
 mod search;
-mod skew;
 mod topological_order;
 
 pub(crate) use refutation::Refutation;
@@ -23,7 +23,7 @@ use crate::Level;
 use crate::budget::{Budget, Spent};
 use crate::graph::Graph;
 use crate::level_subgraph::View;
-use crate::likely_order::Guess;
+use crate::likely_order::EstimatedTimes;
 use crate::version_index::VersionIndex;
 use search::Search;
 
@@ -33,7 +33,7 @@ const SETUP_STEPS: usize = 10;
 /// Whether there is an order.
 pub(crate) enum Decision {
     /// The level holds if transactions start and commit at these times.
-    Yes(Guess),
+    Yes(EstimatedTimes),
     No(Refutation),
 }
 
@@ -42,20 +42,20 @@ pub(crate) fn decide<'g>(
     index: &VersionIndex<'_>,
     graph: &Graph,
     level: Level,
-    guess: impl FnOnce() -> &'g Guess,
+    guess: impl FnOnce() -> &'g EstimatedTimes,
     budget: &mut Budget<'_>,
 ) -> Result<Decision, Spent> {
     budget.spend(SETUP_STEPS * (index.len() + index.accesses.len()))?;
     let (view, guess) = (View::of(graph, level), guess());
     let mut search = Search::new(index, view, guess);
     let solved = match level {
-        Level::ParallelSnapshotIsolation => skew::solve(&mut search, budget)?,
+        Level::ParallelSnapshotIsolation => parallel_snapshot_isolation::solve(&mut search, budget)?,
         _ => search.solve(budget)?,
     };
     Ok(match solved {
         Ok(()) => {
             let times = |txn| [txn, view.commit(txn)].map(|vertex| search.order.place(vertex));
-            Decision::Yes(Guess((0..graph.txns).map(times).collect()))
+            Decision::Yes(EstimatedTimes((0..graph.txns).map(times).collect()))
         }
         Err(conflict) => Decision::No(Refutation::new(&search, conflict, guess)),
     })

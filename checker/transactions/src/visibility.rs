@@ -19,7 +19,7 @@ const ORDERS_MAX: usize = 16 << 20;
 
 /// A transaction saw another, and read a key that the other wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sighting {
+pub(crate) struct VisibleWrite {
     pub(crate) reader: Txn,
     pub(crate) read: Access,
     pub(crate) writer: Txn,
@@ -29,7 +29,7 @@ pub(crate) struct Sighting {
 /// Why a visibility rule does not hold.
 pub(crate) enum Violation {
     /// The read is older than the write.
-    Miss(Sighting),
+    Miss(VisibleWrite),
     /// The order of writes that the rule demands has this cycle.
     Cycle(Vec<Link>),
 }
@@ -37,15 +37,15 @@ pub(crate) enum Violation {
 /// What follows from a visibility rule.
 #[derive(Default)]
 pub(crate) struct Consequences {
-    miss: Option<Sighting>,
+    miss: Option<VisibleWrite>,
     /// The write of each came before the version that was read, which this transaction wrote.
-    order: Vec<(Sighting, Txn)>,
+    order: Vec<(VisibleWrite, Txn)>,
     /// The sightings that the budget does not know of yet.
     uncounted: usize,
 }
 
 impl Consequences {
-    fn add(&mut self, index: &VersionIndex<'_>, seen: Sighting) {
+    fn add(&mut self, index: &VersionIndex<'_>, seen: VisibleWrite) {
         self.uncounted += 1;
         let ordered = index.ordered[seen.read.key() as usize];
         match (seen.read.at, seen.write.at) {

@@ -15,7 +15,7 @@ use crate::files;
 use crate::maelstrom_store::Store;
 use crate::plan::{Options, Plan, hosts};
 use crate::run::directory::Location;
-use crate::run::gossip_figures::Figures;
+use crate::run::gossip_stats::Figures;
 use crate::run::node_programs::Programs;
 use crate::run::phases;
 use crate::run::setup::RunContext;

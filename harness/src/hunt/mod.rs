@@ -2,7 +2,7 @@
 //!
 //! - [`Hunt`]: what all episodes have in common. [`search_space`]: how they may differ.
 //! - [`random_schedule`]: draws an episode, with [`fault_timing`]. [`fixed_first_schedule`] is fixed, and
-//!   [`focused_episodes`] have one theme.
+//!   [`targeted_schedules`] have one theme.
 //! - [`run_episodes`]: runs them until one finds a violation. [`reproduce`] repeats and shrinks that.
 //! - [`coverage`], [`estimate_unseen_coverage`]: what the system did, and how much more a longer hunt would see. This is only
 //!   reported: steering by it found bugs no sooner.
@@ -13,13 +13,13 @@ pub(crate) mod directory;
 pub(crate) mod estimate_unseen_coverage;
 mod fault_timing;
 mod fixed_first_schedule;
-mod focused_episodes;
 mod random_schedule;
 pub(crate) mod reproduce;
 pub(crate) mod run_episodes;
 pub(crate) mod saved_state;
 mod search_space;
 pub(crate) mod summary;
+mod targeted_schedules;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

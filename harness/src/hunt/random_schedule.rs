@@ -14,9 +14,9 @@ use rand::seq::IndexedRandom;
 
 use super::fault_timing::{self, Track, numbered, planned};
 use super::fixed_first_schedule::first_faults;
-use super::focused_episodes::focus;
 use super::saved_state::{Corpus, Schedule, named};
 use super::search_space::{Focus, PossibleFault, SearchSpace};
+use super::targeted_schedules::focus;
 
 /// One in this many schedules slows something down all the time.
 const SLOW_ONE_IN: u32 = 4;

@@ -27,7 +27,7 @@ pub(crate) struct PossibleFault {
     pub(crate) shapes: Vec<String>,
 }
 
-/// How often the episodes of a hunt have a [theme](super::focused_episodes).
+/// How often the episodes of a hunt have a [theme](super::targeted_schedules).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Focus {
     Never,

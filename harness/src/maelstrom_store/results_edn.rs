@@ -7,7 +7,7 @@ use partita_reports::run::{Outcomes, Summary};
 
 use super::edn_printer::{Edn, atom, float, list, map, string, valid};
 use super::workload_results_edn;
-use crate::run::gossip_figures::{Figures, Messages, Traffic};
+use crate::run::gossip_stats::{Figures, Messages, Traffic};
 use crate::verdict::CheckKind;
 
 pub(super) fn of(run: &Run, workload: &str) -> Edn {

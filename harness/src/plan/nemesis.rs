@@ -276,7 +276,7 @@ impl Constraints<'_> {
             shapes = vec![shape.to_owned()];
         }
         if let Some(role) = role.flatten() {
-            shapes = roles::aim(fault, shapes, role, self.target.roles(), self.nodes.len())?;
+            shapes = faults_by_role::aim(fault, shapes, role, self.target.roles(), self.nodes.len())?;
         }
         Ok(FaultKind {
             name: fault.name().to_owned(),

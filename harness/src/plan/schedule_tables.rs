@@ -11,7 +11,7 @@ use partita_generator::tracks::{self, NoTime, Order};
 use partita_nemesis::fault;
 use serde::{Deserialize, Serialize};
 
-use super::conditions::{self, Condition};
+use super::fault_triggers::{self, Condition};
 use super::nemesis::{Constraints, Drawn};
 use super::schedule_values::{Length, faults, milliseconds};
 use super::{FAULTS_MAX, Options};
@@ -204,7 +204,7 @@ impl ScheduleTable {
             ),
             _ => {}
         }
-        let (when, settings) = conditions::as_planned(self.when.as_ref(), &self.settings);
+        let (when, settings) = fault_triggers::as_planned(self.when.as_ref(), &self.settings);
         for asked in &each {
             fault::check(asked.fault, &settings).map_err(|wrong| anyhow!("settings: {wrong}"))?;
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use partita_targets::{MessageStats, Remark};
 
 use super::failed_final_reads::FailedReads;
-use super::gossip_figures::Figures;
+use super::gossip_stats::Figures;
 use crate::progress::Counts;
 use crate::verdict::{CheckOutcome, EndReason};
 

@@ -7,7 +7,7 @@
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
 //! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`controller_observations`] |
 //! | the cluster recovers | [`heal_and_final_reads`], [`eventual_final_reads`], [`failed_final_reads`], [`teardown`] |
-//! | the verdict | [`offline_checker`], [`gossip_figures`] and [`checks`], joined by [`crate::verdict`] |
+//! | the verdict | [`offline_checker`], [`gossip_stats`] and [`checks`], joined by [`crate::verdict`] |
 //! | after the verdict | [`explanation`], [`broken_clients`], [`node_warnings`]; [`after_verdict`], [`message_diagram`], [`free_preallocated_space`] |
 //!
 //! Beside runs: [`smoke_test`] tries each function once without faults, and [`retention`] removes old runs.
@@ -25,7 +25,7 @@ mod eventual_final_reads;
 pub(crate) mod explanation;
 mod failed_final_reads;
 mod free_preallocated_space;
-pub(crate) mod gossip_figures;
+pub(crate) mod gossip_stats;
 mod heal_and_final_reads;
 mod load_phase;
 pub(crate) mod message_diagram;

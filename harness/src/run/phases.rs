@@ -15,7 +15,7 @@ use super::checks::protocol_invariants::InvariantChecker;
 use super::checks::{self, replica_agreement};
 use super::controller_observations::Observations;
 use super::explanation::PendingExplanation;
-use super::gossip_figures::Figures;
+use super::gossip_stats::Figures;
 use super::offline_checker::{CHECK, OfflineChecker, checker_options};
 use super::online_checker::{self, OnlineChecker, Tap};
 use super::setup::RunContext;

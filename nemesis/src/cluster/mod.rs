@@ -2,8 +2,8 @@
 
 mod command_faults;
 mod corrupted_nodes;
-mod node_environment;
 mod node_names;
+mod node_setup;
 mod stdio_cluster;
 mod through_agents;
 mod twin;

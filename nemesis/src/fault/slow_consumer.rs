@@ -16,7 +16,7 @@ use super::builtin_definition::Builtin;
 use super::pending_injection::{Hit, Injection};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
-use crate::network::client_connection::{self, ClientConnection};
+use crate::network::stall_connection::{self, ClientConnection};
 use crate::network::{Endpoint, Link};
 use crate::sandbox::{self, NetworkKind};
 use crate::shape::{nodes, shapes};
@@ -30,7 +30,7 @@ pub(super) const SLOW_CONSUMER: Builtin = Builtin {
     needs_connections: true,
     // Recent kernels let only the owner of a network namespace filter its TCP sockets.
     networks: &[NetworkKind::Netns, NetworkKind::Switch],
-    impossible: || sandbox::why_no_switch().or_else(client_connection::why_unreachable),
+    impossible: || sandbox::why_no_switch().or_else(stall_connection::why_unreachable),
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };
@@ -87,7 +87,7 @@ async fn stall(cluster: &Cluster, nodes: &[usize], seed: u64) -> io::Result<Vec<
             break;
         }
         let looked = Instant::now();
-        let clients = client_connection::client_processes();
+        let clients = stall_connection::client_processes();
         let mut busy = ClientConnection::all(&clients, |from, to| {
             nodes.iter().any(|&node| leads_to(cluster, node, from, to))
         });

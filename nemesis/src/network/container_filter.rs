@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 
-use super::end::{self, AddressBook, LocalEnd, RemoteEnd};
+use super::endpoint::{self, AddressBook, LocalEnd, RemoteEnd};
 use super::link::{Endpoint, Link, LinkFault, LinkFaults};
 use super::shorten_tcp_backoff::Recovery;
 use super::switch::frame::{self, IP};
@@ -164,7 +164,7 @@ pub(crate) fn serve(controller: &Arc<Channel>, node: usize, own: Ipv4Addr) -> Re
             Recovery::KernelDefault,
         )
     };
-    end::serve(
+    endpoint::serve(
         controller,
         open(Endpoint::Node(node))?,
         Some(open(Endpoint::Clients)?),

@@ -1,17 +1,17 @@
 //! The network between nodes and clients, and how its links are cut.
 
-pub(crate) mod client_connection;
-pub(crate) mod connection_relay;
 pub(crate) mod container_filter;
-mod end;
+mod endpoint;
 mod iptables;
 mod link;
 mod link_probe;
 mod message_switch;
 mod netns;
 mod packet_fault_probe;
+pub(crate) mod port_forward;
 mod proxy;
 pub(crate) mod shorten_tcp_backoff;
+pub(crate) mod stall_connection;
 pub(crate) mod switch;
 mod udp_prober;
 
@@ -19,13 +19,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use connection_relay::Front;
-pub(crate) use end::PORT;
+pub(crate) use endpoint::PORT;
 pub(crate) use iptables::Iptables;
 pub(crate) use link::LinkFault;
 pub use link::{Endpoint, Interference, Jitter, Link, Share};
 pub(crate) use message_switch::MessageSwitch;
 pub(crate) use netns::{Netns, NetnsBackend, NetnsSetup, join_switch};
+use port_forward::Front;
 pub(crate) use proxy::Proxy;
 
 /// Which of a node's two ports.

@@ -24,7 +24,7 @@ use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::container_filter::ContainerFilters;
-use super::end::{self, End, Ends, LocalEnd, RemoteEnd};
+use super::endpoint::{self, End, Ends, LocalEnd, RemoteEnd};
 use super::iptables::{self, Iptables};
 use super::link::{Endpoint, Lifted, Link, LinkFault, LinkFaults, all_links};
 use super::shorten_tcp_backoff::{Recovery, TcpChoice, write_setting};
@@ -322,7 +322,7 @@ impl Netns {
 
     /// Begins a connection over a link; whether it is refused. Nothing but the link refuses it.
     pub(crate) fn start_connect(&self, link: Link) -> JoinHandle<bool> {
-        let end = Arc::clone(end::sender(&self.ends, link));
+        let end = Arc::clone(endpoint::sender(&self.ends, link));
         spawn_blocking(move || end.is_refused(link))
     }
 
@@ -413,7 +413,7 @@ pub(crate) fn join_switch(
     relay_frames("cable", controller).map_err(context("relay frames"))?;
     let own = recovery.clone();
     thread.run(move || configure(end, None, &own))?;
-    end::serve(controller, open_end(end, Arc::clone(thread), recovery)?, None);
+    endpoint::serve(controller, open_end(end, Arc::clone(thread), recovery)?, None);
     Ok(())
 }
 

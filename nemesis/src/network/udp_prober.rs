@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use super::end::{Ends, sender};
+use super::endpoint::{Ends, sender};
 use super::link::{Endpoint, Link, all_links};
 
 /// How long a cut link is watched, so that several datagrams have had the time to get through.

@@ -3,7 +3,7 @@
 //! A checker sees only the responses that clients got. The cause shows elsewhere: in which node a node believed to be
 //! the leader, which nodes it was cut off from, and which faults hit it.
 
-mod data_loss;
+mod lost_values;
 mod partitions;
 mod role_history;
 
@@ -60,7 +60,7 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
     let answered = context.answered(&culprit);
     let other_answered = other.and_then(|other| context.other_answered(other));
     let (hit, hits) = context.hits(&culprit, &others);
-    let lost = data_loss::lost(run, &context.labels, anomaly, &culprit);
+    let lost = lost_values::lost(run, &context.labels, anomaly, &culprit);
     let gists = [
         lost.as_ref().and_then(|it| it.gist.clone()),
         answered.as_ref().and_then(|it| it.gist.clone()),

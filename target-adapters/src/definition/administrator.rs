@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use super::DefinedTarget;
 use super::http_client::ResponseMatcher;
-use super::transport::Transport;
+use super::http_transport::Transport;
 use super::validated;
 use crate::{Administrator, BoxFuture, Change, Changed, ClientError, Node};
 

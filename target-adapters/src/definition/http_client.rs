@@ -15,9 +15,9 @@ use tokio::time::{Instant, sleep};
 
 use super::DefinedTarget;
 use super::extract_from_response::{self, Condition, Pointer};
+use super::http_transport::Transport;
 use super::saved_values::{self, Origin, Saved};
 use super::template::{Encoding, Template};
-use super::transport::Transport;
 use crate::client_skeleton::{Driver, OpError, to_json};
 use crate::http::HttpResponse;
 use crate::{Completion, Node, Reads, Request};

@@ -7,29 +7,29 @@
 //! - [`http_client`], [`program_client`], [`shared_program`]: the kinds of client. [`request_log`]: what they sent and received.
 //! - [`extract_from_response`], [`http_outcome`], [`error_heuristics`], [`program_response`]: from a response to an outcome.
 //! - [`status_observer`]: status and checksums. [`administrator`]: changes.
-//! - [`query`]: asks a node, through [`transport`], a [`subprocess`] or the shared program.
+//! - [`admin_request`]: asks a node, through [`http_transport`], a [`subprocess`] or the shared program.
 
+mod admin_request;
 mod administrator;
 mod error_heuristics;
 mod extract_from_response;
 mod http_client;
 mod http_outcome;
+mod http_transport;
 mod installation;
-mod life_cycle;
 mod parse;
 mod placeholders;
 mod program_client;
 mod program_response;
-mod query;
 mod request_log;
 mod saved_values;
+mod setup_steps;
 mod shared_program;
 pub(crate) mod shipped;
 mod status_observer;
 mod subprocess;
 mod template;
 mod toml_schema;
-mod transport;
 mod validated;
 
 use std::collections::BTreeMap;
@@ -42,17 +42,17 @@ use std::time::{Duration, Instant};
 
 use self::administrator::DefinedAdministrator;
 use self::http_client::HttpClient;
-use self::life_cycle::LifeCycle;
+use self::http_transport::Transport;
 use self::placeholders::NodeContext;
 use self::program_client::{Launch, ProgramClient, ReadBehavior};
 use self::program_response::Interpreter;
 use self::request_log::RequestLog;
 use self::saved_values::Saved;
+use self::setup_steps::LifeCycle;
 use self::shared_program::{SharedClient, SharedProgram};
 use self::status_observer::DefinedObserver;
 use self::subprocess::CommandSpec;
 use self::template::Template;
-use self::transport::Transport;
 use self::validated::{Clients, Definition, NodeSpec, RoleSpec};
 use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;

@@ -2,10 +2,10 @@
 
 mod attached;
 mod clients;
-mod life_cycle;
 mod nodes;
 mod probes_and_admin;
 mod run_defaults;
+mod setup_steps;
 mod variants;
 
 use std::collections::BTreeMap;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::Value as Json;
 
 use super::extract_from_response::{self, Pointer};
-use super::transport::Transport;
+use super::http_transport::Transport;
 use super::validated::{Query, Ready, StatusSpec};
 use super::{DefinedTarget, http_client, placeholders};
 use crate::{BoxFuture, Checksum, ClientError, Node, Observer, Status, lock, tcp};

@@ -11,7 +11,7 @@ use super::grpc::{Call, Connection, LARGE_WINDOW};
 use super::grpc_messages::{
     Acknowledgement, DeleteResponse, Number, RangeResponse, TxnResponse, WatchRequest,
 };
-use super::mvcc_translation::{Input, Members, Namespace, object, revision};
+use super::mvcc_translation::{Fields, Input, Namespace, object, revision};
 use crate::client_skeleton::{Driver, OpError, back_off, reconnect};
 use crate::{Completion, Node, Reads, Request};
 
@@ -97,9 +97,9 @@ impl MvccClient {
         input: &Input,
         namespace: &Namespace,
         deadline: Instant,
-    ) -> Result<Members, OpError> {
+    ) -> Result<Fields, OpError> {
         let number = |number| Number { number };
-        let acknowledged = |response: Acknowledgement| (response.header, Members::new());
+        let acknowledged = |response: Acknowledgement| (response.header, Fields::new());
         let (header, mut result) = match f {
             "put" => acknowledged(self.call("KV/Put", namespace.put(input), deadline).await?),
             "compact" => acknowledged(self.call("KV/Compact", number(input.revision), deadline).await?),

@@ -76,9 +76,9 @@ impl Input {
 }
 
 /// The members of a result.
-pub(super) type Members = Vec<(&'static str, Value)>;
+pub(super) type Fields = Vec<(&'static str, Value)>;
 
-pub(super) fn object(members: Members) -> Value {
+pub(super) fn object(members: Fields) -> Value {
     Value::map(members.into_iter().map(|(name, value)| (name.into(), value)))
 }
 
@@ -206,7 +206,7 @@ impl Namespace {
     }
 
     /// All that is known of a deleted key.
-    fn tombstone(&self, kv: &KeyValue) -> Members {
+    fn tombstone(&self, kv: &KeyValue) -> Fields {
         let key = kv.key.strip_prefix(self.prefix.as_slice()).unwrap_or(&kv.key);
         vec![
             ("key", Value::Str(String::from_utf8_lossy(key).into())),
@@ -214,7 +214,7 @@ impl Namespace {
         ]
     }
 
-    fn entry(&self, kv: &KeyValue) -> Members {
+    fn entry(&self, kv: &KeyValue) -> Fields {
         let mut entry = self.tombstone(kv);
         entry.extend([
             // No put has such a value, so the check finds it.
@@ -229,7 +229,7 @@ impl Namespace {
         entry
     }
 
-    pub(super) fn range_result(&self, range: &RangeResponse) -> Members {
+    pub(super) fn range_result(&self, range: &RangeResponse) -> Fields {
         let entries = range.kvs.iter().map(|kv| object(self.entry(kv)));
         vec![
             ("entries", Value::List(entries.collect())),
@@ -262,7 +262,7 @@ impl Namespace {
         if response.created && response.canceled {
             return Err(format!("a watch was refused: {}", response.cancel_reason));
         }
-        let mut members = Members::new();
+        let mut members = Fields::new();
         let mut add = |name, is_there: bool, value: Value| members.extend(is_there.then_some((name, value)));
         let events = response.events.iter().map(|event| self.event(event));
         add(

@@ -5,7 +5,7 @@ use partita_history::{EventType, OpEvent, Value};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
 
-use super::{Members, Style, map, number, op};
+use super::{Fields, Style, map, number, op};
 
 /// Few keys, so that each is often deleted and created again.
 const KEYS: [&str; 8] = ["k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"];
@@ -13,11 +13,11 @@ const AFTER_KEYS: &str = "l";
 /// Leases are revoked long before they expire, so that every change has a known cause.
 const LEASE_SECONDS: i64 = 3_600;
 
-pub(super) fn all_keys() -> Members {
+pub(super) fn all_keys() -> Fields {
     vec![("key", "k".into()), ("end", AFTER_KEYS.into())]
 }
 
-fn key(index: usize) -> Members {
+fn key(index: usize) -> Fields {
     vec![("key", KEYS[index].into())]
 }
 
@@ -25,12 +25,12 @@ fn any_index(rng: &mut Random) -> usize {
     rng.random_range(0..KEYS.len())
 }
 
-pub(super) fn one_key(rng: &mut Random) -> Members {
+pub(super) fn one_key(rng: &mut Random) -> Fields {
     key(any_index(rng))
 }
 
 /// One key, some, or all.
-pub(super) fn selection(rng: &mut Random) -> Members {
+pub(super) fn selection(rng: &mut Random) -> Fields {
     let first = any_index(rng);
     match rng.random_range(0..4) {
         0 => key(first),
@@ -42,7 +42,7 @@ pub(super) fn selection(rng: &mut Random) -> Members {
     }
 }
 
-fn step(f: &'static str, argument: Members) -> Value {
+fn step(f: &'static str, argument: Fields) -> Value {
     map([(f, map(argument))])
 }
 
@@ -76,7 +76,7 @@ impl Store {
         revision.max(self.revision - 200).max(1)
     }
 
-    pub(super) fn put(&mut self, index: usize) -> Members {
+    pub(super) fn put(&mut self, index: usize) -> Fields {
         self.last_value += 1;
         vec![("key", KEYS[index].into()), ("value", self.last_value.into())]
     }

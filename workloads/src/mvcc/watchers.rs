@@ -11,7 +11,7 @@ use rand::RngExt;
 use rand::seq::IteratorRandom;
 
 use super::reads_and_writes::{Store, all_keys, one_key, selection};
-use super::{Members, Style, map, number, op};
+use super::{Fields, Style, map, number, op};
 
 /// The most watches of a client that reads.
 const WATCHES_MAX: usize = 3;
@@ -26,7 +26,7 @@ const FAR_AHEAD: i64 = 1_000_000_000;
 
 struct Watch {
     /// Its selection and options.
-    members: Members,
+    members: Fields,
     /// The first revision that it has not got; none until that is known.
     next: Option<i64>,
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::plain_events::{self, PlainEvent, Syntax};
 use crate::history::Record;
-use crate::history::tokens::{Token, Tokens};
+use crate::history::value_tokens::{Token, Tokens};
 
 /// The usual size of a block: large enough to be worth waking a thread, and small enough for the caches.
 const BLOCK_BYTES: u64 = 512 << 10;

@@ -9,7 +9,7 @@ mod tests;
 use super::jepsen_log_prefix;
 use crate::EventType;
 use crate::history::Record;
-use crate::history::tokens::{Span, Token, Tokens};
+use crate::history::value_tokens::{Span, Token, Tokens};
 
 /// How deep lists may be nested here.
 const DEPTH_MAX: usize = 8;

@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 use rustc_hash::FxHashMap;
 
 use super::interner::{ABSENT, Interner, NULL, NUMBERS_MAX};
-use super::tokens::{Token, Tokens};
+use super::value_tokens::{Token, Tokens};
 use crate::Value;
 
 /// The number of the first packed transaction.

@@ -3,7 +3,7 @@
 //! What a key holds is certain, unless an open revision has passed since it was last known, and a write of unknown outcome or
 //! the end of a lease may have changed the key there.
 
-mod results;
+mod check_responses;
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
 use super::findings::{Findings, Focus, Kind, Words};
-use super::index::{Index, Key, Lease, NEVER, Read, Revision, Step};
+use super::parse_requests::{Index, Key, Lease, NEVER, Read, Revision, Step};
 use super::real_time::HighWater;
 
 /// What happens at a revision, in this order. Each holds a number in the index or the log.

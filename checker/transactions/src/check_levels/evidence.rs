@@ -6,7 +6,7 @@ use crate::display::name_and_client;
 use crate::found_anomalies::Findings;
 use crate::level_subgraph::View;
 use crate::version_index::Dependency;
-use crate::visibility::{Sighting, Violation};
+use crate::visibility::{Violation, VisibleWrite};
 use crate::{AnomalyKind, Cycle, ExtraOrder, Holds, Level, explain_cycle, explain_edge};
 
 /// The kind of anomaly that breaks a level, and as few others as possible.
@@ -57,7 +57,7 @@ impl LevelChecker<'_, '_> {
         }
     }
 
-    fn add_miss(&mut self, level: Level, miss: Sighting) {
+    fn add_miss(&mut self, level: Level, miss: VisibleWrite) {
         let (index, graph) = (self.index, &self.graph);
         let key = index.keys[miss.read.key() as usize];
         let direct = index

@@ -80,7 +80,8 @@ impl LevelChecker<'_, '_> {
         }
         let stop = || (self.stop)();
         let (budget, counts) = (&mut Budget::new(u64::MAX, &stop), |txn| self.may_miss(txn));
-        let consequences = visibility::causal::consequences(self.index, &view, self.guess(), counts, budget)?;
+        let consequences =
+            visibility::causal::infer_write_order(self.index, &view, self.guess(), counts, budget)?;
         Ok(consequences.violation(&view).map(|violation| match violation {
             Violation::Cycle(links) => links,
             Violation::Miss(miss) => {

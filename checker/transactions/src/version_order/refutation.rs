@@ -6,7 +6,7 @@ use super::topological_order::Path;
 use crate::EdgeKind;
 use crate::cycle::{self, Link};
 use crate::level_subgraph::{UPDATES, View};
-use crate::likely_order::Guess;
+use crate::likely_order::EstimatedTimes;
 use crate::version_index::{Dependency, Txn};
 
 /// For how many of a cycle's assumptions the opposite is refuted too.
@@ -28,7 +28,7 @@ pub(crate) struct Alternative {
 }
 
 impl Refutation {
-    pub(super) fn new(search: &Search<'_, '_>, empty: Nogood, guess: &Guess) -> Refutation {
+    pub(super) fn new(search: &Search<'_, '_>, empty: Nogood, guess: &EstimatedTimes) -> Refutation {
         let is_needed = search.learner.ancestors(empty);
         let needed = search
             .cycles

@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 
 use rustc_hash::FxHashMap;
 
-use super::agenda::{Agenda, Turn};
+use super::backtracking_repairs::{PARTS, Repair};
 use super::chains::Chains;
 use super::learning::{Learner, Literal, Nogood};
-use super::long_moves::{PARTS, Repair};
+use super::repair_queue::{RepairPriority, RepairQueue};
 use super::topological_order::{Cause, Change, Path, TopologicalOrder};
 use crate::budget::{Budget, Spent};
 use crate::level_subgraph::View;
-use crate::likely_order::Guess;
+use crate::likely_order::EstimatedTimes;
 use crate::version_index::{Dependency, VersionIndex};
 
 /// How much memory the learned nogoods and their cycles may take.
@@ -57,7 +57,7 @@ pub(super) struct Search<'s, 'a> {
     pub(super) questions: Questions,
     /// For each literal of the trail whose edges were added: how many edges there were before.
     edges_before: Vec<usize>,
-    pub(super) agenda: Agenda,
+    pub(super) queue: RepairQueue,
     pub(super) changes: Changes,
     /// Only in a view with anti-dependencies, and without real time and sessions.
     pub(super) repair: Option<Repair>,
@@ -66,7 +66,7 @@ pub(super) struct Search<'s, 'a> {
 }
 
 impl<'s, 'a> Search<'s, 'a> {
-    pub(super) fn new(index: &'s VersionIndex<'a>, view: View<'s>, guess: &Guess) -> Search<'s, 'a> {
+    pub(super) fn new(index: &'s VersionIndex<'a>, view: View<'s>, guess: &EstimatedTimes) -> Search<'s, 'a> {
         let successors = view.successors();
         let line = guess.order(index, &view, &successors);
         let order = TopologicalOrder::new(successors, line);
@@ -75,7 +75,7 @@ impl<'s, 'a> Search<'s, 'a> {
             index,
             view,
             order,
-            agenda: Agenda::new(chains.all.len()),
+            queue: RepairQueue::new(chains.all.len()),
             chains,
             learner: Learner::default(),
             questions: Questions::default(),
@@ -107,12 +107,12 @@ impl<'s, 'a> Search<'s, 'a> {
                 }
                 continue;
             }
-            let Some(turn) = self.agenda.first() else {
+            let Some(turn) = self.queue.first() else {
                 self.repair = None;
                 return Ok(Ok(()));
             };
             match self.broken(turn.chain) {
-                None => self.agenda.pop(),
+                None => self.queue.pop(),
                 Some(_) if turn.attempt > 0 && needs_repairs => self.begin_repair(turn),
                 Some(_) if self.postpones_repair() => {}
                 Some(next) => {
@@ -196,10 +196,10 @@ impl<'s, 'a> Search<'s, 'a> {
 
     fn doubt(&mut self, chain: u32) {
         self.order.steps += 4;
-        if !self.agenda.contains(chain)
+        if !self.queue.contains(chain)
             && let Some(next) = self.broken(chain)
         {
-            self.agenda.push(Turn {
+            self.queue.push(RepairPriority {
                 attempt: u32::from(self.repair.is_none()),
                 generation: self.repair.as_ref().map_or(0, |repair| repair.generation),
                 place: self.place(next),

@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{Consequences, Sighting};
+use super::{Consequences, VisibleWrite};
 use crate::budget::{Budget, Spent};
 use crate::version_index::{Access, NONE, Txn, VersionIndex};
 
@@ -13,7 +13,7 @@ const FEW: usize = 16;
 /// the first read from a transaction.
 ///
 /// Of a reader and a writer, the accesses of the shorter one are gone through. So n accesses take O(n √n) steps at worst.
-pub(crate) fn consequences(
+pub(crate) fn infer_write_order(
     index: &VersionIndex<'_>,
     only_later: bool,
     readers: impl Iterator<Item = Txn>,
@@ -39,7 +39,7 @@ pub(crate) fn consequences(
             found.spend(budget, accesses.min(reads.len()))?;
             let mut add = |(read, place): (Access, usize), write: Access| {
                 if !only_later || place > first {
-                    let seen = Sighting {
+                    let seen = VisibleWrite {
                         reader,
                         read,
                         writer,

@@ -8,18 +8,18 @@
 
 use std::cmp::Reverse;
 
-use super::{Consequences, Sighting};
+use super::{Consequences, VisibleWrite};
 use crate::adjacency::Adjacency;
 use crate::budget::{Budget, Spent};
 use crate::level_subgraph::View;
-use crate::likely_order::{Guess, places};
+use crate::likely_order::{EstimatedTimes, places};
 use crate::version_index::{Access, Dependency, NONE, Txn, VersionIndex};
 
 /// Applies the rule to the readers that `counts`. The view says whether process edges are causes, and must have no cycle.
-pub(crate) fn consequences(
+pub(crate) fn infer_write_order(
     index: &VersionIndex<'_>,
     view: &View<'_>,
-    guess: &Guess,
+    guess: &EstimatedTimes,
     counts: impl Fn(Txn) -> bool,
     budget: &mut Budget<'_>,
 ) -> Result<Consequences, Spent> {
@@ -203,7 +203,7 @@ impl Sweeps<'_, '_> {
                 let reader = self.order[of_reader as usize];
                 self.found.add(
                     index,
-                    Sighting {
+                    VisibleWrite {
                         reader,
                         read,
                         writer,

@@ -246,7 +246,7 @@ fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
 
 #[test]
 fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
-    use crate::run::gossip_figures::{Availability, Figures, StableLatency};
+    use crate::run::gossip_stats::{Availability, Figures, StableLatency};
     let judged = |option: &str, ended, late_ms: Option<u64>| {
         let line =
             format!("maelstrom --workload broadcast --nemesis none --latency 100ms --min-ok 0 {option}");

@@ -4,7 +4,7 @@ use partita_history::object;
 
 use super::Evidence;
 use crate::run::actual_message_latency::LATENESS_MAX;
-use crate::run::gossip_figures::{Figures, StableLatency};
+use crate::run::gossip_stats::{Figures, StableLatency};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
 use crate::verdict::EndReason;
 

@@ -7,7 +7,7 @@ use partita_history::Value;
 use partita_history::object::{self, ObjectType, REGISTER};
 use toml::Spanned;
 
-use super::{Source, life_cycle};
+use super::{Source, setup_steps};
 use crate::definition::extract_from_response::{Condition, Pointer};
 use crate::definition::http_client::{self, Call, Calls, HttpRequest};
 use crate::definition::template::Template;
@@ -168,7 +168,7 @@ impl Source<'_> {
         words: &[&str],
     ) -> Result<Call, String> {
         let call = table.get_ref();
-        let methods = life_cycle::methods([&call.get, &call.put, &call.post, &call.patch, &call.delete]);
+        let methods = setup_steps::methods([&call.get, &call.put, &call.post, &call.patch, &call.delete]);
         let Ok([(method, path)]) = <[_; 1]>::try_from(methods) else {
             return Err(self.wrong(
                 table.span(),

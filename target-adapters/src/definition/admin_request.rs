@@ -9,7 +9,7 @@ use reqwest::Method;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use serde_json::{Value as Json, json};
 
-use super::transport::{Outgoing, Transport};
+use super::http_transport::{Outgoing, Transport};
 use super::validated::Query;
 use super::{DefinedTarget, extract_from_response, http_client};
 use crate::client_skeleton::OpError;

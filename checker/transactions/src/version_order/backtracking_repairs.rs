@@ -5,7 +5,7 @@
 //! that follows from one broken pair. One that grows too large is undone, and is tried again after all others, with other
 //! choices and a higher limit. Thus one hard place can't hide a plain contradiction elsewhere.
 
-use super::agenda::Turn;
+use super::repair_queue::RepairPriority;
 use super::search::Search;
 use super::topological_order::Checkpoint;
 use crate::version_index::NONE;
@@ -19,7 +19,7 @@ const MOVES_FIRST: u64 = 100;
 
 /// A repair that is under way.
 pub(super) struct Repair {
-    first: Turn,
+    first: RepairPriority,
     /// How long the trail was before it.
     trail: usize,
     moves: u64,
@@ -29,8 +29,8 @@ pub(super) struct Repair {
 }
 
 impl Search<'_, '_> {
-    /// Begins the repair of the first chain on the agenda. The last one stands, and needs its decisions no more.
-    pub(super) fn begin_repair(&mut self, first: Turn) {
+    /// Begins the repair of the first chain in the queue. The last one stands, and needs its decisions no more.
+    pub(super) fn begin_repair(&mut self, first: RepairPriority) {
         let trail = self
             .learner
             .decisions
@@ -40,8 +40,8 @@ impl Search<'_, '_> {
         self.learner.truncate(trail);
         self.keep_edges(trail);
         self.order.save(Checkpoint::Repair);
-        self.agenda.pop();
-        self.agenda.push(Turn { attempt: 0, ..first });
+        self.queue.pop();
+        self.queue.push(RepairPriority { attempt: 0, ..first });
         self.repair = Some(Repair {
             first,
             trail,
@@ -67,10 +67,10 @@ impl Search<'_, '_> {
             .into_iter()
             .rev()
             .for_each(|[one, other]| self.chains.swap(one, other));
-        while self.agenda.first().is_some_and(|turn| turn.attempt == 0) {
-            self.agenda.pop();
+        while self.queue.first().is_some_and(|turn| turn.attempt == 0) {
+            self.queue.pop();
         }
-        self.agenda.push(Turn {
+        self.queue.push(RepairPriority {
             attempt: first.attempt + 1,
             ..first
         });
@@ -123,7 +123,7 @@ impl Search<'_, '_> {
             .changes
             .touched
             .iter()
-            .filter(|&&chain| !self.agenda.contains(chain));
+            .filter(|&&chain| !self.queue.contains(chain));
         let broken = newly.filter_map(|&chain| Some([chain, self.broken(chain)?]));
         let distances =
             broken.map(|[one, other]| self.distance([one, other]).min(self.distance([other, one])));

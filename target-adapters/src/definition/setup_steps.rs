@@ -10,8 +10,8 @@ use tokio::time::sleep;
 
 use super::DefinedTarget;
 use super::extract_from_response::{self, Condition};
+use super::http_transport::Transport;
 use super::saved_values::{self, Saved};
-use super::transport::Transport;
 use super::validated::{Query, Step};
 use crate::client_skeleton::{OpError, within};
 use crate::{Node, Remark, Target, lock, tcp};

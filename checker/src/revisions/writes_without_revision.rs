@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 
 use super::change_log::{Change, ChangeLog};
 use super::findings::{Findings, Focus, Kind};
-use super::index::{Index, Key, Request, Revision, Step, Told};
+use super::parse_requests::{Index, Key, ObservedRevision, Request, Revision, Step};
 use super::real_time::HighWater;
 
 /// With more delete events than this around a delete, one of them is taken to be its own. It keeps the time near-linear.
@@ -22,8 +22,8 @@ pub(super) struct Unseen<'a> {
 }
 
 /// The revisions that acknowledged writes were not told, but that their values were seen at.
-fn untold(history: &History, log: &ChangeLog<'_>) -> Vec<Told> {
-    let is_untold = |it: &Told| {
+fn inferred_revisions(history: &History, log: &ChangeLog<'_>) -> Vec<ObservedRevision> {
+    let is_untold = |it: &ObservedRevision| {
         let write = history.operation(it.1);
         write.deadline().is_some() && write.output.get("revision").is_none()
     };
@@ -35,7 +35,7 @@ fn untold(history: &History, log: &ChangeLog<'_>) -> Vec<Told> {
 
 /// A put is seen only after it began, and follows those that had ended by then.
 pub(super) fn check_order(history: &History, log: &ChangeLog<'_>, findings: &mut Findings<'_>) {
-    let ended = HighWater::new(history, &untold(history, log));
+    let ended = HighWater::new(history, &inferred_revisions(history, log));
     for change in log.changes.iter().filter(|it| !it.is_delete) {
         let Some(author) = change.author else { continue };
         let began = history.operation(author).invoked.position;
@@ -80,7 +80,10 @@ pub(super) fn unseen<'a>(history: &History, index: &'a Index<'a>, log: &ChangeLo
         .collect();
     let mut deletes: Vec<(Revision, Key)> = deletes.iter().map(|it| (it.revision, it.key)).collect();
     deletes.sort_unstable();
-    let ended = HighWater::new(history, &[untold(history, log), index.reached.clone()].concat());
+    let ended = HighWater::new(
+        history,
+        &[inferred_revisions(history, log), index.reached.clone()].concat(),
+    );
     // For each position, the lowest revision of the puts that began there or later.
     let begun = puts
         .iter()

@@ -5,7 +5,7 @@ use std::ops::Range;
 use partita_history::{History, OpId, Operation, Outcome, Value};
 use rustc_hash::FxHashMap;
 
-use super::members::{Parsed, asked_revision, flag, integer, list, map, revision, text};
+use super::fields::{Parsed, asked_revision, flag, integer, list, map, revision, text};
 use super::streams::{Streams, Watch};
 use crate::input_error::InputError;
 
@@ -120,7 +120,7 @@ impl Request {
 }
 
 /// A revision, and the operation that tells of it.
-pub(super) type Told = (Revision, OpId);
+pub(super) type ObservedRevision = (Revision, OpId);
 
 /// A namespace, and the id of a lease in it.
 pub(super) type Lease<'h> = (Option<&'h Value>, i64);
@@ -146,13 +146,13 @@ pub(super) struct Index<'h> {
     pub(super) entries: Vec<Entry<'h>>,
     pub(super) watches: Vec<Watch<'h>>,
     /// Revisions that the store had reached when an operation ended.
-    pub(super) reached: Vec<Told>,
+    pub(super) reached: Vec<ObservedRevision>,
     /// Revisions below which the store was compacted when an operation ended.
-    pub(super) compacted: Vec<Told>,
+    pub(super) compacted: Vec<ObservedRevision>,
     /// The exact revisions of compactions that may have happened, in order.
-    pub(super) compactions: Vec<Told>,
+    pub(super) compactions: Vec<ObservedRevision>,
     /// Revisions that were refused as being in the future.
-    pub(super) refused_as_future: Vec<Told>,
+    pub(super) refused_as_future: Vec<ObservedRevision>,
     /// For each lease, the grants that may have happened, in the order of invocation.
     pub(super) grants: FxHashMap<Lease<'h>, Vec<Grant>>,
     /// The revocations that may have happened: the operation, its lease, and the revision in its response.

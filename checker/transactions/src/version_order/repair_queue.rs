@@ -5,7 +5,7 @@ use std::collections::BinaryHeap;
 
 /// When a chain is looked at; the least first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Turn {
+pub(super) struct RepairPriority {
     /// 0 if the present repair broke it. Otherwise the attempt at repairing it, from 1.
     pub(super) attempt: u32,
     /// How many long moves of the present repair led to it.
@@ -14,15 +14,15 @@ pub(super) struct Turn {
     pub(super) chain: u32,
 }
 
-pub(super) struct Agenda {
-    turns: BinaryHeap<Reverse<Turn>>,
+pub(super) struct RepairQueue {
+    turns: BinaryHeap<Reverse<RepairPriority>>,
     /// By chain.
     is_listed: Vec<bool>,
 }
 
-impl Agenda {
-    pub(super) fn new(chains: usize) -> Agenda {
-        Agenda {
+impl RepairQueue {
+    pub(super) fn new(chains: usize) -> RepairQueue {
+        RepairQueue {
             turns: BinaryHeap::new(),
             is_listed: vec![false; chains],
         }
@@ -32,12 +32,12 @@ impl Agenda {
         self.is_listed[chain as usize]
     }
 
-    pub(super) fn push(&mut self, turn: Turn) {
+    pub(super) fn push(&mut self, turn: RepairPriority) {
         self.is_listed[turn.chain as usize] = true;
         self.turns.push(Reverse(turn));
     }
 
-    pub(super) fn first(&self) -> Option<Turn> {
+    pub(super) fn first(&self) -> Option<RepairPriority> {
         self.turns.peek().map(|first| first.0)
     }
 
