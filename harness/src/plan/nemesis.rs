@@ -8,7 +8,7 @@ use partita_nemesis::fault::{self, Fault, SETS, Set};
 use partita_nemesis::sandbox::{NetworkChoice, NetworkKind};
 use partita_targets::{Capability, Target};
 
-use super::{FAULTS_MAX, Options, TIME_LIMIT_MS_MAX, flip_flop, roles, unknown};
+use super::{FAULTS_MAX, Options, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown};
 
 /// The value of `--nemesis` for no faults.
 pub(super) const NONE: &str = "none";
