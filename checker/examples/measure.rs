@@ -90,10 +90,10 @@ fn fastest<T>(mut act: impl FnMut() -> Result<T, Error>) -> Result<(T, Duration)
     Ok((given, best))
 }
 
-/// The time that the processor has spent on us, or where the system does not tell, the time since we began.
+/// The time that the processor has spent on us, or where the system does not report it, the time since we began.
 fn processor_time(began: Instant) -> Duration {
-    let told = std::fs::read_to_string("/proc/thread-self/schedstat").ok();
-    let nanoseconds = told.and_then(|told| told.split(' ').next()?.parse().ok());
+    let schedstat = std::fs::read_to_string("/proc/thread-self/schedstat").ok();
+    let nanoseconds = schedstat.and_then(|schedstat| schedstat.split(' ').next()?.parse().ok());
     nanoseconds.map_or_else(|| began.elapsed(), Duration::from_nanos)
 }
 
@@ -113,7 +113,7 @@ fn judge(history: &History) -> Result<Verdict, Error> {
     Ok(check(history, model, &Options::default(), &|| false)?.verdict)
 }
 
-/// The memory that the process holds, where the system tells.
+/// The memory that the process holds, where the system reports it.
 fn resident_bytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;

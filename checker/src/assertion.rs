@@ -8,7 +8,7 @@ use crate::checking::check;
 use crate::specification::{Model, Options};
 use crate::verdict::Verdict;
 
-/// Asserts that a history is linearizable. If it is not, the panic tells the story of the violation in a few lines.
+/// Asserts that a history is linearizable. If it is not, the panic explains the violation in a few lines.
 ///
 /// The model is a [`Model`], or the name of one of [`model::ALL`](crate::model::ALL). A message may follow, as in
 /// [`assert!`]. Objects start in the model's own initial state. For other [`Options`], call [`check`], and print the

@@ -1,9 +1,9 @@
 //! Histories in, verdicts out: linearizability and friends, without I/O.
 //!
 //! A [`History`](history::History) records what clients did to a system and what they saw. A [`Model`]
-//! says what one object would do that does one thing at a time. [`check`] tells whether the system behaved as if
+//! says what one object would do that does one thing at a time. [`check`] decides whether the system behaved as if
 //! it were such an object; if not, the [`Anomaly`] names the violation, shows a minimal set of operations that
-//! has no linearization, and tells it in words.
+//! has no linearization, and explains it in words.
 //!
 //! In a test, write or record each operation with the times of its call and its return:
 //!

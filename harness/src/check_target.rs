@@ -64,7 +64,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     };
     let calm = plan("none")?;
     let own: Vec<_> = target.faults().iter().map(|fault| fault.name).collect();
-    // Asked first, as it tells what is wrong before anything starts.
+    // Asked first, as it reports what is wrong before anything starts.
     let built_in = (!deployment::of(&calm).is_shared()).then_some("all");
     let faults: Vec<_> = built_in.into_iter().chain(own).collect();
     let possible = if faults.is_empty() {

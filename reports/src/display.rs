@@ -82,7 +82,7 @@ pub(crate) fn operation_briefly(operation: &Operation) -> String {
 }
 
 fn other(operation: &Operation, on_key: &str) -> String {
-    // The beginning of a long poll of watches would tell nothing.
+    // The beginning of a long poll of watches would show nothing.
     let responses = operation.output.items().iter().filter(|_| operation.f == "poll");
     let mut events = responses.flat_map(|response| response.member("events").items());
     if let Some(first) = events.next() {

@@ -14,8 +14,8 @@ pub fn no_failover(run: &Run) -> Option<String> {
     if matches!(run.verdict(), Verdict::Invalid | Verdict::HarnessFailure) || run.summary.nodes.len() < 2 {
         return None;
     }
-    let told = roles(run);
-    let led = leadership(run, &told, told.metrics.last()?.time)?;
+    let reported = roles(run);
+    let led = leadership(run, &reported, reported.metrics.last()?.time)?;
     let is_by_fault = |gap: &&Gap| matches!(gap.why, End::Hit(_) | End::CutOff);
     let hits: Vec<&Gap> = led.gaps.iter().filter(is_by_fault).collect();
     let leader = &hits.first()?.last;

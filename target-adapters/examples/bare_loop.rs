@@ -1,8 +1,8 @@
 //! What clients cost when nobody watches: the yardstick for the controller's own cost.
 //!
 //! Does the operations of the `register` workload against our Raft with bare reqwest, with as many clients and
-//! at the rate that is asked, records nothing, and tells the processor time that an operation took. Beside it,
-//! `partita run` tells the same of itself (`controller CPU per operation`).
+//! at the rate that is asked, records nothing, and prints the processor time that an operation took. Beside it,
+//! `partita run` prints the same of itself (`controller CPU per operation`).
 //!
 //! ```sh
 //! bare_loop SECONDS CLIENTS RATE ADDRESS...

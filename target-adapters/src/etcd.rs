@@ -264,7 +264,7 @@ impl GatewayResponse {
         serde_json::from_slice(bytes).unwrap_or_default()
     }
 
-    /// The error message. 3.4 has it in both members, later releases in one.
+    /// The error message. 3.4 has it in both fields, later releases in one.
     fn refusal(&self) -> &str {
         if self.error.is_empty() {
             &self.message
@@ -390,10 +390,10 @@ fn require_live_lease(
     request: Request<'_>,
     completion: Completion,
 ) -> Completion {
-    let tells_what_was_seen =
+    let reports_what_was_seen =
         (request.f == "read" || completion.observed.is_some()) && completion.value.as_unreadable().is_none();
     match lease {
-        Some(keepalives) if tells_what_was_seen && !keepalives.is_proven_alive(Instant::now()) => {
+        Some(keepalives) if reports_what_was_seen && !keepalives.is_proven_alive(Instant::now()) => {
             Completion::refused(
                 request,
                 "the lease may have expired, because no keepalive was answered",

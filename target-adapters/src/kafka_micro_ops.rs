@@ -18,7 +18,7 @@ pub(crate) fn assignment(argument: &Value) -> (&[Value], bool) {
     }
 }
 
-/// The result of an `assign` that was told these committed offsets; `None` if they are none.
+/// The result of an `assign` that returned these committed offsets; `None` if they are none.
 pub(crate) fn with_committed(argument: &Value, committed: &Value) -> Option<Value> {
     let is_offset = |(_, offset): &(Value, Value)| matches!(offset, Value::Int(_) | Value::Null);
     match committed {

@@ -77,11 +77,11 @@ enum Style {
     Kubernetes,
 }
 
-/// The members of an operation's argument.
+/// The fields of an operation's argument.
 type Fields = Vec<(&'static str, Value)>;
 
-fn map(members: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
-    Value::map(members.into_iter().map(|(name, value)| (name.into(), value)))
+fn map(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
+    Value::map(fields.into_iter().map(|(name, value)| (name.into(), value)))
 }
 
 fn op(f: &'static str, value: Value) -> Op {

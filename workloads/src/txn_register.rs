@@ -5,7 +5,7 @@ use partita_history::object;
 use crate::builtin_definition::Builtin;
 use crate::transactions::Mixed;
 
-/// Every value is written once. For systems without lists; a read tells less here, as it shows only the last write.
+/// Every value is written once. For systems without lists; a read reveals less here, as it shows only the last write.
 pub(crate) const TXN_REGISTER: Builtin = Builtin {
     name: "txn-register",
     summary: "transactions that read several registers and write unique values to them: finds isolation anomalies",

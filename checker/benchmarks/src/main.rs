@@ -76,7 +76,7 @@ enum Cell {
         mib: f64,
         configurations: String,
     },
-    /// Why there is nothing to tell.
+    /// Why there is no result.
     Not(String),
 }
 
@@ -116,21 +116,21 @@ fn measure_once(row: &Row, checker: &str) -> Cell {
         Ok(child) => child,
         Err(error) => return Cell::Not(error.to_string()),
     };
-    let (mut told, mut complained) = (String::new(), String::new());
+    let (mut printed, mut complained) = (String::new(), String::new());
     if let (Some(mut out), Some(mut err)) = (child.stdout.take(), child.stderr.take()) {
-        let _ = out.read_to_string(&mut told);
+        let _ = out.read_to_string(&mut printed);
         let _ = err.read_to_string(&mut complained);
     }
     let _ = child.wait();
-    let told = told.trim();
-    match told.split('\t').collect::<Vec<_>>()[..] {
+    let printed = printed.trim();
+    match printed.split('\t').collect::<Vec<_>>()[..] {
         [verdict, seconds, kib, configurations] => Cell::Done {
             verdict: verdict.to_owned(),
             seconds: seconds.parse().unwrap_or(f64::NAN),
             mib: kib.parse::<f64>().unwrap_or(f64::NAN) / 1024.0,
             configurations: configurations.to_owned(),
         },
-        _ if !told.is_empty() => Cell::Not(told.to_owned()),
+        _ if !printed.is_empty() => Cell::Not(printed.to_owned()),
         _ if complained.contains("memory allocation") => Cell::Not("over 4 GiB".to_owned()),
         _ if complained.contains("overflowed its stack") => Cell::Not("stack overflow".to_owned()),
         _ => Cell::Not(format!(

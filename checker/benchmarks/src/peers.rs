@@ -191,11 +191,11 @@ impl SequentialSpec for Cell {
 fn stateright(records: &[Record]) -> bool {
     let mut tester = LinearizabilityTester::new(Cell(0));
     for (record, kind) in events(records) {
-        let told = match kind {
+        let recorded = match kind {
             EventType::Invoke => tester.on_invoke(record.process, record.op),
             _ => tester.on_return(record.process, true),
         };
-        told.expect("a client does one thing at a time");
+        recorded.expect("a client does one thing at a time");
     }
     tester.is_consistent()
 }

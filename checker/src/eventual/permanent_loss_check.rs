@@ -32,7 +32,7 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
     // Every stale read of a register returns an overwritten value. So it must be clear that the test meant a read as final.
     let is_final =
         findings.final_reads > 0 && (findings.is_settled || model.model.name != REGISTER.model.name);
-    let is_told = analysis.anomalies.iter().any(is_loss);
+    let is_loss_reported = analysis.anomalies.iter().any(is_loss);
     let sentence = match (findings.summary(true), findings.summary(false)) {
         (Some(lost), _) if is_final => {
             analysis.anomalies.sort_by_key(|anomaly| !is_loss(anomaly));
@@ -43,18 +43,18 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
             loss.prefix_events = loss.prefix_events.max(linearizable.min(history.events()));
             let is_same = |first: &Anomaly| first.name == loss.name && first.culprit == loss.culprit;
             // For a register, what linearizability calls a lost write is the same story with a smaller proof.
-            if !(is_told && model.model.name == REGISTER.model.name
+            if !(is_loss_reported && model.model.name == REGISTER.model.name
                 || analysis.anomalies.first().is_some_and(is_same))
             {
                 analysis.anomalies.insert(0, loss);
             }
             format!("{}: {lost}.", if findings.is_settled { LOST } else { SEEMS_LOST })
         }
-        _ if !is_final || findings.unexercised().is_some() => match is_told {
+        _ if !is_final || findings.unexercised().is_some() => match is_loss_reported {
             true => return,
             false => format!("{NOT_KNOWN}."),
         },
-        _ if is_told => format!("{NO_MORE}."),
+        _ if is_loss_reported => format!("{NO_MORE}."),
         (_, Some(others)) => format!("{NOT_LOST}, but it is not eventually consistent either: {others}."),
         _ if model.model.name == QUEUE.model.name => {
             format!("{NOT_LOST}, as far as the drained queue shows.")

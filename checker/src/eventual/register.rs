@@ -140,7 +140,7 @@ fn judge<'h>(object: &Object<'h, '_>, findings: &mut Findings<'h>) -> Result<boo
         let writers = of(&writes);
         last.overwrote(&writers, is_initial(value))
             .or_else(|| match writers[..] {
-                // Whoever saw the value saw this very write.
+                // Any client that saw the value saw this very write.
                 [writer] if !is_initial(value) => {
                     let replaced = |op: &Op<'h>| match op.is_ok()
                         && writes.binary_search_by_key(&op.id, |it| it.0).is_ok()

@@ -356,7 +356,7 @@ impl<'h, 'o> Set<'h, 'o> {
         }
         for kind in [&LOST, &PHANTOM, &FAILED, &TWICE, &RETURNED] {
             let of_kind = wrong.iter().filter(|(other, _)| *other == kind);
-            self.tell(kind, &of_kind.map(|(_, it)| it).collect::<Vec<_>>(), findings);
+            self.report(kind, &of_kind.map(|(_, it)| it).collect::<Vec<_>>(), findings);
         }
         if let ([first, others @ ..], true) = (&self.finals.certain[..], self.is_list && wrong.is_empty()) {
             let items = |read: &Op<'h>| items_of(read.output);
@@ -481,8 +481,8 @@ impl<'h, 'o> Set<'h, 'o> {
         if is_there { Fate::Removed } else { Fate::Lost }
     }
 
-    /// Tells the story of the first element, and names some of the others.
-    fn tell(&self, kind: &'static Kind, all: &[&Wrong<'h>], findings: &mut Findings<'h>) {
+    /// Explains the first element, and names some of the others.
+    fn report(&self, kind: &'static Kind, all: &[&Wrong<'h>], findings: &mut Findings<'h>) {
         let Some((&&Wrong { place, earlier, read }, others)) = all.split_first() else {
             return;
         };

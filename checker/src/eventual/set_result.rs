@@ -49,7 +49,7 @@ pub enum Fate {
     Stable,
     /// It was acknowledged or read, and a final read lacks it.
     Lost,
-    /// No read tells whether it is there for good.
+    /// No read shows whether it is there for good.
     NeverRead,
     /// A removal may have taken it, and the final reads fit that.
     Removed,

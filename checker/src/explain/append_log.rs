@@ -151,9 +151,9 @@ fn past_the_end(explainer: &Explainer<'_>, entry: &Entry, claims: &[Claim<'_>]) 
     let earlier = claims
         .iter()
         .find(|claim| claim.offset >= offset && precedes(claim.entry, entry))?;
-    let teller_told = describe(explainer, earlier);
+    let earlier_claim = describe(explainer, earlier);
     let text = format!(
-        "{} that there was nothing at offset {offset}; but {teller_told}, {} this read began: a stale read.",
+        "{} that there was nothing at offset {offset}; but {earlier_claim}, {} this read began: a stale read.",
         sentence(&explainer.answer(entry)),
         explainer.lead(earlier.entry, entry)
     );

@@ -300,8 +300,8 @@ impl<'t, 'a> Collection<'t, 'a> {
         let items: Vec<&Value> = chain.iter().map(|(item, _)| *item).collect();
         let explainer = self.explainer;
         let name = explainer.name(self.noun);
-        let told = format!("{} that {name} was empty", sentence(&explainer.answer(empty)));
-        let told = match chain[..] {
+        let claim = format!("{} that {name} was empty", sentence(&explainer.answer(empty)));
+        let explanation = match chain[..] {
             [(item, put)] => {
                 let lead = put.map_or_else(String::new, |put| {
                     let this = explainer.operation(empty).f;
@@ -319,7 +319,7 @@ impl<'t, 'a> Collection<'t, 'a> {
                     )
                 };
                 let text = format!(
-                    "{told}, but item {item} was in it: {}{lead}; {ending}.",
+                    "{claim}, but item {item} was in it: {}{lead}; {ending}.",
                     self.went_in(put)
                 );
                 Explanation::new(name, text)
@@ -327,14 +327,14 @@ impl<'t, 'a> Collection<'t, 'a> {
             _ => {
                 let names: Vec<String> = items.iter().map(|item| item.to_string()).collect();
                 let text = format!(
-                    "{told}, but at every moment of that operation (from {} on) it held at least one of the items {}.",
+                    "{claim}, but at every moment of that operation (from {} on) it held at least one of the items {}.",
                     explainer.clock.moment(explainer.operation(empty).invoked),
                     list(&names),
                 );
                 Explanation::new("found empty while it was not", text)
             }
         };
-        Some(told.proved_by(self.proof(&items, &[empty])))
+        Some(explanation.proved_by(self.proof(&items, &[empty])))
     }
 
     /// Whether anybody took or saw an item, in the whole history.

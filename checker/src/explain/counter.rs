@@ -158,7 +158,7 @@ impl<'t> Counter<'t, '_> {
         Some(Explanation::new(name, text).proved_by(explainer.with_mutators(&[read])))
     }
 
-    /// Whether the count is wrong in the end, or nothing tells. Otherwise what a read missed was only late.
+    /// Whether the count is wrong in the end, or that is unknown. Otherwise what a read missed was only late.
     fn is_short_in_the_end(&self) -> bool {
         let object = self.explainer.object;
         let options = Options::default().starting_as(object.specification.initial());

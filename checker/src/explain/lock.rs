@@ -132,7 +132,7 @@ fn over_subscribed(explainer: &Explainer<'_>, entry: &Entry, has_permits: bool) 
             list_first(names, HOLDERS_MAX)
         ),
     };
-    let told = if has_permits {
+    let explanation = if has_permits {
         let text = format!(
             "{} acquired {name}, but by then {held} permits had been acquired and at most {given_back} of them \
              released: more than the {all} that exist.{others}",
@@ -146,7 +146,7 @@ fn over_subscribed(explainer: &Explainer<'_>, entry: &Entry, has_permits: bool) 
         );
         Explanation::new("lock held twice", text)
     };
-    Some(told.proved_by(explainer.with_mutators(&[])))
+    Some(explanation.proved_by(explainer.with_mutators(&[])))
 }
 
 /// Anonymous locks: more was certainly released by the end of `entry` than can have been acquired.
@@ -295,8 +295,8 @@ fn token_backwards(explainer: &Explainer<'_>, second: &Entry, suspects: &[&Entry
             explainer.subject(second),
             explainer.name("lock")
         );
-        let told = Explanation::new("fencing token went backwards", text);
-        return Some(told.proved_by(explainer.with_mutators(&[])));
+        let explanation = Explanation::new("fencing token went backwards", text);
+        return Some(explanation.proved_by(explainer.with_mutators(&[])));
     }
     let first = suspects.iter().copied().find(|first| {
         let not_larger = precedes(first, second) && token(first).is_some_and(|token| token >= smaller);

@@ -1,6 +1,6 @@
 //! Tells a lost write from a stale read, when a register returned an overwritten value.
 //!
-//! The operations that contradict each other are the same either way; what happened afterwards tells. That nobody saw the
+//! The operations that contradict each other are the same either way; what happened afterwards decides. That nobody saw the
 //! newer value is not enough, because a busy register is overwritten before anybody looks. In doubt the read is stale,
 //! which claims less.
 

@@ -65,11 +65,11 @@ fn explain(
         false => register::explain_one_read,
     };
     template(&explainer)
-        .filter(|told| explainer.is_proved(told))
+        .filter(|explanation| explainer.is_proved(explanation))
         .or_else(|| explainer.is_small().then(|| explainer.missed_write()).flatten())
         .map_or_else(
             || ("not linearizable", explainer.general(partials)),
-            |told| (told.name, told.text),
+            |explanation| (explanation.name, explanation.text),
         )
 }
 
@@ -159,14 +159,20 @@ impl<'a> Explainer<'a> {
     }
 
     /// False if brute force finds a linearization of the supposed proof.
-    fn is_proved(&self, told: &Explanation) -> bool {
-        if told.proof.is_empty() || told.proof.len() > PROOF_MAX {
+    fn is_proved(&self, explanation: &Explanation) -> bool {
+        if explanation.proof.is_empty() || explanation.proof.len() > PROOF_MAX {
             return true;
         }
-        let proof = self.object.classes.resolve(&told.proof);
+        let proof = self.object.classes.resolve(&explanation.proof);
         let oracle = BruteForce::new(self.object.specification, proof).limited_to(PROOF_STEPS_MAX);
         let linearizable = oracle.is_linearizable();
-        debug_assert_ne!(linearizable, Some(true), "{}: {}", told.name, told.text);
+        debug_assert_ne!(
+            linearizable,
+            Some(true),
+            "{}: {}",
+            explanation.name,
+            explanation.text
+        );
         linearizable != Some(true)
     }
 
@@ -232,7 +238,7 @@ impl<'a> Explainer<'a> {
     fn claim(&self, entry: &Entry, value: &Value) -> String {
         let operation = self.operation(entry);
         let holds = self.holds(value);
-        let told = match operation.node {
+        let opening = match operation.node {
             Some(node) => format!("{node} told {}", client(operation)),
             None => format!("{} was told", client(operation)),
         };
@@ -241,8 +247,8 @@ impl<'a> Explainer<'a> {
                 Some(node) => format!("{node} answered {} that {holds}", client(operation)),
                 None => format!("{} read {holds}", client(operation)),
             },
-            (_, Outcome::Fail) => format!("{told} that its compare-and-set was refused because {holds}"),
-            _ => format!("{told} that its compare-and-set had succeeded, having found {holds}"),
+            (_, Outcome::Fail) => format!("{opening} that its compare-and-set was refused because {holds}"),
+            _ => format!("{opening} that its compare-and-set had succeeded, having found {holds}"),
         }
     }
 

@@ -31,9 +31,9 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Explanation> {
     }
     let suspects = explainer.suspects();
     suspects.iter().find_map(|entry| {
-        let told = seen_twice(explainer, entry);
+        let duplicate = seen_twice(explainer, entry);
         let mut elements = elements(explainer, entry, &changes).into_iter();
-        told.or_else(|| elements.find_map(|element| judge(explainer, &changes, entry, element)))
+        duplicate.or_else(|| elements.find_map(|element| judge(explainer, &changes, entry, element)))
     })
 }
 
@@ -118,7 +118,7 @@ fn judge(
             explainer.operation(entry).f
         )
     };
-    let told = match (said, because) {
+    let explanation = match (said, because) {
         (true, Because::Beginning) => Explanation::new(
             "phantom element",
             format!(
@@ -173,7 +173,7 @@ fn judge(
             Explanation::new(name, format!("{claim}, but {why}; {ending}."))
         }
     };
-    Some(told)
+    Some(explanation)
 }
 
 /// `at 2.000 s n3 answered client 7 that 5 was in the set`

@@ -62,7 +62,7 @@ fn unproposed(explainer: &Explainer<'_>, claim: &Claim<'_>) -> Option<Explanatio
     if explainer.object.specification.initial() == *claim.value || explainer.prefix.iter().any(may_be) {
         return None;
     }
-    let was_told = sentence(&describe(explainer, claim));
+    let claimed = sentence(&describe(explainer, claim));
     let lost = explainer.object.entries.iter().find(|other| {
         let operation = explainer.operation(other);
         let proposed = operation.f == PROPOSE && operation.input == claim.value;
@@ -73,13 +73,13 @@ fn unproposed(explainer: &Explainer<'_>, claim: &Claim<'_>) -> Option<Explanatio
             let value = &explainer.class(entry).result;
             let own = describe(explainer, &Claim { entry, value });
             let text = format!(
-                "{was_told}, though its proposer got another answer: {own}. Only one value can ever be decided."
+                "{claimed}, though its proposer got another answer: {own}. Only one value can ever be decided."
             );
             ("two decisions", text)
         }
         None => (
             "phantom decision",
-            format!("{was_told}, but nobody had proposed it by then."),
+            format!("{claimed}, but nobody had proposed it by then."),
         ),
     };
     Some(Explanation::new(name, text).proved_by(explainer.with_mutators(&[claim.entry])))

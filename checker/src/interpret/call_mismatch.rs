@@ -32,8 +32,8 @@ fn completed(history: &History) -> impl Iterator<Item = (OpId, Operation<'_>)> {
 /// Compares the keys inside values. If the user `said` that keys are inside, results may omit them.
 pub(super) fn keys(history: &History, said: bool) -> Result<(), ModelMismatch> {
     let is_same = |it: &Operation<'_>| match (it.key, it.input, it.output) {
-        (None, Value::List(asked), Value::List(told)) if asked.len() == told.len() => {
-            Some(asked.first()? == told.first()?)
+        (None, Value::List(asked), Value::List(returned)) if asked.len() == returned.len() => {
+            Some(asked.first()? == returned.first()?)
         }
         _ => None,
     };
@@ -118,26 +118,26 @@ fn says_other_argument(specification: &dyn Specification, operation: &Operation<
 
 /// The usual case of [`is_same_transaction`], which needs no trees of values.
 fn repeats_its_steps(row: Row<'_>) -> bool {
-    let (Some(asked), Some(told)) = (row.input_micro_ops(), row.output_micro_ops()) else {
+    let (Some(asked), Some(returned)) = (row.input_micro_ops(), row.output_micro_ops()) else {
         return false;
     };
     let gist = |step: MicroOp<'_>| (step.key_number(), step.value_number().filter(|_| !step.is_read()));
-    asked.map(gist).eq(told.map(gist))
+    asked.map(gist).eq(returned.map(gist))
 }
 
 /// The same steps on the same keys, but for what was read. A result that is no transaction at all is unreadable instead.
-fn is_same_transaction(asked: &Value, told: &Value) -> bool {
-    let (Value::List(asked), Value::List(told)) = (asked, told) else {
+fn is_same_transaction(asked: &Value, returned: &Value) -> bool {
+    let (Value::List(asked), Value::List(returned)) = (asked, returned) else {
         return true;
     };
     // A store that keeps text may give a number back as such.
     let same = |a: &Value, b: &Value| a == b || a.to_string() == b.to_string();
     let is_read = |f| matches!(f, "r" | "read");
-    asked.len() == told.len()
+    asked.len() == returned.len()
         && asked
             .iter()
-            .zip(told)
-            .all(|(asked, told)| match (part(asked), part(told)) {
+            .zip(returned)
+            .all(|(asked, returned)| match (part(asked), part(returned)) {
                 (Some((f, key, value)), Some((g, other, found))) => {
                     is_read(f) == is_read(g) && same(key, other) && (is_read(f) || same(value, found))
                 }

@@ -13,7 +13,7 @@ use crate::specification::{OpClass, Specification};
 use crate::verdict::{Anomaly, Verdict};
 use crate::witness::{WitnessError, verify_key};
 
-/// How many violations are explained: more would tell nothing new.
+/// How many violations are explained: more would show nothing new.
 const ANOMALIES_MAX: usize = 10;
 /// After so many operations it is asked whether to give up.
 const OPERATIONS_A_LOOK: usize = 4096;

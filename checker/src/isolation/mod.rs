@@ -134,17 +134,19 @@ fn found(history: &History, options: &Options, mut report: Report) -> CheckResul
         .anomalies
         .into_iter()
         .partition(|anomaly| anomaly.kind.breaks(options.consistency));
-    let told = |found: Vec<transactions::Anomaly>| -> Vec<Anomaly> {
+    let to_report = |found: Vec<transactions::Anomaly>| -> Vec<Anomaly> {
         let mut kinds = BTreeSet::new();
         // Keep at least one of each kind, since a broken level names the kind that breaks it.
         let is_shown = |(place, anomaly): &(usize, transactions::Anomaly)| {
             kinds.insert(anomaly.kind) || *place < options.explained_max
         };
         let shown = found.into_iter().enumerate().filter(is_shown);
-        shown.map(|(_, anomaly)| told(history, anomaly)).collect()
+        shown
+            .map(|(_, anomaly)| convert_anomaly(history, anomaly))
+            .collect()
     };
-    let anomalies = told(violations);
-    isolation.allowed = told(allowed);
+    let anomalies = to_report(violations);
+    isolation.allowed = to_report(allowed);
     let verdict = verdict(report.verdict);
     CheckResult {
         verdict,
@@ -161,7 +163,7 @@ fn found(history: &History, options: &Options, mut report: Report) -> CheckResul
     }
 }
 
-fn told(history: &History, found: transactions::Anomaly) -> Anomaly {
+fn convert_anomaly(history: &History, found: transactions::Anomaly) -> Anomaly {
     let edge = |edge: transactions::Edge| Edge {
         before: edge.before,
         after: edge.after,

@@ -3,7 +3,7 @@
 use partita_history::{History, Outcome};
 use partita_transactions::{Objects, check_strong_session_causal};
 
-use super::{IsolationChecker, run, told, verdict, verdict_sentence, with_cause};
+use super::{IsolationChecker, convert_anomaly, run, verdict, verdict_sentence, with_cause};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::specification::Model;
@@ -54,7 +54,7 @@ impl HistoryChecker for SessionCausalChecker {
             .anomalies
             .into_iter()
             .take(context.options.explained_max.max(1));
-        let anomalies: Vec<Anomaly> = shown.map(|anomaly| told(history, anomaly)).collect();
+        let anomalies: Vec<Anomaly> = shown.map(|anomaly| convert_anomaly(history, anomaly)).collect();
         let verdict = verdict(report.verdict);
         let reason = verdict_sentence::at_level(verdict, self.name(), report.transactions, &anomalies, "");
         Ok(CheckResult {

@@ -1,4 +1,4 @@
-//! Follows each client through the history: the order of what it polls and sends, and the committed offsets it is told.
+//! Follows each client through the history: the order of what it polls and sends, and the committed offsets it receives.
 
 use partita_history::{OpId, Operation, Outcome};
 use rustc_hash::FxHashMap;
@@ -205,7 +205,7 @@ fn succession(
     });
 }
 
-/// Whoever resumes at a committed offset must not miss a message that nobody has polled.
+/// A client that resumes at a committed offset must not miss a message that nobody has polled.
 ///
 /// No more can be asked. Clients commit in any order, so a committed offset may go back; it may be stale; and systems differ in
 /// whether it is the last offset processed or the next.

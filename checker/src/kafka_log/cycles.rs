@@ -154,7 +154,7 @@ impl Graph {
             }
         }
         cycle.reverse();
-        // A client's order is transitive, so what it did in between tells nothing.
+        // A client's order is transitive, so what it did in between adds nothing.
         cycle.dedup_by(|later, earlier| later.1 == Process && earlier.1 == Process);
         cycle
     }

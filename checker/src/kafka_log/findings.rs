@@ -10,7 +10,7 @@ use crate::specification::items_of;
 use crate::unreadable_results::shown;
 use crate::verdict::Anomaly;
 
-/// How many anomalies of a kind are told.
+/// How many anomalies of a kind are reported.
 const EXAMPLES_MAX: usize = 3;
 
 /// The anomalies of one kind.
@@ -33,7 +33,7 @@ impl Errors {
     }
 }
 
-/// In the order in which they are told.
+/// In the order in which they are reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     LostWrite,
@@ -182,13 +182,13 @@ impl<'a> Findings<'a> {
         }
     }
 
-    /// Counts an anomaly. `tell` gives its operations and its story, and is called only for the first few, so it may take
+    /// Counts an anomaly. `explain` gives its operations and its story, and is called only for the first few, so it may take
     /// linear time. Returns the example, if one was made.
     pub(super) fn add(
         &mut self,
         kind: Kind,
         key: Option<Key>,
-        tell: impl FnOnce(Words<'a>) -> (Vec<OpId>, String),
+        explain: impl FnOnce(Words<'a>) -> (Vec<OpId>, String),
     ) -> Option<&mut Anomaly> {
         let index = self.words.index;
         let (name, gloss) = kind.words();
@@ -202,7 +202,7 @@ impl<'a> Findings<'a> {
         if errors.count > EXAMPLES_MAX {
             return None;
         }
-        let (mut operations, story) = tell(self.words);
+        let (mut operations, story) = explain(self.words);
         operations.sort_unstable();
         operations.dedup();
         let mut anomaly = Anomaly::new(index.history, name, operations, crate::prose::sentence(&story));

@@ -62,7 +62,7 @@ pub(super) struct Assignment {
     /// Sorted.
     pub(super) keys: Vec<Key>,
     pub(super) seeks_to_beginning: bool,
-    /// The committed offsets that the client was told.
+    /// The committed offsets that were returned to the client.
     pub(super) committed: Vec<(Key, i64)>,
 }
 

@@ -56,7 +56,7 @@ pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
         };
         *value == initial || matches!(initial, Value::List(items) if items.contains(value))
     };
-    // Most integers that were seen have not failed. This tells so without a miss of the cache, as tests count them up.
+    // Most integers that were seen have not failed. This shows that without a miss of the cache, as tests count them up.
     let mut may_have_failed = vec![false; (8 * failed.len()).next_power_of_two()];
     let mask = may_have_failed.len() - 1;
     let slot = |value: &Value| match value {

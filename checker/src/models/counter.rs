@@ -6,7 +6,7 @@
 //! | `add` | the amount, which may be negative | null or the amount; see below |
 //! | `read` | anything | the count; null is 0 |
 //!
-//! An operation that also tells the count after it (increment-and-get) completes with `[amount, count]`, or, if it
+//! An operation that also returns the count after it (increment-and-get) completes with `[amount, count]`, or, if it
 //! was invoked with null, with the count alone. Counts wrap around at 64 bits. Each key is a counter by itself.
 //! Initially 0, or the integer that `initial` gives. A change of unknown outcome may have been made. A `fail` did
 //! nothing.

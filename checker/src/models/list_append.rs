@@ -1,4 +1,4 @@
-//! Transactions that read lists and append to them. A read tells in which order the appends came, so this finds the most.
+//! Transactions that read lists and append to them. A read shows in which order the appends came, so this finds the most.
 //!
 //! | f | value invoked | value completed |
 //! |---|---|---|

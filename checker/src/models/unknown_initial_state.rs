@@ -30,13 +30,13 @@ pub(super) fn early<'r, 'a>(
     ran.iter().filter(move |it| it.invoked < first_end)
 }
 
-/// The completed operation that ended first, of those that `tell` something; and what it tells.
+/// The completed operation that ended first, of those for which `extract` returns something; and what it returns.
 pub(super) fn first_result<'r, 'a, T>(
     ran: &'r [ClassifiedOp<'a>],
-    tell: impl Fn(&'a OpClass) -> Option<T>,
+    extract: impl Fn(&'a OpClass) -> Option<T>,
 ) -> Option<(&'r ClassifiedOp<'a>, T)> {
     let answer = ran.iter().filter(|it| it.deadline.is_some());
-    let answer = answer.filter_map(|it| Some((it, tell(it.class)?)));
+    let answer = answer.filter_map(|it| Some((it, extract(it.class)?)));
     answer.min_by_key(|(it, _)| it.deadline)
 }
 

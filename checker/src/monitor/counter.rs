@@ -1,4 +1,4 @@
-//! A counter that is incremented by one, and read (docs/algorithms.md, Counters). If increments tell the count, it is
+//! A counter that is incremented by one, and read (docs/algorithms.md, Counters). If increments return the count, it is
 //! judged by the counts (`versioned`).
 
 use std::cmp::Reverse;
@@ -41,7 +41,7 @@ pub(crate) fn stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> 
     Box::new(sweep(specification))
 }
 
-/// A counter whose increments tell nothing.
+/// A counter whose increments return nothing.
 struct Plain {
     sweep: Box<dyn Monitor>,
     /// By class; only where the sweep applies.
@@ -103,7 +103,7 @@ fn initial(specification: &dyn Specification) -> i64 {
     }
 }
 
-/// The sweep of a counter whose increments tell nothing.
+/// The sweep of a counter whose increments return nothing.
 fn sweep(specification: &dyn Specification) -> Translated<Counter> {
     let initial = initial(specification);
     let overflows = initial.checked_add(i64::from(u32::MAX)).is_none();

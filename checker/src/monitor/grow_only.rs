@@ -1,6 +1,6 @@
 //! The monitor for grow-only sets and lists, which are only added to and read as a whole (docs/algorithms.md, Levels).
 //!
-//! Each read holds all that an earlier one held, so the reads, by length, tell when the items came: an item of a list
+//! Each read holds all that an earlier one held, so the reads, by length, show when the items came: an item of a list
 //! at its place, an item of a set somewhere after the longest read without it. What no read holds came after all of
 //! them. Levels count what was there: a read of n items has level 2n + 1, the item that came after these level 2n + 2.
 //! Where equal items are appended to a list it is not clear which came when (`list_with_duplicates`).

@@ -1,6 +1,6 @@
 //! Lists to which equal items are appended (docs/algorithms.md, Levels, Counters).
 //!
-//! The longest read tells what the list became, item by item. The sweep lets it grow only when an operation that ends
+//! The longest read shows what the list became, item by item. The sweep lets it grow only when an operation that ends
 //! demands it, each time by that append of the next item which ends first: so the list is as short as it can be, and of
 //! equal appends those are left that can wait longest. What no read shows comes after all that one does.
 

@@ -26,7 +26,7 @@ pub(super) enum Known {
     Unknown(Time, &'static str),
 }
 
-/// What an operation has to tell when it ends.
+/// What an operation has to pass back when it ends.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Ticket {
     pub(super) operation: u32,

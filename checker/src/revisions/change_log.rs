@@ -71,7 +71,7 @@ impl<'h> Change<'h> {
     }
 
     /// `the put of 7 to key "a" at revision 12`.
-    pub(super) fn told(&self, words: Words<'_>) -> String {
+    pub(super) fn describe(&self, words: Words<'_>) -> String {
         let (key, revision) = (words.key(self.key), self.revision);
         match self.is_delete {
             true => format!("the delete of {key} at revision {revision}"),
@@ -107,7 +107,7 @@ pub(super) struct ChangeLog<'a> {
     index: &'a Index<'a>,
     pub(super) changes: Vec<Change<'a>>,
     by_place: FxHashMap<(Key, Revision), ChangeId>,
-    /// The change that each entry shows, if it tells its revision.
+    /// The change that each entry shows, if it includes its revision.
     pub(super) shown_by: Vec<Option<ChangeId>>,
     /// The request that made a revision. Any other revision is open: its changes are known in part at most.
     pub(super) owners: FxHashMap<Revision, usize>,
@@ -193,12 +193,13 @@ impl<'a> ChangeLog<'a> {
 
     fn find_base(&self, reached: &HighWater) -> Revision {
         let before = |it: &Request| Some(it.revision? - Revision::from(it.made().is_some()));
-        let told = self.index.requests.iter().filter_map(before).min();
-        told.or_else(|| Some(self.first_own(reached)? - 1))
+        let reported = self.index.requests.iter().filter_map(before).min();
+        reported
+            .or_else(|| Some(self.first_own(reached)? - 1))
             .unwrap_or(Revision::MAX)
     }
 
-    /// Where no write is told a revision, the history begins with the first of its values that is seen. An equal value is
+    /// Where no write returns a revision, the history begins with the first of its values that is seen. An equal value is
     /// older if the store had its revision before the write began, or if later ones account for all the writes.
     fn first_own(&self, reached: &HighWater) -> Option<Revision> {
         let mut seen: FxHashMap<(Key, &Value), Vec<Revision>> = FxHashMap::default();
@@ -327,7 +328,7 @@ impl<'a> ChangeLog<'a> {
                 kind
             };
             findings.add(kind, Focus::on(revision, entry.key), |words| {
-                let (change, one, other) = (known.told(words), words.op(by), words.op(entry.op));
+                let (change, one, other) = (known.describe(words), words.op(by), words.op(entry.op));
                 (
                     vec![by, entry.op],
                     format!("{change} has {name} {first} in {one}, but {second} in {other}."),
@@ -389,18 +390,18 @@ impl<'a> ChangeLog<'a> {
             _ => (Kind::FromNowhere, None),
         };
         let placed = writers.placed;
-        let told_as = if entry.source == Source::Previous {
+        let reported_kind = if entry.source == Source::Previous {
             Kind::WrongPrevious
         } else {
             kind
         };
-        findings.add(told_as, Focus::on(revision, seen.key), |words| {
+        findings.add(reported_kind, Focus::on(revision, seen.key), |words| {
             let role = if entry.source == Source::Previous {
                 ", as a previous value,"
             } else {
                 ""
             };
-            let mut story = format!("{} shows{role} {}.", words.op(entry.op), seen.told(words));
+            let mut story = format!("{} shows{role} {}.", words.op(entry.op), seen.describe(words));
             story += &match (kind, writer.map(|it| words.op(it)), placed) {
                 (Kind::FromNowhere, ..) => " Nobody wrote that value to that key.".to_owned(),
                 (_, None, _) => String::new(),
@@ -422,7 +423,7 @@ impl<'a> ChangeLog<'a> {
                 (Some(known), Some(rival)) => format!(
                     " By {}, that revision holds {}.",
                     words.op(rival),
-                    known.told(words)
+                    known.describe(words)
                 ),
                 (None, Some(rival)) => format!(" Revision {revision} belongs to {}.", words.op(rival)),
                 _ => String::new(),
@@ -435,7 +436,7 @@ impl<'a> ChangeLog<'a> {
     /// Where the history has the store to itself, each open revision needs a write of unknown outcome, or the end of a lease.
     pub(super) fn check_gaps(&self, history: &History, reached: &HighWater, findings: &mut Findings<'_>) {
         let index = self.index;
-        let Some(&(highest, told_to)) = index.reached.iter().max().filter(|_| !index.is_shared) else {
+        let Some(&(highest, highest_op)) = index.reached.iter().max().filter(|_| !index.is_shared) else {
             return;
         };
         let mut floors = self.fillers(history, reached);
@@ -445,7 +446,7 @@ impl<'a> ChangeLog<'a> {
             .iter()
             .map(|(&at, &it)| (at, index.requests[it].op))
             .collect();
-        owned.push((highest + 1, told_to));
+        owned.push((highest + 1, highest_op));
         owned.sort_unstable();
         let (mut last, mut last_op, mut used) = (self.base, None, 0);
         for (next, op) in owned.into_iter().filter(|it| it.0 > self.base) {

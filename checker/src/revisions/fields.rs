@@ -1,4 +1,4 @@
-//! Reads the members of inputs and results. One that is left out is `None`; one of the wrong type is an error.
+//! Reads the fields of inputs and results. One that is left out is `None`; one of the wrong type is an error.
 
 use partita_history::{Value, printable};
 

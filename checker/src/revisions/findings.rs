@@ -10,12 +10,12 @@ use crate::specification::items_of;
 use crate::unreadable_results::shown;
 use crate::verdict::Anomaly;
 
-/// How many anomalies of a kind are told.
+/// How many anomalies of a kind are reported.
 const EXAMPLES_MAX: usize = 3;
 /// How many responses, events or entries of a long result are shown.
 const ITEMS_MAX: usize = 3;
 
-/// In the order in which they are told: causes before their effects.
+/// In the order in which they are reported: causes before their effects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     FailedWriteVisible,
@@ -192,13 +192,13 @@ impl<'a> Findings<'a> {
         self.fork.is_some_and(|fork| revision >= fork)
     }
 
-    /// Counts an anomaly, unless it only follows from a fork; returns whether it did. `tell` gives its operations and its
+    /// Counts an anomaly, unless it only follows from a fork; returns whether it did. `explain` gives its operations and its
     /// story, and is called only for the first few, so it may take linear time.
     pub(super) fn add(
         &mut self,
         kind: Kind,
         focus: Focus<'_>,
-        tell: impl FnOnce(Words<'a>) -> (Vec<OpId>, String),
+        explain: impl FnOnce(Words<'a>) -> (Vec<OpId>, String),
     ) -> bool {
         if self.only_streams && !kind.is_about_streams()
             || kind.needs_one_log() && self.is_forked(focus.revision)
@@ -219,7 +219,7 @@ impl<'a> Findings<'a> {
         let (count, examples) = self.found.entry(kind).or_default();
         *count += 1;
         if *count <= EXAMPLES_MAX {
-            let ((name, gloss), (mut operations, story)) = (kind.words(), tell(self.words));
+            let ((name, gloss), (mut operations, story)) = (kind.words(), explain(self.words));
             operations.sort_unstable();
             operations.dedup();
             let mut anomaly = Anomaly::new(self.words.history, name, operations, sentence(&story));

@@ -97,9 +97,9 @@ pub(super) struct Request {
     pub(super) conditions: Range<usize>,
     /// The steps of `then` and of `else`.
     pub(super) branches: [Range<usize>; 2],
-    /// The branch that ran, if the response tells.
+    /// The branch that ran, if the response says.
     pub(super) taken: Option<usize>,
-    /// Whether it changed the store, if the response tells.
+    /// Whether it changed the store, if the response says.
     pub(super) wrote: Option<bool>,
 }
 
@@ -113,13 +113,13 @@ impl Request {
         }
     }
 
-    /// The revision that it was told to have made.
+    /// The revision that it made, according to its response.
     pub(super) fn made(&self) -> Option<Revision> {
         self.revision.filter(|_| self.wrote == Some(true))
     }
 }
 
-/// A revision, and the operation that tells of it.
+/// A revision, and the operation that reports it.
 pub(super) type ObservedRevision = (Revision, OpId);
 
 /// A namespace, and the id of a lease in it.
@@ -394,8 +394,8 @@ impl<'h> Index<'h> {
     }
 
     fn maintenance(&mut self, id: OpId, op: &Operation<'h>) -> Parsed<()> {
-        let told = revision(result_of(op)?, "revision")?;
-        self.reached.extend(told.map(|it| (it, id)));
+        let reported = revision(result_of(op)?, "revision")?;
+        self.reached.extend(reported.map(|it| (it, id)));
         let may_have_happened = op.outcome != Outcome::Fail;
         if op.f == "compact" {
             let at = asked_revision(map(op.input)?)?.unwrap_or(0);
@@ -416,10 +416,10 @@ impl<'h> Index<'h> {
                 grants.push(Grant {
                     invoked: op.invoked.position,
                     acknowledged: acknowledged.min(op.deadline().unwrap_or(u32::MAX)),
-                    revision: revision.max(told.unwrap_or(Revision::MAX)),
+                    revision: revision.max(reported.unwrap_or(Revision::MAX)),
                 });
             }
-            _ => self.revocations.push((id, (op.key, lease), told)),
+            _ => self.revocations.push((id, (op.key, lease), reported)),
         }
         Ok(())
     }

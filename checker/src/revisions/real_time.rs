@@ -1,17 +1,17 @@
-//! Checks that revisions and compactions agree with real time: what one operation was told holds for all that begin later.
+//! Checks that revisions and compactions agree with real time: what one operation returned holds for all that begin later.
 
 use partita_history::{History, OpId, Outcome};
 
 use super::findings::{Findings, Focus, Kind};
 use super::parse_requests::{Index, NEVER, ObservedRevision, Revision, Step};
 
-/// The highest revision that anybody had been told, at each position of the history.
+/// The highest revision that any operation had returned, at each position of the history.
 pub(super) struct HighWater(Vec<(u32, ObservedRevision)>);
 
 impl HighWater {
-    pub(super) fn new(history: &History, told: &[ObservedRevision]) -> HighWater {
-        let ended = |&told: &ObservedRevision| Some((history.operation(told.1).completed?.position, told));
-        let mut marks: Vec<(u32, ObservedRevision)> = told.iter().filter_map(ended).collect();
+    pub(super) fn new(history: &History, observed: &[ObservedRevision]) -> HighWater {
+        let ended = |&it: &ObservedRevision| Some((history.operation(it.1).completed?.position, it));
+        let mut marks: Vec<(u32, ObservedRevision)> = observed.iter().filter_map(ended).collect();
         marks.sort_unstable();
         marks.dedup_by(|later, earlier| later.1.0 <= earlier.1.0);
         HighWater(marks)

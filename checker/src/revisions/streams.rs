@@ -27,9 +27,9 @@ pub(super) struct Watch<'h> {
     pub(super) filter: Option<Source>,
     /// The first revision that it asked for; none for "from now on".
     pub(super) revision: Option<Revision>,
-    /// The highest revision that its stream had told before it was requested.
+    /// The highest revision that its stream had reported before it was requested.
     pub(super) stream_revision: Revision,
-    /// The poll that confirmed it, and the revision that this told.
+    /// The poll that confirmed it, and the revision that this reported.
     pub(super) created: Option<(OpId, Option<Revision>)>,
     pub(super) arrivals: Vec<Arrival>,
     /// The compaction for which it was cancelled.
@@ -178,7 +178,7 @@ impl<'h> Streams<'h> {
         Ok(())
     }
 
-    /// Returns the highest revision that the response tells.
+    /// Returns the highest revision that the response reports.
     fn response(
         &mut self,
         index: &mut Index<'h>,
@@ -191,11 +191,11 @@ impl<'h> Streams<'h> {
             stream.end(&mut index.watches);
             return Ok(None);
         }
-        let told = revision(response, "revision")?;
+        let reported = revision(response, "revision")?;
         let events = list(response, "events")?.unwrap_or_default();
         let is_created = flag(response, "created")? == Some(true);
         let is_canceled = flag(response, "canceled")? == Some(true);
-        let progress = told.filter(|_| events.is_empty() && !is_created && !is_canceled);
+        let progress = reported.filter(|_| events.is_empty() && !is_created && !is_canceled);
         let progress = progress.map(|revision| Arrival {
             poll,
             revision,
@@ -203,7 +203,7 @@ impl<'h> Streams<'h> {
             has_previous: false,
             begins_response: true,
         });
-        stream.revision = stream.revision.max(told);
+        stream.revision = stream.revision.max(reported);
         let Some(id) = response.get("watch") else {
             if !events.is_empty() {
                 return Err("expected a member `watch` beside `events`".into());
@@ -218,7 +218,7 @@ impl<'h> Streams<'h> {
                 }
                 stream.notifications.push(progress);
             }
-            return Ok(told);
+            return Ok(reported);
         };
         let unknown = || {
             format!(
@@ -228,13 +228,13 @@ impl<'h> Streams<'h> {
         };
         let number = *self.watches.get(&(process, id)).ok_or_else(unknown)?;
         stream.notify(number, &mut index.watches[number]);
-        let (namespace, mut highest) = (index.watches[number].namespace, told);
+        let (namespace, mut highest) = (index.watches[number].namespace, reported);
         for (at, event) in events.iter().enumerate() {
             let source = text(event, "type")?.map_or(Ok(Source::PutEvent), event_type)?;
             let entry = index.entry(poll, namespace, source, event)?;
             let modified = index.entries[entry]
                 .modified
-                .or(told.filter(|_| events.len() == 1));
+                .or(reported.filter(|_| events.len() == 1));
             index.entries[entry].modified = modified;
             highest = highest.max(modified);
             let previous = event.get("prev").filter(|it| !it.is_null());
@@ -252,7 +252,7 @@ impl<'h> Streams<'h> {
         let watch = &mut index.watches[number];
         watch.arrivals.extend(progress);
         if is_created {
-            watch.created.get_or_insert((poll, told));
+            watch.created.get_or_insert((poll, reported));
         }
         if is_canceled {
             stream.active.remove(&number);

@@ -147,7 +147,7 @@ struct Check<'c, 'a> {
 
 impl Check<'_, '_> {
     /// Reports each kind once for a watch. The story continues a sentence that begins with the watch.
-    fn report(&mut self, flaw: Flaw, tell: impl FnOnce(Words<'_>) -> (Vec<OpId>, String)) {
+    fn report(&mut self, flaw: Flaw, explain: impl FnOnce(Words<'_>) -> (Vec<OpId>, String)) {
         if self.flaws.iter().any(|it| it.kind == flaw.kind) {
             return;
         }
@@ -157,7 +157,7 @@ impl Check<'_, '_> {
             ..Focus::on(flaw.revision, None)
         };
         let is_new = self.findings.add(flaw.kind, focus, |words| {
-            let (mut operations, story) = tell(words);
+            let (mut operations, story) = explain(words);
             operations.extend([watch.op, flaw.poll]);
             let (request, poll) = (
                 words.history.operation(watch.op),
@@ -217,7 +217,7 @@ impl Check<'_, '_> {
                 continue;
             };
             let (seen, change) = (&self.index.entries[entry], &self.log.changes[id]);
-            let got = |words: Words<'_>| format!("got {} {}", change.told(words), words.when(poll));
+            let got = |words: Words<'_>| format!("got {} {}", change.describe(words), words.when(poll));
             let (last_watch, first_poll) = std::mem::replace(&mut self.delivered[id], (self.number, poll));
             if !wants(watch, seen.key, seen.source == Source::DeleteEvent) {
                 self.report(flaw(Kind::UnwantedEvent), |words| {
@@ -309,7 +309,7 @@ impl Check<'_, '_> {
                 let (proof, truth) = match before {
                     Content::Put(id) => (
                         log.changes[id].proof(words.history),
-                        format!("the change before it was {}", log.changes[id].told(words)),
+                        format!("the change before it was {}", log.changes[id].describe(words)),
                     ),
                     _ => (Vec::new(), "the key did not hold that just before".to_owned()),
                 };
@@ -321,7 +321,7 @@ impl Check<'_, '_> {
                     proof,
                     format!(
                         "got {} with the previous value {}{of}. But {truth}.",
-                        change.told(words),
+                        change.describe(words),
                         words.value(entry.value)
                     ),
                 )
@@ -349,7 +349,7 @@ impl Check<'_, '_> {
         }
     }
 
-    /// Tells why a run of changes should have been delivered.
+    /// Explains why a run of changes should have been delivered.
     fn hole(&mut self, hole: &[ChangeId], is_first: bool) {
         let (log, watch, compactions) = (self.log, self.watch, &self.index.compactions);
         let (first, last) = (&log.changes[hole[0]], &log.changes[hole[hole.len() - 1]]);
@@ -394,7 +394,7 @@ impl Check<'_, '_> {
             return;
         }
         self.report(Flaw { kind, revision: first.revision, poll: next.poll, at }, |words| {
-            let mut story = format!("never got {}", first.told(words));
+            let mut story = format!("never got {}", first.describe(words));
             if hole.len() > 1 {
                 story += &format!(", nor {} up to revision {}", counted(hole.len() as u64 - 1, "further event"), last.revision);
             }
@@ -422,7 +422,7 @@ impl Check<'_, '_> {
         });
     }
 
-    /// Where writes are not told their revisions, real time shows that one lies between two events.
+    /// Where writes do not return their revisions, real time shows that one lies between two events.
     fn unseen_writes(&mut self, unseen: &[Unseen<'_>]) {
         let (watch, history) = (self.watch, self.history);
         let Some(first) = watch.arrivals.first().filter(|_| !unseen.is_empty()) else {

@@ -1,4 +1,4 @@
-//! Where writes are not told their revisions, real time still shows their order, and which of them no watch delivered.
+//! Where writes do not return their revisions, real time still shows their order, and which of them no watch delivered.
 
 use std::ops::Range;
 
@@ -13,7 +13,7 @@ use super::real_time::HighWater;
 /// With more delete events than this around a delete, one of them is taken to be its own. It keeps the time near-linear.
 const DELETES_MAX: usize = 256;
 
-/// An acknowledged change that was not told its revision, and that nobody saw.
+/// An acknowledged change that did not return its revision, and that nobody saw.
 pub(super) struct Unseen<'a> {
     pub(super) request: &'a Request,
     /// It changed at least one of these.
@@ -21,15 +21,15 @@ pub(super) struct Unseen<'a> {
     pub(super) is_delete: bool,
 }
 
-/// The revisions that acknowledged writes were not told, but that their values were seen at.
+/// The revisions that acknowledged writes did not return, but that their values were seen at.
 fn inferred_revisions(history: &History, log: &ChangeLog<'_>) -> Vec<ObservedRevision> {
-    let is_untold = |it: &ObservedRevision| {
+    let lacks_revision = |it: &ObservedRevision| {
         let write = history.operation(it.1);
         write.deadline().is_some() && write.output.get("revision").is_none()
     };
     let puts = log.changes.iter().filter(|it| !it.is_delete);
     puts.filter_map(|it| Some((it.revision, it.author?)))
-        .filter(is_untold)
+        .filter(lacks_revision)
         .collect()
 }
 
@@ -43,10 +43,13 @@ pub(super) fn check_order(history: &History, log: &ChangeLog<'_>, findings: &mut
         let is_early = |&op: &_| history.operation(op).deadline().is_some_and(|it| it < began);
         if let Some(early) = change.seen_by.filter(is_early) {
             findings.add(Kind::FromTheFuture, focus, |words| {
-                let (early_op, told, writer) = (words.op(early), change.told(words), words.op(author));
+                let (early_op, description, writer) =
+                    (words.op(early), change.describe(words), words.op(author));
                 (
                     vec![early, author],
-                    format!("{early_op} shows {told}. But {writer}, which made that change, began later."),
+                    format!(
+                        "{early_op} shows {description}. But {writer}, which made that change, began later."
+                    ),
                 )
             });
         }
@@ -54,7 +57,7 @@ pub(super) fn check_order(history: &History, log: &ChangeLog<'_>, findings: &mut
             findings.add(Kind::UnorderedEvent, focus, |words| {
                 let story = format!(
                     "the value of {} was seen at revision {revision}. Yet {}, which began after that had ended, was seen earlier in the order: it is {}.",
-                    words.op(earlier), words.op(author), change.told(words)
+                    words.op(earlier), words.op(author), change.describe(words)
                 );
                 ([earlier, author].into_iter().chain(change.seen_by).collect(), story)
             });

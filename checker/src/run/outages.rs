@@ -212,7 +212,7 @@ mod tests {
     /// When an operation began and ended, in milliseconds, and how.
     type Asked = (u64, Option<u64>, EventType);
 
-    /// Each operation by a client of its own. Those that fail tell an error.
+    /// Each operation by a client of its own. Those that fail return an error.
     fn history(operations: &[Asked]) -> History {
         let mut events = Vec::new();
         for (process, &(begun, ended, kind)) in operations.iter().enumerate() {

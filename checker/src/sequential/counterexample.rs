@@ -1,4 +1,4 @@
-//! Finds the few operations that show a violation of sequential consistency, and tells their story.
+//! Finds the few operations that show a violation of sequential consistency, and explains them.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,7 @@ use crate::verdict::{Anomaly, Edge, EdgeKind, Partial, Step, Stuck};
 const WORK_MAX: u64 = 1_000_000;
 const ATTEMPT_MAX: u64 = 5_000;
 /// The most operations that a story lists, and the most clients at which it says that the order ends.
-const TOLD_MAX: usize = 16;
+const LISTED_MAX: usize = 16;
 const STUCK_MAX: usize = 3;
 
 /// The operations that are `wanted`, the writes of the register values that they found, and so on. Values must be unique.
@@ -105,7 +105,7 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
     }
     let minimal = !is_spent();
     let is_impossible = matches!(attempt(&core, Keeps::Nothing), Found::Stuck(_));
-    let is_short = core.len() <= TOLD_MAX;
+    let is_short = core.len() <= LISTED_MAX;
     // Many changes may be needed only to make the values. They are left out of the story if their place does not matter, which
     // shows when each is given a client of its own.
     let with_free = |bound: &[u32]| {
@@ -128,7 +128,7 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
         work.set(work.get().min(WORK_MAX / 2));
         bound = reduce(bound, is_spent, |bound| fails(&with_free(bound)));
     }
-    let told = only(&core, &|op| {
+    let listed = only(&core, &|op| {
         objects.is_observer(op) || bound.binary_search(&op.invoked).is_ok()
     });
     let keeps = if is_impossible {
@@ -137,21 +137,21 @@ pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: 
         Keeps::ClientOrder
     };
     let longest = match search_to_the_end(objects, &core, keeps, brief(&core)) {
-        Found::Stuck(longest) if is_short || told.len() == core.len() => Some(longest),
+        Found::Stuck(longest) if is_short || listed.len() == core.len() => Some(longest),
         _ => None,
     };
     Anomaly {
         minimal,
-        ..tell(objects, &core, &told, longest.as_deref(), is_impossible)
+        ..build_anomaly(objects, &core, &listed, longest.as_deref(), is_impossible)
     }
 }
 
-/// The anomaly of operations without an order, of which the story lists those `told`. `is_impossible`: there is none even if
+/// The anomaly of operations without an order, of which the story shows those `listed`. `is_impossible`: there is none even if
 /// clients' orders are ignored.
-fn tell(
+fn build_anomaly(
     objects: &Objects<'_>,
     core: &[Op],
-    told: &[Op],
+    listed: &[Op],
     longest: Option<&[usize]>,
     is_impossible: bool,
 ) -> Anomaly {
@@ -162,22 +162,23 @@ fn tell(
             .describe(&history.operation(op.id))
     };
     let mut by_client: BTreeMap<u64, Vec<&Op>> = BTreeMap::new();
-    told.iter()
+    listed
+        .iter()
         .for_each(|op| by_client.entry(op.process).or_default().push(op));
     let keys: BTreeSet<usize> = core.iter().map(|op| op.key).collect();
     let mut sentences = Vec::new();
-    if told.len() <= TOLD_MAX {
+    if listed.len() <= LISTED_MAX {
         for ops in by_client.values() {
-            let told = |op: &&Op| {
+            let with_time = |op: &&Op| {
                 format!(
                     "{} ({})",
                     describe(op),
                     clock.at(history.operation(op.id).invoked)
                 )
             };
-            let told: Vec<String> = ops.iter().map(told).collect();
+            let steps: Vec<String> = ops.iter().map(with_time).collect();
             let who = sentence(&client_via(history.operation(ops[0].id)));
-            sentences.push(format!("{who}: {}.", told.join(", then ")));
+            sentences.push(format!("{who}: {}.", steps.join(", then ")));
         }
     } else {
         let names = keys.iter().filter_map(|&key| objects.keys[key].name);
@@ -194,8 +195,8 @@ fn tell(
         true => "No order of the operations gives these results, however late any of them took effect.".to_owned(),
         false => "No single order gives these results and keeps the order of each client, even if real time is ignored.".to_owned(),
     });
-    if (1..=TOLD_MAX).contains(&told.len()) && told.len() < core.len() {
-        let others = counted((core.len() - told.len()) as u64, "other change");
+    if (1..=LISTED_MAX).contains(&listed.len()) && listed.len() < core.len() {
+        let others = counted((core.len() - listed.len()) as u64, "other change");
         sentences.push(format!("It makes no difference where the {others} go."));
     }
     let partial = longest.map(|longest| partial(objects, core, longest, is_impossible));
@@ -241,16 +242,16 @@ fn tell(
     Anomaly {
         gloss: gloss.to_owned(),
         key: key.and_then(|key| key.name.cloned()),
-        culprit: told
+        culprit: listed
             .iter()
             .max_by_key(|op| op.deadline)
             .map_or(anomaly.culprit, |op| op.id),
         initial: key.map(|key| key.specification.initial()).unwrap_or_default(),
         edges: pairs
-            .take(if is_impossible { 0 } else { TOLD_MAX })
+            .take(if is_impossible { 0 } else { LISTED_MAX })
             .map(edge)
             .collect(),
-        partials: partial.into_iter().filter(|_| core.len() <= TOLD_MAX).collect(),
+        partials: partial.into_iter().filter(|_| core.len() <= LISTED_MAX).collect(),
         ..anomaly
     }
 }
@@ -300,7 +301,7 @@ fn partial(objects: &Objects<'_>, core: &[Op], longest: &[usize], in_any_order: 
             }
         });
     Partial {
-        stuck: next.take(TOLD_MAX).collect(),
+        stuck: next.take(LISTED_MAX).collect(),
         steps,
     }
 }

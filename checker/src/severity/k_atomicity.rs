@@ -112,7 +112,7 @@ impl Specification for Window {
         Some(Value::List(std::iter::once(value).chain(kept).cloned().collect()))
     }
 
-    /// A write that nothing can tell of only pushes others out of the window.
+    /// A write that nothing can observe only pushes others out of the window.
     fn last_use(&self, completed: &[&OpClass], crashed: &[&OpClass]) -> Vec<Option<usize>> {
         let mut last_read = FxHashMap::default();
         for (i, class) in completed.iter().enumerate() {

@@ -10,28 +10,30 @@ use crate::version_index::VersionIndex;
 use crate::version_order::Refutation;
 use crate::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder, explain_edge};
 
-/// A story tells so many of a cycle's first edges, and so many of its last. [`Anomaly::cycle`] has all.
-const TOLD_FIRST: usize = 6;
-const TOLD_LAST: usize = 3;
+/// A story explains so many of a cycle's first edges, and so many of its last. [`Anomaly::cycle`] has all.
+const EXPLAINED_FIRST: usize = 6;
+const EXPLAINED_LAST: usize = 3;
 
 /// The reasons for these edges, a sentence each. Of many, the middle is left out.
 pub(crate) fn reasons(index: &VersionIndex<'_>, links: &[Link]) -> String {
-    let tell = |links: &[Link]| -> Vec<String> {
+    let sentences = |links: &[Link]| -> Vec<String> {
         links
             .iter()
             .map(|&link| explain_edge::edge(index, link).why)
             .collect()
     };
-    if links.len() <= TOLD_FIRST + TOLD_LAST + 1 {
-        return tell(links).join(". ");
+    if links.len() <= EXPLAINED_FIRST + EXPLAINED_LAST + 1 {
+        return sentences(links).join(". ");
     }
-    let (first, last) = (&links[..TOLD_FIRST], &links[links.len() - TOLD_LAST..]);
-    let (from, to) = (name(links[TOLD_FIRST].before), name(last[0].before));
+    let (first, last) = (&links[..EXPLAINED_FIRST], &links[links.len() - EXPLAINED_LAST..]);
+    let (from, to) = (name(links[EXPLAINED_FIRST].before), name(last[0].before));
     let middle = format!(
         "From {from}, {} more such steps lead to {to}",
-        links.len() - TOLD_FIRST - TOLD_LAST
+        links.len() - EXPLAINED_FIRST - EXPLAINED_LAST
     );
-    [tell(first), vec![middle], tell(last)].concat().join(". ")
+    [sentences(first), vec![middle], sentences(last)]
+        .concat()
+        .join(". ")
 }
 
 /// The transactions, each once, in the order in which they first occur.
@@ -88,7 +90,7 @@ pub(crate) fn explain_with_causes(
     let paths = links
         .iter()
         .filter_map(|link| Some(cycle::path(causes, link.before, link.reader?)));
-    let is_told = |path: &Vec<Link>| {
+    let is_direct = |path: &Vec<Link>| {
         matches!(
             path[..],
             [] | [Link {
@@ -97,7 +99,10 @@ pub(crate) fn explain_with_causes(
             }]
         )
     };
-    let paths: Vec<Vec<Link>> = paths.filter(|path| !is_told(path)).take(TOLD_LAST).collect();
+    let paths: Vec<Vec<Link>> = paths
+        .filter(|path| !is_direct(path))
+        .take(EXPLAINED_LAST)
+        .collect();
     let mut anomaly = explain(index, links, kind);
     for path in paths {
         let [writer, reader] = [path[0].before, path[path.len() - 1].after].map(name);

@@ -191,7 +191,7 @@ impl Follower<'_, '_, '_> {
                 }
             };
             failures = 0;
-            // Only the Job's events tell of a policy or quota that refuses its pods.
+            // Only the Job's events report a policy or quota that refuses its pods.
             without_pods = without_pods
                 .filter(|_| pods["items"][0].is_null())
                 .map(|polls| polls + 1);

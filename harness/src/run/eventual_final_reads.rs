@@ -133,7 +133,7 @@ impl Rounds {
         }
     }
 
-    /// Repeats rounds until the nodes have converged, or have shown nothing new for as long as `patience`. `is_complete` tells
+    /// Repeats rounds until the nodes have converged, or have shown nothing new for as long as `patience`. `is_complete` says
     /// whether the history so far lacks nothing. Returns the number of rounds, and how they ended.
     async fn repeat(&self, patience: Duration, mut is_complete: impl AsyncFnMut() -> bool) -> (u32, End) {
         let start = Instant::now();

@@ -188,7 +188,7 @@ impl StoppedThreads {
         match ptrace::seize(pid, Options::PTRACE_O_TRACESYSGOOD) {
             Ok(()) => {
                 self.threads.insert(thread);
-                // It fails only if the thread has ended, which the wait that follows will tell.
+                // It fails only if the thread has ended, which the wait that follows will report.
                 let _ = ptrace::interrupt(pid);
                 Ok(())
             }

@@ -74,7 +74,7 @@
 //!     mov   eax, 96                       # the kernel knows the time zone
 //!     syscall
 //!     test  eax, eax
-//!     jnz   told
+//!     jnz   finish
 //! value:
 //!     test  rdi, rdi
 //!     jz    none
@@ -90,7 +90,7 @@
 //!     mov   [rdi + 8], rax
 //! none:
 //!     xor   eax, eax
-//! told:
+//! finish:
 //!     ret
 //! time:                                   # rdi: where else to put the seconds, or null
 //!     push  rdi

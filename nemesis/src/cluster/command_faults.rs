@@ -58,7 +58,7 @@ impl Applied {
     fn run(&self, words: &[String]) -> Result<(), String> {
         match run(words, &self.commands.surroundings, &self.log) {
             Ok((status, _)) if status.success() => Ok(()),
-            Ok((status, told)) => Err(format!("`{}` ended with {status}{told}", words.join(" "))),
+            Ok((status, output)) => Err(format!("`{}` ended with {status}{output}", words.join(" "))),
             Err(error) => Err(format!("`{}`: {error}", words.join(" "))),
         }
     }
@@ -68,13 +68,13 @@ impl Applied {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let asked = run(&self.commands.probe, &self.commands.surroundings, &self.log);
-            let (is_as_wanted, told) = match asked {
+            let (is_as_wanted, answer) = match asked {
                 Ok((status, _)) if status.success() => (wanted, "it is in force".to_owned()),
-                Ok((status, told)) => (!wanted, format!("it is not in force ({status}{told})")),
+                Ok((status, output)) => (!wanted, format!("it is not in force ({status}{output})")),
                 Err(error) => (false, format!("nothing: {error}")),
             };
             if is_as_wanted || Instant::now() >= deadline {
-                return Evidence::new(is_as_wanted, format!("{}: the probe says {told}", self.node));
+                return Evidence::new(is_as_wanted, format!("{}: the probe says {answer}", self.node));
             }
             std::thread::sleep(PROBE_EVERY);
         }

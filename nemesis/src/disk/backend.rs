@@ -165,7 +165,7 @@ impl Disk {
     /// Ends an I/O fault, and returns how often it was met; `None` if there is none.
     pub(crate) fn end(&self, fault: u64) -> Option<Hits> {
         let hits = self.io_faults().end(fault);
-        self.gate().tell();
+        self.gate().wake_held();
         hits
     }
 

@@ -104,7 +104,7 @@ impl Failpoints {
             by_fault.remove(&fault);
             self.any.store(!by_fault.is_empty(), Relaxed);
         }
-        gate.tell();
+        gate.wake_held();
     }
 
     pub(super) fn is_armed(&self) -> bool {

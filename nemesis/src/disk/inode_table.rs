@@ -59,7 +59,7 @@ impl InodeTable {
     }
 
     /// Takes back all numbers but the root's. The kernel then takes each file for a new one, as after a boot: it has no
-    /// pages of it, and no error of an earlier write to tell the next fsync.
+    /// pages of it, and no error of an earlier write to report to the next fsync.
     pub(super) fn clear(&self) {
         let mut numbers = self.0.lock();
         numbers.by_number.retain(|&number, _| number == ROOT);

@@ -7,7 +7,7 @@
 //!
 //! Durability follows ext4 with default mount options (in Linux's `Documentation/`: `commit`, `data=ordered` and
 //! `auto_da_alloc` in `admin-guide/ext4.rst`; `admin-guide/sysctl/vm.rst`). A real kernel may lose whatever this model loses,
-//! except what only sync or syncfs has written: FUSE is not told of those.
+//! except what only sync or syncfs has written: FUSE is not notified of those.
 //!
 //! - Names and sizes are committed to a journal, all together: by fsync of any file or directory, and else after
 //!   [`Options::commit_age`].

@@ -78,7 +78,7 @@ impl PowerSwitch {
     }
 
     /// Wakes the callers in [`hold`](PowerSwitch::hold), to check their condition again.
-    pub(super) fn tell(&self) {
+    pub(super) fn wake_held(&self) {
         // Under the lock, or a caller that has checked its condition but is not waiting yet would miss it.
         let _state = self.state.lock();
         self.changed.notify_all();

@@ -220,7 +220,7 @@ mod tests {
         let child = begin(&disk, &both);
         wait_until(|| io_faults.hits(3).unwrap().calls == 1);
         io_faults.end(3);
-        gate.tell();
+        gate.wake_held();
         assert_eq!(said(&child.wait_with_output().unwrap()), "yes\nyes\n");
     }
 }

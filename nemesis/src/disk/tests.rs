@@ -524,7 +524,7 @@ fn a_stuck_fsync_goes_on_when_the_trouble_ends() {
             std::thread::yield_now();
         }
         assert!(volume.io_faults.end(7).is_some());
-        volume.gate.tell();
+        volume.gate.wake_held();
         syncing.join().unwrap().unwrap();
     });
 }

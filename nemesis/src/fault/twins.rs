@@ -117,7 +117,7 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
 
     let heal = move |context: Context, _| async move {
         let cluster = &context.cluster;
-        // What the copies said is only told here: it does not decide whether the fault is healed.
+        // What the copies said is only reported here: it does not decide whether the fault is healed.
         let mut evidence = Evidence::new(true, who_spoke(cluster, node, &twin).to_string());
         evidence.add(twin.end().await);
         let lifted = cluster.lift(id).await.map(drop);

@@ -131,7 +131,7 @@ fn map_to_root(user: Uid, group: Gid) -> Result<(), Refused> {
 
 fn die_with_parent(pulse: OwnedFd) -> Result<(), Refused> {
     prctl::set_pdeathsig(Signal::SIGKILL).map_err(refused("prctl"))?;
-    // The parent may have died before that took effect. `getppid` is 0 here either way; the pipe tells.
+    // The parent may have died before that took effect. `getppid` is 0 here either way; the pipe shows it.
     match fs::File::from(pulse).read(&mut [0]) {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(()),
         _ => std::process::exit(128 + Signal::SIGKILL as i32),

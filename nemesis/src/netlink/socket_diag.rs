@@ -36,7 +36,7 @@ pub(crate) fn inode(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<u64
     let answer = Netlink::open_for(SockProtocol::NetlinkSockDiag)?.get(SOCK_DIAG_BY_FAMILY, 0, &request)?;
     let word = |at: usize| answer.get(at..)?.first_chunk::<4>();
     match (word(PORTS_AT), word(INODE_AT)) {
-        // Without such a connection, the kernel tells of a socket that listens there.
+        // Without such a connection, the kernel reports a socket that listens there.
         (Some(found), Some(inode)) if found[..] == ports => Ok(u32::from_ne_bytes(*inode).into()),
         _ => Err(io::ErrorKind::NotFound.into()),
     }

@@ -362,10 +362,10 @@ fn decide(options: SandboxOptions, search: &SearchPath) -> Result<Decision, Ente
                 });
             }
             Err(unsupported) => {
-                let told = format!("{} ({})", unsupported.why, unsupported.remedy);
+                let failure = format!("{} ({})", unsupported.why, unsupported.remedy);
                 // If namespaces are not allowed, the reason is the same for each network.
-                if !failures.contains(&told) {
-                    failures.push(told);
+                if !failures.contains(&failure) {
+                    failures.push(failure);
                 }
             }
         }

@@ -94,7 +94,7 @@ fn role(metric: &Metric) -> &str {
 /// Keeps the most significant sample of each cell of time.
 fn condense<'a>(samples: &[&'a Metric], end_ns: u64) -> Vec<&'a Metric> {
     let cell_ns = (end_ns / STRETCHES_MAX).max(1);
-    let telling = |metric: &Metric| match role(metric) {
+    let priority = |metric: &Metric| match role(metric) {
         "down" => 3,
         role if roles::leads(role) => 2,
         "candidate" => 1,
@@ -102,7 +102,7 @@ fn condense<'a>(samples: &[&'a Metric], end_ns: u64) -> Vec<&'a Metric> {
     };
     let cells = samples.chunk_by(|a, b| a.time / cell_ns == b.time / cell_ns);
     cells
-        .filter_map(|cell| cell.iter().copied().max_by_key(|metric| telling(metric)))
+        .filter_map(|cell| cell.iter().copied().max_by_key(|metric| priority(metric)))
         .collect()
 }
 

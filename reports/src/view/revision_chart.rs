@@ -60,7 +60,7 @@ fn revision(value: &Value) -> Option<i64> {
     }
 }
 
-/// None if the operations of the anomaly tell no revisions.
+/// None if the operations of the anomaly report no revisions.
 pub(super) fn chart(
     history: &History,
     watches: &[WatchSummary<'_>],

@@ -161,7 +161,7 @@ impl<P: Protocol<Message: Send> + 'static> Driver<P> {
         match event {
             Event::Message { from, message } => {
                 self.step(Input::Receive { from, message });
-                // It may be this very message that tells who leads.
+                // It may be this very message that reveals who leads.
                 if self.core.status().leader == Some(from) {
                     self.silence.heard(Instant::now());
                 }

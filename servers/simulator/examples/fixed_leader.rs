@@ -60,7 +60,7 @@ impl FixedLeader {
         self.config.me == self.config.members()[0]
     }
 
-    /// A write has the number of its entry, so `Persisted` tells how many are on disk. With other records, use `Writes`.
+    /// A write has the number of its entry, so `Persisted` says how many are on disk. With other records, use `Writes`.
     fn append(&mut self, entry: Option<Command>, effects: &mut Effects) {
         let (write, record) = (WriteId(self.log.len() as u64 + 1), entry.to_bytes());
         effects.push(Effect::Persist { write, record });
@@ -80,7 +80,7 @@ impl FixedLeader {
     }
 
     /// Tells each peer how much this node has. The leader adds what the peer may lack.
-    fn tell(&self, effects: &mut Effects) {
+    fn send_progress(&self, effects: &mut Effects) {
         let held = self.held[&self.config.me];
         for to in self.config.peers() {
             let known = held.min(self.held.get(&to).copied().unwrap_or(0));
@@ -131,7 +131,7 @@ impl Protocol for FixedLeader {
 
     fn step(&mut self, input: Input<Message>, effects: &mut Effects) {
         match input {
-            Input::Tick => self.tell(effects),
+            Input::Tick => self.send_progress(effects),
             Input::Receive { from, message } => {
                 let first = message.held as usize - message.entries.len();
                 if let Some(known) = self.log.len().checked_sub(first) {

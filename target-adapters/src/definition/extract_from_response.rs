@@ -156,13 +156,21 @@ pub(super) fn json(bytes: &[u8]) -> Json {
 
 /// A status response. Lines such as `Role: leader`, which many programs print, become an object.
 pub(super) fn status(bytes: &[u8]) -> Json {
-    let told = json(bytes);
-    let members = told.as_str().into_iter().flat_map(str::lines).filter_map(|line| {
-        let (name, value) = line.split_once(':')?;
-        Some((name.trim().to_owned(), Json::from(value.trim())))
-    });
+    let parsed = json(bytes);
+    let members = parsed
+        .as_str()
+        .into_iter()
+        .flat_map(str::lines)
+        .filter_map(|line| {
+            let (name, value) = line.split_once(':')?;
+            Some((name.trim().to_owned(), Json::from(value.trim())))
+        });
     let members: serde_json::Map<_, _> = members.collect();
-    if members.is_empty() { told } else { members.into() }
+    if members.is_empty() {
+        parsed
+    } else {
+        members.into()
+    }
 }
 
 /// A value without quotes.

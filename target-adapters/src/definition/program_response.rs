@@ -55,8 +55,8 @@ impl Interpreter {
             OpError::Indefinite(format!("{kind}: the client answered `{}`: {error}", shown()))
         })?;
         if answered.id != id {
-            let told = format!("the client answered `{}`, and was asked {id}", shown());
-            return Err(OpError::Indefinite(told));
+            let message = format!("the client answered `{}`, and was asked {id}", shown());
+            return Err(OpError::Indefinite(message));
         }
         let error = answered.error.as_ref().map(extract_from_response::text);
         let error = error.unwrap_or_else(|| "the client does not say why".into());

@@ -25,7 +25,7 @@ const QUEUE: usize = 4096;
 /// A longer line ends the program. A final poll of a log may be long.
 const LINE_BYTES_MAX: u64 = 16 * program_client::LINE_BYTES_MAX;
 /// A request tells the program this share of its time, so that the program's own timeout is still reported.
-const TIME_TOLD: f64 = 0.9;
+const TIMEOUT_SHARE: f64 = 0.9;
 
 /// The program of a cluster, once it was started.
 #[derive(Default)]
@@ -141,7 +141,7 @@ impl Running {
     }
 
     async fn ask(&self, request: &mut Json, time: Duration) -> Result<(u64, Vec<u8>), OpError> {
-        request["timeout_ms"] = u64::try_from(time.mul_f64(TIME_TOLD).as_millis())
+        request["timeout_ms"] = u64::try_from(time.mul_f64(TIMEOUT_SHARE).as_millis())
             .unwrap_or(u64::MAX)
             .into();
         let (id, answer) = self.send(request)?;

@@ -156,7 +156,7 @@ impl MvccClient {
         response
     }
 
-    /// Opens a stream unless there is one. A stream that has broken stays until a poll has told so.
+    /// Opens a stream unless there is one. A stream that has broken stays until a poll has reported that.
     async fn open_stream(&mut self, moves: bool, deadline: Instant) -> Result<(), OpError> {
         if moves {
             self.stream = None;

@@ -75,14 +75,14 @@ impl Input {
     }
 }
 
-/// The members of a result.
+/// The fields of a result.
 pub(super) type Fields = Vec<(&'static str, Value)>;
 
-pub(super) fn object(members: Fields) -> Value {
-    Value::map(members.into_iter().map(|(name, value)| (name.into(), value)))
+pub(super) fn object(fields: Fields) -> Value {
+    Value::map(fields.into_iter().map(|(name, value)| (name.into(), value)))
 }
 
-/// The revision of the store, as a member of a result.
+/// The revision of the store, as a field of a result.
 pub(super) fn revision(header: Option<&Header>) -> Result<(&'static str, Value), OpError> {
     let header = header.ok_or_else(|| OpError::unclear("a response without a header"))?;
     Ok(("revision", header.revision.into()))
@@ -246,14 +246,14 @@ impl Namespace {
     }
 
     fn event(&self, event: &Event) -> Value {
-        let (kind, members) = match event.is_delete {
+        let (kind, fields) = match event.is_delete {
             true => ("delete", event.kv.as_ref().map(|kv| self.tombstone(kv))),
             false => ("put", event.kv.as_ref().map(|kv| self.entry(kv))),
         };
-        let mut members = members.unwrap_or_default();
-        members.push(("type", kind.into()));
-        members.extend(event.prev_kv.as_ref().map(|kv| ("prev", object(self.entry(kv)))));
-        object(members)
+        let mut fields = fields.unwrap_or_default();
+        fields.push(("type", kind.into()));
+        fields.extend(event.prev_kv.as_ref().map(|kv| ("prev", object(self.entry(kv)))));
+        object(fields)
     }
 
     /// The error says why the stream can't go on.
@@ -262,8 +262,8 @@ impl Namespace {
         if response.created && response.canceled {
             return Err(format!("a watch was refused: {}", response.cancel_reason));
         }
-        let mut members = Fields::new();
-        let mut add = |name, is_there: bool, value: Value| members.extend(is_there.then_some((name, value)));
+        let mut fields = Fields::new();
+        let mut add = |name, is_there: bool, value: Value| fields.extend(is_there.then_some((name, value)));
         let events = response.events.iter().map(|event| self.event(event));
         add(
             "watch",
@@ -283,8 +283,8 @@ impl Namespace {
             Value::List(events.collect()),
         );
         if !response.canceled {
-            members.push(revision(response.header.as_ref())?);
+            fields.push(revision(response.header.as_ref())?);
         }
-        Ok(object(members))
+        Ok(object(fields))
     }
 }

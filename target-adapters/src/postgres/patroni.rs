@@ -55,7 +55,7 @@ struct Timeouts {
 }
 
 impl Timeouts {
-    /// For the version that [`locate`] tells. Since 3.2.0, Patroni raises whatever is less than its own minimum
+    /// For the version that [`locate`] returns. Since 3.2.0, Patroni raises whatever is less than its own minimum
     /// (`_validate_and_adjust_timeouts` in `patroni/config.py`).
     fn of(version: &str) -> Timeouts {
         let numbers = version.trim_start_matches("Patroni ").split('.');

@@ -167,7 +167,7 @@ fn create(program: &Path, database: &Path, primary: Option<SocketAddr>) -> io::R
         ])
         .args(["--no-sync", "--pgdata"])
         .arg(&unfinished)
-        // It would tell how to start the server by hand, and has no option against that before release 14.
+        // It would print how to start the server by hand, and has no option against that before release 14.
         .stdout(Stdio::null());
     succeed(&mut initialize)?;
     fs::write(unfinished.join("pg_hba.conf"), access_file())?;

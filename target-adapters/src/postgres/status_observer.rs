@@ -16,7 +16,7 @@ enum Detail {
     /// It needs the privileges of `pg_monitor`.
     #[default]
     All,
-    /// What PostgreSQL tells every role.
+    /// What PostgreSQL reports to every role.
     Public,
     /// What any system that speaks PostgreSQL's protocol answers.
     Alive,

@@ -122,11 +122,11 @@ impl Settings {
 /// As in TOML.
 impl fmt::Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let told: Vec<String> = self
+        let assignments: Vec<String> = self
             .iter()
             .map(|(name, value)| format!("{name} = {value}"))
             .collect();
-        f.write_str(&told.join(", "))
+        f.write_str(&assignments.join(", "))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The requests to a store in etcd's style, made from what clients were told about it.
+//! The requests to a store in etcd's style, made from what it returned to clients.
 
 use partita_generator::{Op, Random};
 use partita_history::{EventType, OpEvent, Value};

@@ -3,7 +3,7 @@
 //!
 //! If it were known which copy each operation saw or took, the copies would be items of their own, and the monitor
 //! would judge them. So it is guessed: for each such item, in the likeliest way that real time allows. If that leads
-//! to no order, the operations that stand in the way tell for which items another guess may help, and only these are
+//! to no order, the operations that stand in the way show for which items another guess may help, and only these are
 //! tried in their other ways. An order that is found is one, whatever was guessed. That none is found proves nothing:
 //! what stands in the way may depend on other guesses too, so the search has to decide.
 
@@ -292,7 +292,7 @@ impl<'a> CopyMatching<'a> {
         self.puts[copy].map(|put| &self.operations[put as usize])
     }
 
-    /// Tells the uses from this one on; false if there are too many ways.
+    /// Assigns the uses from this one on; false if there are too many ways.
     fn assign(&mut self, at: usize) -> bool {
         let Some(&(place, operation)) = self.uses.get(at) else {
             self.ways.push(self.way.clone());

@@ -2,7 +2,7 @@
 //! Queues, Stacks, Priority queues and bags).
 //!
 //! An item was certainly there from when the first of its operations ended until the last of them began. From these
-//! times each kind of collection tells by its own rule whether there is an order (`queue`, `stack`, `priority_queue`,
+//! times each kind of collection decides by its own rule whether there is an order (`queue`, `stack`, `priority_queue`,
 //! `bag`), or finds a few items that allow none: without all others, there is still none.
 //!
 //! An item that was put in by an operation of unknown outcome is there if something completed saw or took it, and is

@@ -66,7 +66,7 @@ impl Owner {
 /// Acquires only for whom an operation that ends demands it, and releases only then; but a release that belongs to a
 /// pending acquisition takes effect with it as soon as the lock is free.
 ///
-/// An owner must do one thing at a time. If it does not, the sweep tells nothing any more.
+/// An owner must do one thing at a time. If it does not, the sweep proves nothing any more.
 #[derive(Clone, Debug, Default)]
 pub(in crate::monitor) struct Owned {
     holder: Option<u32>,

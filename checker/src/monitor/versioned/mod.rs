@@ -18,7 +18,7 @@ use crate::subhistory::Entry;
 /// What an operation says of itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
-    /// It made this state, if it tells, and put that there.
+    /// It made this state, if it returns one, and put that there.
     Change { state: Option<i64>, value: u32 },
     /// It was in some state from the first to the last of these, and it saw what some change put there.
     Observe {

@@ -16,7 +16,7 @@ fn monitor(steps: Vec<Result<Step, &'static str>>, states_max: i64) -> Box<dyn M
     Box::new(Numbered { steps, states_max })
 }
 
-/// A counter whose increments tell the count.
+/// A counter whose increments return the count.
 pub(in crate::monitor) fn counting(classes: &Classes, initial: i64) -> Box<dyn Monitor> {
     let state = |count: i64| count.saturating_sub(initial);
     let step = |class: &OpClass| match (class.action, &class.argument, &class.result) {
@@ -108,7 +108,7 @@ pub(crate) fn versioned_register(
     Some(monitor(steps, i64::MAX.saturating_sub(*first)))
 }
 
-/// A change that puts `value` there. `result` is its number if it tells one, and `state` makes a state of that.
+/// A change that puts `value` there. `result` is its number if it returns one, and `state` makes a state of that.
 fn change(result: &Value, state: impl Fn(i64) -> i64, value: u32) -> Step {
     let state = match result {
         Value::Int(number) => Some(state(*number)),

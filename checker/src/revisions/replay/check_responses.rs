@@ -114,8 +114,8 @@ impl Replay<'_, '_> {
             // No one key is to blame for too many.
             (_, None) => {
                 let held = most.map_or("none or more".to_owned(), |it| format!("at most {it}"));
-                let tell = |words: Words<'_>| (vec![op], format!("{} {claim} {held}.", words.op(op)));
-                self.findings.add(kind, Focus::on(revision, None), tell);
+                let explain = |words: Words<'_>| (vec![op], format!("{} {claim} {held}.", words.op(op)));
+                self.findings.add(kind, Focus::on(revision, None), explain);
             }
         }
         false
@@ -161,7 +161,7 @@ impl Replay<'_, '_> {
         self.has_no_unnamed(selection);
     }
 
-    /// Whether or not it made the revision that it was told, its keys are absent there.
+    /// Whether or not it made the revision that it returned, its keys are absent there.
     pub(super) fn uncounted_delete(&mut self, request: &Request) {
         let index = self.index;
         for step in index.possible_steps(request) {
@@ -192,9 +192,9 @@ impl Replay<'_, '_> {
                 is_wrong.then_some("a number of keys that does not agree with its count")
             };
             if let Some(flaw) = flaw {
-                let tell = |words: Words<'_>| (vec![op], format!("{} returned {flaw}.", words.op(op)));
+                let explain = |words: Words<'_>| (vec![op], format!("{} returned {flaw}.", words.op(op)));
                 self.findings
-                    .add(Kind::WrongRead, Focus::on(revision, None), tell);
+                    .add(Kind::WrongRead, Focus::on(revision, None), explain);
                 return;
             }
             is_complete = read.limit.is_none_or(|it| length < it) || read.count == Some(length);
@@ -247,7 +247,7 @@ impl Replay<'_, '_> {
                     let story = format!(
                         "{} read revision {revision}, but returned {}.",
                         words.op(op),
-                        change.told(words)
+                        change.describe(words)
                     );
                     (vec![op, change.witness()], story)
                 });

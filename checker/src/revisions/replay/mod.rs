@@ -239,7 +239,7 @@ impl<'a> Replay<'_, 'a> {
                     last.proof(words.history),
                     format!(
                         "the last change of that key was {}, from {}",
-                        last.told(words),
+                        last.describe(words),
                         words.op(last.witness())
                     ),
                 ),
@@ -282,21 +282,21 @@ impl<'a> Replay<'_, 'a> {
             }
             None => (None, None),
         };
-        for (name, told, due) in [
+        for (name, reported, due) in [
             ("version", change.version, version),
             ("create revision", change.create, create),
         ] {
-            if let Some((told, due)) = told.zip(due).filter(|(told, due)| told != due) {
+            if let Some((reported, due)) = reported.zip(due).filter(|(reported, due)| reported != due) {
                 self.findings
                     .add(Kind::WrongVersion, Focus::on(revision, key), |words| {
                         let by = change.seen_by.unwrap_or(change.witness());
                         let why = previous.map_or("it created the key".to_owned(), |it| {
-                            format!("it follows {}", it.told(words))
+                            format!("it follows {}", it.describe(words))
                         });
                         let story = format!(
-                            "{} shows {} with {name} {told}. That should be {due}: {why}.",
+                            "{} shows {} with {name} {reported}. That should be {due}: {why}.",
                             words.op(by),
-                            change.told(words)
+                            change.describe(words)
                         );
                         (
                             [by, change.witness()]
@@ -357,7 +357,7 @@ impl<'a> Replay<'_, 'a> {
                     let story = format!(
                         "{} shows {}. But {why}.",
                         words.op(change.witness()),
-                        change.told(words)
+                        change.describe(words)
                     );
                     (
                         owner
@@ -372,7 +372,7 @@ impl<'a> Replay<'_, 'a> {
         self.apply(id);
     }
 
-    /// The keys of a lease go at the revision that its revocation was told.
+    /// The keys of a lease go at the revision that its revocation returned.
     fn revoke(&mut self, number: usize) {
         let (op, lease, _) = self.index.revocations[number];
         let end = self.history.operation(op).deadline().unwrap_or(u32::MAX);

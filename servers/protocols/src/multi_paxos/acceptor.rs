@@ -52,15 +52,15 @@ impl MultiPaxos {
         }
         let known = first.saturating_sub(1);
         let few = known >= self.log.base() && self.chosen <= known.saturating_add(CHOSEN_IN_PROMISE_MAX);
-        let told = if few {
+        let correct = if few {
             (first, 0)
         } else {
             (self.chosen + 1, self.chosen)
         };
-        let (told_from, omitted) = self
+        let (first_reported, omitted) = self
             .config
-            .bug(&defects::CHOSEN_LEFT_OUT, told, || (self.chosen + 1, 0));
-        let votes = self.log.votes_from(told_from);
+            .bug(&defects::CHOSEN_LEFT_OUT, correct, || (self.chosen + 1, 0));
+        let votes = self.log.votes_from(first_reported);
         self.send_when_durable(
             from,
             Message::Promise {

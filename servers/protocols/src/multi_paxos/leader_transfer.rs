@@ -14,7 +14,7 @@ pub(super) struct Handover {
     to: NodeId,
     since: u64,
     /// Whether HandOver was sent, which can't be undone.
-    told: bool,
+    is_sent: bool,
 }
 
 impl Handover {
@@ -53,7 +53,7 @@ impl MultiPaxos {
             request,
             to,
             since: self.ticks,
-            told: false,
+            is_sent: false,
         });
         self.continue_handover(effects);
     }
@@ -80,7 +80,7 @@ impl MultiPaxos {
         let Some(handover) = leadership.handover.as_mut().filter(|_| settled) else {
             return;
         };
-        handover.told = true;
+        handover.is_sent = true;
         leadership.lease.given_up = true;
         let to = handover.to;
         self.send_heartbeats(effects);
@@ -101,11 +101,11 @@ impl MultiPaxos {
             return;
         };
         let late = |handover: &mut Handover| self.ticks > handover.since + patience;
-        let Some(Handover { request, told, .. }) = leadership.handover.take_if(late) else {
+        let Some(Handover { request, is_sent, .. }) = leadership.handover.take_if(late) else {
             return;
         };
         let why = "what was proposed before is not chosen yet";
-        effects.push(if told {
+        effects.push(if is_sent {
             Effect::Unknown(request)
         } else {
             Effect::Reject { request, why }

@@ -25,7 +25,7 @@ pub enum Message {
         chosen: u64,
     },
     /// Phase 1a, for all slots from the first on at once: "accept nothing any more in earlier ballots, and
-    /// tell what you have accepted."
+    /// report what you have accepted."
     Prepare {
         /// The sender's ballot.
         ballot: Ballot,

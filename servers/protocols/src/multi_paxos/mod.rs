@@ -36,7 +36,7 @@
 //! before them is durable. A node's own promise and acceptance count only from then on. A leader sends its values to the acceptors
 //! while its own disk still writes them.
 //!
-//! **What is chosen**, the leader tells with its proposals and heartbeats, as one number: all slots up to there. A node relies on
+//! The leader sends **what is chosen** with its proposals and heartbeats, as one number: all slots up to there. A node relies on
 //! that only for slots that it accepted in the leader's own ballot. It asks for those that it missed, or accepted in another ballot.
 //!
 //! **Deliberate bugs.** A line with `defects::` spoils a decision, and only if that bug is switched on. Skip these lines.

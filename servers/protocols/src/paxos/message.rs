@@ -21,7 +21,7 @@ pub struct Message(pub Vec<Body>);
 /// One message about one instance, or about a range of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// Phase 1(a): "Promise to accept nothing below this ballot, and tell what you accepted."
+    /// Phase 1(a): "Promise to accept nothing below this ballot, and report what you accepted."
     Prepare {
         /// The instance.
         key: Key,

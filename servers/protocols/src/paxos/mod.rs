@@ -5,7 +5,7 @@
 //! independent of all others. There is no leader: every node is proposer, acceptor and learner, and serves clients itself.
 //!
 //! A *proposal* is a value with a number, its *ballot*: a round and the name of the node that made it. In phase 1 a
-//! proposer asks a majority of acceptors to *promise* that they accept nothing below its ballot, and to tell what they
+//! proposer asks a majority of acceptors to *promise* that they accept nothing below its ballot, and to report what they
 //! have accepted so far. In phase 2 it asks them to accept a value. This is the value with the highest ballot that
 //! phase 1 reported; only if there was none may the proposer use its own (the paper's P2c). A value is *chosen* when a
 //! majority has accepted it in one ballot. A node that learns this *decides*.

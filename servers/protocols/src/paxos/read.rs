@@ -90,7 +90,7 @@ impl Paxos {
         self.alarms.insert((due, Alarm::Inquiry(Key::clone(key), number)));
     }
 
-    /// Tells what is accepted; when it is durable, since it may be counted.
+    /// Reports what is accepted; when it is durable, since it may be counted.
     pub(super) fn answer_inquiry(&mut self, from: NodeId, key: Key, number: u64) {
         if self.answer_decided(from, &key) {
             return;

@@ -91,7 +91,7 @@ impl Protocol for Raft {
         let recovered = Recovered::from_disk(&mut disk, &config)?;
         let (snapshot, state) = recovered.snapshot.unzip();
         let snapshots = Snapshots::new(snapshot.map(|snapshot| (snapshot.last.index, snapshot.bytes)));
-        // Which entries are committed is not kept, but for those in the snapshot: the next leader tells.
+        // Which entries are committed is not kept, but for those in the snapshot: the next leader reports it.
         let applied = snapshots.index();
         effects.extend(state.map(|state| Effect::Restore {
             index: applied,

@@ -77,8 +77,8 @@ enum Link {
     Truncating(Zxid),
     /// The snapshot, now from this byte on.
     Snapshot { offset: u64 },
-    /// Proposals; `told` once NEWLEADER was sent after them.
-    Proposing { told: bool },
+    /// Proposals; `new_leader_sent` once NEWLEADER was sent after them.
+    Proposing { new_leader_sent: bool },
 }
 
 /// What the leader can send from.
@@ -155,7 +155,9 @@ impl Peer {
         let common = floor.and_then(|index| Some((index, source.history.zxid_at(index)?)));
         match common {
             Some((index, zxid)) if zxid == last => {
-                self.link = Link::Proposing { told: false };
+                self.link = Link::Proposing {
+                    new_leader_sent: false,
+                };
                 self.agreed = index;
                 self.next = index + 1;
                 self.pump(to, source, effects);
@@ -170,7 +172,7 @@ impl Peer {
 
     /// Sends what there is to send and may be sent now; and NEWLEADER, once it has been sent all there is.
     pub(super) fn pump(&mut self, to: NodeId, source: &SendContext<'_>, effects: &mut Effects) {
-        let Link::Proposing { told } = self.link else {
+        let Link::Proposing { new_leader_sent } = self.link else {
             return;
         };
         let history = source.history;
@@ -193,8 +195,10 @@ impl Peer {
             };
             source.send(to, body, effects);
         }
-        if self.step < SyncState::Synchronized && !told && self.next > history.last_index() {
-            self.link = Link::Proposing { told: true };
+        if self.step < SyncState::Synchronized && !new_leader_sent && self.next > history.last_index() {
+            self.link = Link::Proposing {
+                new_leader_sent: true,
+            };
             source.send(to, Body::NewLeader { last: history.last() }, effects);
         }
     }
@@ -267,7 +271,9 @@ impl Peer {
             Link::Truncating(zxid) => source.send(to, Body::Truncate { to: zxid }, effects),
             Link::Snapshot { offset } => self.send_chunk(to, offset, source, effects),
             Link::Proposing { .. } => {
-                self.link = Link::Proposing { told: false };
+                self.link = Link::Proposing {
+                    new_leader_sent: false,
+                };
                 self.in_flight.clear();
                 self.next = self.agreed + 1;
                 self.pump(to, source, effects);

@@ -116,7 +116,7 @@ impl Protocol for Zab {
             ensembles: recovered.ensembles,
             snapshots: Snapshots::new(recovered.snapshot.map(|it| (it.index, it.to_bytes().into()))),
             writes: Writes::recovered(&disk),
-            // What is committed beyond the snapshot is not kept: the next leader tells.
+            // What is committed beyond the snapshot is not kept: the next leader reports it.
             commit: applied,
             applied,
             round: 0,

@@ -66,11 +66,11 @@ impl Response {
                 &serde_json::json!({ "applied": applied, "checksum": format!("{checksum:08x}") }),
             ),
             Outcome::Applied(blocks) => {
-                let told = |block: &Block| {
+                let to_json = |block: &Block| {
                     let Block { last, checksum } = block;
                     serde_json::json!({ "last": last, "checksum": format!("{checksum:08x}") })
                 };
-                let blocks: Vec<_> = blocks.iter().map(told).collect();
+                let blocks: Vec<_> = blocks.iter().map(to_json).collect();
                 Response::new(StatusCode::OK, &serde_json::json!({ "blocks": blocks }))
             }
             Outcome::Done => Response::new(StatusCode::OK, &serde_json::json!({})),

@@ -38,10 +38,10 @@ const NUMBERED: [&str; 3] = ["read", "write", "append"];
 /// A description, if functions are numbers that don't clearly match [`NUMBERED`].
 pub(super) fn names(
     functions: &[Evidence],
-    told: &Functions,
+    configured: &Functions,
 ) -> Result<(Vec<String>, Option<String>), String> {
     let is_number = |function: &Evidence| {
-        told.get(&function.name).is_none()
+        configured.get(&function.name).is_none()
             && (function.name.parse::<f64>().is_ok() || matches!(function.name.as_str(), "true" | "false"))
     };
     let numbers: Vec<&Evidence> = functions.iter().filter(|function| is_number(function)).collect();
@@ -74,10 +74,10 @@ pub(super) fn names(
     let mut names = Vec::new();
     for function in functions {
         let name = match (
-            told.get(&function.name),
+            configured.get(&function.name),
             guess(function).filter(|_| is_number(function)),
         ) {
-            (Some(told), _) => told,
+            (Some(name), _) => name,
             (None, Some((number, name))) => {
                 guessed.push(format!("{number} for {name}"));
                 name

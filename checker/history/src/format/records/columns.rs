@@ -307,7 +307,7 @@ impl Column {
     }
 
     /// What is called so, in lower case and without separators; how well known the name is, the best being 0; and the
-    /// unit that it tells.
+    /// unit that it implies.
     fn called(name: &str) -> Option<(Column, usize, Option<Unit>)> {
         let known = |name: &str| {
             ALL.iter().find_map(|entry| {
@@ -380,13 +380,13 @@ impl std::str::FromStr for Columns {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Columns, String> {
-        let mut told = Columns::default();
+        let mut columns = Columns::default();
         for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
             let (ours, theirs) = part
                 .split_once('=')
                 .ok_or_else(|| format!("`{part}`: expected OURS=THEIRS, such as process=client"))?;
             if ours.trim() == "ignore" {
-                told.ignored.push(plain(theirs));
+                columns.ignored.push(plain(theirs));
                 continue;
             }
             let entry = ALL
@@ -405,9 +405,9 @@ impl std::str::FromStr for Columns {
                 }
                 _ => (theirs, None),
             };
-            told.named.push((entry.column, theirs.trim().to_owned(), unit));
+            columns.named.push((entry.column, theirs.trim().to_owned(), unit));
         }
-        Ok(told)
+        Ok(columns)
     }
 }
 
@@ -480,7 +480,7 @@ impl std::fmt::Display for Name {
 /// Which of the names stands for which column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Assignment {
-    /// For each [`Column`], the place of its name and the unit that it tells.
+    /// For each [`Column`], the place of its name and the unit that it implies.
     pub(super) places: [Option<(usize, Option<Unit>)>; COLUMNS],
     /// The names differ from those of the first record, which the note on columns describes.
     pub(super) has_new_names: bool,
@@ -490,10 +490,13 @@ pub(super) struct Assignment {
 
 impl Assignment {
     /// What names are taken for; what the user says comes first.
-    pub(super) fn new(names: &[Name], told: &Columns) -> Assignment {
+    pub(super) fn new(names: &[Name], configured: &Columns) -> Assignment {
         let mut assignment = Assignment::default();
-        let mut taken: Vec<bool> = names.iter().map(|name| told.ignores(&name.to_string())).collect();
-        for (column, theirs, unit) in &told.named {
+        let mut taken: Vec<bool> = names
+            .iter()
+            .map(|name| configured.ignores(&name.to_string()))
+            .collect();
+        for (column, theirs, unit) in &configured.named {
             let theirs = plain(theirs);
             let exact = names.iter().position(|name| plain(&name.to_string()) == theirs);
             let place = exact.or_else(|| names.iter().position(|name| plain(&name.name) == theirs));
@@ -502,12 +505,12 @@ impl Assignment {
                 taken[place] = true;
             }
         }
-        let is_told = |column| told.named.iter().any(|(told, ..)| *told == column);
-        assignment.is_status_explicit = is_told(Column::Status);
+        let is_configured = |column| configured.named.iter().any(|(named, ..)| *named == column);
+        assignment.is_status_explicit = is_configured(Column::Status);
         let mut best = [usize::MAX; COLUMNS];
         for (place, name) in names.iter().enumerate().filter(|&(place, _)| !taken[place]) {
             if let Some((column, rank, unit)) = name.meaning()
-                && !is_told(column)
+                && !is_configured(column)
                 && rank < best[column as usize]
             {
                 best[column as usize] = rank;
@@ -515,7 +518,7 @@ impl Assignment {
             }
         }
         // By itself, a version may count anything.
-        if !assignment.has(Column::IfVersion) && !is_told(Column::Version) {
+        if !assignment.has(Column::IfVersion) && !is_configured(Column::Version) {
             assignment.places[Column::Version as usize] = None;
         }
         assignment.share_unit();
@@ -537,8 +540,8 @@ impl Assignment {
     }
 
     /// What the user named and is not there.
-    pub(super) fn missing<'a>(&self, told: &'a Columns) -> Option<&'a str> {
-        let missing = told.named.iter().find(|(column, ..)| !self.has(*column));
+    pub(super) fn missing<'a>(&self, configured: &'a Columns) -> Option<&'a str> {
+        let missing = configured.named.iter().find(|(column, ..)| !self.has(*column));
         missing.map(|(_, theirs, _)| theirs.as_str())
     }
 

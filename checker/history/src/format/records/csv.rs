@@ -35,13 +35,13 @@ struct Layout {
     above: usize,
 }
 
-/// How the table that is in this text is laid out; `None` if no line has names that tell enough.
-fn layout(first_bytes: &[u8], told: &Columns) -> Option<Layout> {
+/// How the table that is in this text is laid out; `None` if no line has enough known names.
+fn layout(first_bytes: &[u8], configured: &Columns) -> Option<Layout> {
     let lines = first_bytes.split(|&byte| byte == b'\n').take(LINES_ABOVE_MAX);
     lines.enumerate().find_map(|(above, line)| {
         let layouts = SEPARATORS.iter().filter_map(|&separator| {
             let names = names(line, separator)?;
-            Assignment::new(&names, told).rows()?;
+            Assignment::new(&names, configured).rows()?;
             Some((names.len(), Layout { separator, above }))
         });
         layouts
@@ -163,7 +163,7 @@ pub(in crate::format) fn read(
     }
 }
 
-/// The layout of a table whose names tell nothing: its first filled line is the header.
+/// The layout of a table without known names: its first filled line is the header.
 fn guess(first_bytes: &[u8]) -> Layout {
     let mut lines = first_bytes.split(|&byte| byte == b'\n').enumerate();
     let (above, line) = lines

@@ -27,7 +27,7 @@ const OPERATIONS_MAX: usize = 20_000_000;
 /// When something was said to happen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Timestamp {
-    /// In parts, as [`Unit::convert`] has them; or of a unit that nothing tells.
+    /// In parts, as [`Unit::convert`] has them; or of an unknown unit.
     pub(super) time: i128,
     /// The place of its record among all.
     pub(super) position: u64,
@@ -61,7 +61,7 @@ pub(super) struct Details {
     pub(super) found: Option<bool>,
     /// Its result has `Ok: false`, and nothing says why.
     pub(super) is_ok_false: bool,
-    /// `found` is from `Ok`, which also tells whether a compare-and-set found what it wanted.
+    /// `found` is from `Ok`, which also says whether a compare-and-set found what it wanted.
     pub(super) is_found_ok: bool,
     /// The version that it found or made, and the one that it required.
     pub(super) version: Option<i64>,
@@ -96,7 +96,7 @@ pub(super) struct Rows {
     pub(super) functions: Names,
     /// Whether the records are events (calls and returns), which come in order.
     pub(super) are_events: bool,
-    /// What numbers count, if something tells. Dates are in nanoseconds.
+    /// What numbers count, if that is known. Dates are in nanoseconds.
     pub(super) unit: Option<Unit>,
     pub(super) notes: Vec<String>,
     pub(super) dialect: Dialect,
@@ -218,7 +218,7 @@ impl Rows {
         }
     }
 
-    /// Tells operations that have versions as the model `versioned-register` has them.
+    /// Rewrites operations that have versions as the model `versioned-register` has them.
     fn put_versions_in_values(&mut self, functions: &mut Vec<String>) -> Result<(), ReadError> {
         if !self
             .rows
@@ -254,11 +254,11 @@ impl Rows {
                                 && (*found == Value::from("") || *found == Value::Int(0))
                     };
                     let found = row.output.take().filter(|found| !is_blank(found));
-                    let told = |found: Value| match found.as_unreadable() {
+                    let with_version = |found: Value| match found.as_unreadable() {
                         Some(_) => found,
                         None => Value::pair(version, found),
                     };
-                    row.output = Some(found.map_or(Value::Null, told));
+                    row.output = Some(found.map_or(Value::Null, with_version));
                 }
                 ("write", None) => row.output = Some(made),
                 // All that it did was to find that. Other words for it may mean that no row had that version.
@@ -331,7 +331,7 @@ impl Rows {
         in_order
     }
 
-    /// What times count. Where nothing tells, their size may, and the rest is a guess that only lengths of time depend
+    /// What times count. If not stated, their size may show it, and the rest is a guess that only lengths of time depend
     /// on.
     fn unit(&mut self) -> Unit {
         let all = || self.rows.iter().map(|row| row.start.time);

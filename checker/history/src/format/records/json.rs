@@ -147,13 +147,13 @@ pub(in crate::format) fn sniff(first_bytes: &[u8]) -> bool {
 }
 
 /// Whether the first object is an operation or an event, in any format.
-pub(in crate::format) fn is_operation(text: &[u8], told: &Columns) -> bool {
+pub(in crate::format) fn is_operation(text: &[u8], configured: &Columns) -> bool {
     let members = first_members(text).unwrap_or_default();
     let names: Vec<Name> = members
         .into_iter()
         .map(|(name, _)| Name { around: None, name })
         .collect();
-    let assignment = Assignment::new(&names, told);
+    let assignment = Assignment::new(&names, configured);
     let says_what = [Column::Function, Column::Input, Column::Value]
         .iter()
         .any(|&column| assignment.has(column));

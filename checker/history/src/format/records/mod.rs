@@ -461,7 +461,7 @@ fn function_name(cell: &Cell) -> String {
     cell::integer(&name).map_or(name, |number| number.to_string())
 }
 
-/// What to say of a record whose columns tell too little.
+/// What to say of a record with too few known columns.
 fn unclear(names: &[Name]) -> String {
     let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     format!(

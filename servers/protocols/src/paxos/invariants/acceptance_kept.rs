@@ -33,7 +33,7 @@ impl Invariant<Paxos> for AcceptanceKept {
             }
         }
         for body in sent_bodies(observed) {
-            let (key, told) = match body {
+            let (key, reported) = match body {
                 Body::Accepted { key, ballot } => {
                     let accepted = self.accepted.entry((observed.node, Key::clone(key)));
                     let accepted = accepted.or_insert(*ballot);
@@ -46,13 +46,13 @@ impl Invariant<Paxos> for AcceptanceKept {
                 _ => continue,
             };
             let before = self.accepted.get(&(observed.node, Key::clone(key))).copied();
-            if told < before {
+            if reported < before {
                 let ballot =
                     |it: Option<Ballot>| it.map_or("nothing".to_owned(), |it| format!("ballot {it}"));
                 return Err(format!(
                     "{} says that it accepted {} for {key}, but it had accepted {}",
                     observed.node,
-                    ballot(told),
+                    ballot(reported),
                     ballot(before)
                 ));
             }

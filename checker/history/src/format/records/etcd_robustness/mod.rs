@@ -43,8 +43,8 @@ pub(super) fn is_request(element: &[u8]) -> bool {
 
 /// Whether a file that begins like this is a `watch.json`.
 pub(in crate::format) fn is_watches(first_bytes: &[u8]) -> bool {
-    let members = super::json::first_members(first_bytes).unwrap_or_default();
-    !members.is_empty() && (members.iter()).all(|(name, _)| name == "Request" || name == "Responses")
+    let fields = super::json::first_members(first_bytes).unwrap_or_default();
+    !fields.is_empty() && (fields.iter()).all(|(name, _)| name == "Request" || name == "Responses")
 }
 
 /// All that was read of a report.
@@ -67,10 +67,10 @@ pub(in crate::format) struct Report {
     last_revision: i64,
 }
 
-/// An object of the members that are not null.
-fn object<'a>(members: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
-    let told = members.into_iter().filter(|(_, value)| !value.is_null());
-    Value::map(told.map(|(name, value)| (name.into(), value)))
+/// An object of the fields that are not null.
+fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
+    let present = fields.into_iter().filter(|(_, value)| !value.is_null());
+    Value::map(present.map(|(name, value)| (name.into(), value)))
 }
 
 /// Go has its zero value where nothing was said, and etcd -1 for a revision that means nothing.
@@ -284,20 +284,20 @@ impl Report {
         for response in responses.unwrap_or_default() {
             let header = [("watch", id.clone()), ("revision", positive(response.revision))];
             let events = response.events.unwrap_or_default();
-            let mut told = Vec::new();
+            let mut results = Vec::new();
             if !events.is_empty() {
                 let events = Value::List(events.iter().map(|event| self.event(event)).collect());
-                told.push(object(header.into_iter().chain([("events", events)])));
+                results.push(object(header.into_iter().chain([("events", events)])));
             } else if response.is_progress_notify {
-                told.push(object(header));
+                results.push(object(header));
             }
             // Not `canceled`: the report lacks the revision of the compaction that would justify it.
             if !response.error.is_empty() {
-                told.push(object([("closed", Value::Str(response.error))]));
+                results.push(object([("closed", Value::Str(response.error))]));
             }
             match polls.last_mut() {
-                Some((time, earlier)) if response.time <= *time => earlier.extend(told),
-                _ => polls.push((response.time.max(1), told)),
+                Some((time, earlier)) if response.time <= *time => earlier.extend(results),
+                _ => polls.push((response.time.max(1), results)),
             }
         }
         let end = request.with_prefix.then(|| Value::Str(prefix_end(&request.key)));
@@ -312,7 +312,7 @@ impl Report {
         // All that is known of the request is that it came before the first response.
         let opened = polls.first().map_or(0, |(time, _)| time - 1);
         let polls = (polls.into_iter())
-            .map(|(time, told)| Call::new(0, time..time, "poll", ()).returned(Value::List(told)));
+            .map(|(time, results)| Call::new(0, time..time, "poll", ()).returned(Value::List(results)));
         let watch = Call::new(0, 0..opened, "watch", input);
         self.watches.push([watch].into_iter().chain(polls).collect());
     }

@@ -1,4 +1,4 @@
-//! The JSON of etcd's reports since June 2023. Later releases add members, and leave out those that are zero.
+//! The JSON of etcd's reports since June 2023. Later releases add fields, and leave out those that are zero.
 //!
 //! Source: `tests/robustness/model` and `report/client.go` of <https://github.com/etcd-io/etcd>.
 
