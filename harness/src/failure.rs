@@ -76,7 +76,7 @@ impl Failure {
     /// The error with all its causes, on one line.
     pub(crate) fn message(&self) -> String {
         let (Failure::Usage(error) | Failure::Harness(error)) = self;
-        format!("{error:#}")
+        with_causes(error)
     }
 
     /// The one object that `--json` prints in place of a result (docs/FORMATS.md).
@@ -96,6 +96,15 @@ impl Failure {
     }
 }
 
+/// An error and its causes on one line. Some errors quote their cause, which is not repeated then.
+pub(crate) fn with_causes(error: &anyhow::Error) -> String {
+    let causes = error.chain().skip(1).map(|cause| format!(": {cause}"));
+    causes.fold(error.to_string(), |line, cause| match line.ends_with(&cause) {
+        true => line,
+        false => line + &cause,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use anyhow::Context as _;
@@ -103,6 +112,14 @@ mod tests {
 
     use super::*;
     use crate::documented_formats::assert_documented;
+
+    #[test]
+    fn a_cause_is_given_once() {
+        let error = anyhow!("disk full")
+            .context("can't start n1: disk full")
+            .context("run 7");
+        assert_eq!(with_causes(&error), "run 7: can't start n1: disk full");
+    }
 
     #[test]
     fn a_failure_is_one_documented_object() {

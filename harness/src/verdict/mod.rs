@@ -16,7 +16,7 @@ use partita_reports::Run;
 use partita_reports::run::{Outcomes, Rate, Summary, Tested};
 
 pub(crate) use self::check_kinds::{CheckKind, CheckOutcome, EndReason, Findings};
-use crate::files;
+use crate::{failure, files};
 
 /// The fact that a node broke its protocol with Partita. It is the reason of a run that is not exercised.
 pub(crate) const BREACH: &str = "against the protocol";
@@ -46,17 +46,7 @@ pub(crate) fn decide(summary: &mut Summary, history: &History, findings: Finding
     summary.rate = findings.rate;
     summary.checks = findings.checks;
     summary.not_exercised = findings.not_exercised;
-    summary.faults = count_faults(&history.faults);
-    for operation in history.operations() {
-        let count: &mut Outcomes = summary.operations.entry(operation.f.to_owned()).or_default();
-        match operation.outcome {
-            Outcome::Ok => count.ok += 1,
-            Outcome::Fail => count.fail += 1,
-            Outcome::Info => count.info += 1,
-        }
-        let ended_ms = operation.completed.map_or(0, |end| end.time / 1_000_000);
-        summary.duration_ms = summary.duration_ms.max(ended_ms);
-    }
+    count(summary, history);
     summary.tested = summary
         .effort()
         .strength(&summary.checks, history)
@@ -71,11 +61,27 @@ pub(crate) fn decide(summary: &mut Summary, history: &History, findings: Finding
     summary.reason = reason(summary);
 }
 
+/// Fills in how many faults and operations there were, and how long they took.
+pub(crate) fn count(summary: &mut Summary, history: &History) {
+    summary.faults = count_faults(&history.faults);
+    summary.operations.clear();
+    for operation in history.operations() {
+        let count: &mut Outcomes = summary.operations.entry(operation.f.to_owned()).or_default();
+        match operation.outcome {
+            Outcome::Ok => count.ok += 1,
+            Outcome::Fail => count.fail += 1,
+            Outcome::Info => count.info += 1,
+        }
+        let ended_ms = operation.completed.map_or(0, |end| end.time / 1_000_000);
+        summary.duration_ms = summary.duration_ms.max(ended_ms);
+    }
+}
+
 /// Replaces the verdict, because the harness itself failed.
 pub(crate) fn fail(summary: &mut Summary, error: &anyhow::Error) {
     summary.verdict = Verdict::HarnessFailure;
     summary.exit_code = summary.verdict.exit_code();
-    summary.reason = format!("{error:#}");
+    summary.reason = failure::with_causes(error);
 }
 
 /// The rates of a load that lasted `seconds`. `requested` is 0 if no rate was.

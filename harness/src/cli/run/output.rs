@@ -138,7 +138,9 @@ impl Output<'_> {
             Some(history) => after_verdict::load(&self.run.directory, summary, history, &warn),
             None => {
                 verdict::write(&self.run.directory, &summary)?;
-                let run = partita_reports::load(&self.run.directory)?;
+                let mut run = partita_reports::load(&self.run.directory)?;
+                // Also without a verdict, the user must learn what was done to the system.
+                verdict::count(&mut run.summary, &run.history);
                 self.print_part(&run, Part::Verdict);
                 run
             }

@@ -23,6 +23,7 @@ pub(super) fn check(
     }
     missing.extend(plan.shortfalls(history));
     let events = history.faults.iter().map(|event| &event.value);
+    let begun: BTreeSet<u64> = events.clone().map(|value| value.id).collect();
     let effective: BTreeSet<u64> = events
         .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took))
         .map(|value| value.id)
@@ -44,7 +45,10 @@ pub(super) fn check(
         if planned.is_empty() && !plan.is_as_drawn() {
             missing.push(format!("the plan has no `{asked}`"));
         } else if !planned.is_empty() && planned.is_disjoint(&effective) {
-            missing.push(format!("no `{asked}` took effect, of {} planned", planned.len()));
+            // A paced run ends before some of the faults that were drawn, and its table has only the others.
+            let tried = planned.intersection(&begun).count();
+            let count = if tried == 0 { planned.len() } else { tried };
+            missing.push(format!("no `{asked}` took effect, of {count} planned"));
             reported.extend(planned);
         }
     }

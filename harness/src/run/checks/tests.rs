@@ -141,6 +141,13 @@ fn a_plan_made_by_hand_must_take_effect_as_well() {
     let (it, why) = judged(&unasked);
     assert_eq!(it, Verdict::NotExercised);
     assert!(why.contains("no `kill` took effect, of "), "{why}");
+    assert!(unasked.faults.len() > 1);
+    let mut history = rich_history();
+    history
+        .push(injected(&unasked.faults[0], FaultOutcome::Skipped))
+        .unwrap();
+    let why = verdict(&unasked, &history, &observed, Verdict::Valid).1;
+    assert!(why.contains("no `kill` took effect, of 1 planned"), "{why}");
     let mut taken_out = plan("kill");
     taken_out.faults.clear();
     let (it, why) = judged(&taken_out);
