@@ -7,3 +7,5 @@ for n in 1 2 3; do
         --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls http://10.99.2.1$n:2380 \
         --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://10.99.2.1$n:2379
 done
+# What `docker compose run` leaves behind is no node.
+docker create --name once --label com.docker.compose.project=db --label com.docker.compose.oneoff=True localhost/etcd:bed

@@ -51,6 +51,16 @@ impl Cli {
         (printed.trim().lines().count() == 1).then(|| printed.trim().to_owned())
     }
 
+    /// The address of the engine, if the environment gives it.
+    pub(super) fn host(&self) -> Option<String> {
+        let variable = if self.program == "podman" {
+            "CONTAINER_HOST"
+        } else {
+            "DOCKER_HOST"
+        };
+        std::env::var(variable).ok()
+    }
+
     /// With one more option for all commands.
     #[must_use]
     pub fn with(mut self, option: String) -> Cli {

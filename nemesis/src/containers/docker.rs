@@ -26,14 +26,19 @@ pub(super) fn of_project(
     };
     let filters = Vec::from_iter(labels.into_iter().filter_map(filter));
     let arguments = Vec::from_iter(
-        ["ps", "--all", "--format={{.Names}}"]
-            .into_iter()
-            .chain(filters.iter().map(String::as_str)),
+        [
+            "ps",
+            "--all",
+            "--format={{.Names}} {{.Label \"com.docker.compose.oneoff\"}}",
+        ]
+        .into_iter()
+        .chain(filters.iter().map(String::as_str)),
     );
-    Ok(Cli::new("docker", context)
-        .output(&arguments, "")?
-        .lines()
-        .map(str::to_owned)
+    let listed = Cli::new("docker", context).output(&arguments, "")?;
+    // `docker compose run` makes one-off containers, which are no nodes.
+    let services = listed.lines().filter(|line| !line.ends_with(" True"));
+    Ok(services
+        .filter_map(|line| Some(line.split_whitespace().next()?.to_owned()))
         .collect())
 }
 
@@ -75,15 +80,15 @@ fn judge(container: &Value, cli: Cli, name: &str) -> Result<Inspected, String> {
     if id.is_empty() || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Err("it has no id".into());
     }
-    let ports = config["ExposedPorts"]
-        .as_object()
+    // Podman 4 has only the second.
+    let ports = [&config["ExposedPorts"], &container["NetworkSettings"]["Ports"]]
+        .into_iter()
+        .find_map(Value::as_object)
         .into_iter()
         .flat_map(|ports| ports.keys());
     let removed =
         "the engine removes it when it ends, so it can't be killed or stopped: start it without --rm";
-    let engine = std::env::var("DOCKER_HOST")
-        .map(|host| format!(" at {host}"))
-        .unwrap_or_default();
+    let engine = cli.host().map(|host| format!(" at {host}")).unwrap_or_default();
     Ok(Inspected {
         id: id.into(),
         image: text(&config["Image"]).into(),
@@ -173,5 +178,18 @@ mod tests {
         }
         let found = judged(json!({"NetworkMode": "db_default", "AutoRemove": true})).unwrap();
         assert_eq!((found.ports, found.obstacles[0].0), (vec![2380], Access::Restart));
+    }
+
+    #[test]
+    fn podman_declares_ports_with_the_network() {
+        let container = json!({
+            "Id": "0a", "Name": "db", "State": {"Status": "running"}, "Config": {"Image": "db"},
+            "HostConfig": {"NetworkMode": "bridge", "PidMode": "private"},
+            "NetworkSettings": {"Ports": {"2379/tcp": null, "2380/tcp": null}},
+        });
+        assert_eq!(
+            judge(&container, Cli::new("podman", None), "db").unwrap().ports,
+            [2379, 2380]
+        );
     }
 }
