@@ -133,10 +133,7 @@ fn a_lost_or_stalled_agent_is_a_failure_of_the_harness() {
     };
     let said = disturb("lost", "1h", &[Signal::SIGKILL]);
     assert!(said.contains("lost the agent of n1 on far"), "{said}");
-    assert!(
-        said.contains(r#""operations":{""#),
-        "the operations are counted: {said}"
-    );
+    assert!(said.contains(r#""ops":{""#), "the operations are counted: {said}");
     let said = disturb("stalled", "12s", &[Signal::SIGSTOP, Signal::SIGCONT]);
     assert!(
         said.contains("may not be to blame: n1: the connection to its agent stalled"),
