@@ -6,7 +6,7 @@
 //! [`History::notes`]). If the verdict is then invalid, [`alternatives`] lists the assumptions that would make it valid.
 
 mod call_mismatch;
-mod etcd_registers;
+mod etcd_robustness_to_registers;
 mod model_choice;
 mod non_register_detection;
 mod not_found_results;
@@ -136,7 +136,7 @@ fn normalise(
             !matches!(it.name, "revisions" | "watch")
         })
     {
-        history = etcd_registers::registers(&history)?;
+        history = etcd_robustness_to_registers::registers(&history)?;
     }
     // Logs have one shape in all tools, and offsets must not be mistaken for keys or values.
     if model.map_or_else(
