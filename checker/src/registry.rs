@@ -11,7 +11,7 @@ use partita_transactions::Objects;
 
 use crate::contradiction::{self, Rules};
 use crate::engine::Algorithms;
-use crate::eventual::models::{self as eventual, Eventual};
+use crate::eventual::checkers::{self as eventual, EventualChecker};
 use crate::explain::{self, Template};
 use crate::history_checker::{HistoryChecker, UNSPECIFIED, unspecified};
 use crate::invariants::bank::BankChecker;
@@ -130,10 +130,10 @@ const fn whole_history(model: Model, checker: &'static dyn HistoryChecker) -> Re
     }
 }
 
-const fn converging(it: &'static Eventual) -> Registration {
+const fn converging(it: &'static EventualChecker) -> Registration {
     Registration {
         online: OnlineEngine::Never,
-        ..whole_history(it.model, it)
+        ..whole_history(it.eventual.model, it)
     }
 }
 

@@ -1,19 +1,20 @@
 //! The plan of a run: everything needed to repeat it.
 //!
 //! - [`options`]: what `partita run` was asked for, which is also what `plan.toml` holds.
-//! - [`target_defaults`]: the options whose defaults depend on the target.
+//! - [`target_defaults`]: the options whose defaults depend on the target, and which are [unset](unset_options) until then.
 //! - [`nodes`]: their number, names, arguments and latency.
 //! - [`checks`]: what judges the history. [`validate_thresholds`]: what judges its figures.
-//! - [`attach`]: a cluster that already runs. [`hosts`]: nodes on other machines.
+//! - [`attach`]: a cluster that already runs, each node an [`attached_node`]. [`hosts`]: nodes on other machines.
 //! - [`command_line`]: from options back to a command line.
-//! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, whose
-//!   values [`schedule_values`] reads.
-//! - [`faults_by_role`]: faults that are aimed at a role.
+//! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, which
+//!   [`schedule_syntax`] parses.
+//! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
 //! - [`flip_flop`]: the schedule of `--nemesis-flip-flop`.
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the moments at which random schedules crash nodes.
 //! - [`file`]: plans that are read from files.
 
 mod attach;
+mod attached_node;
 mod checks;
 mod command_line;
 pub(crate) mod failpoints;
@@ -23,11 +24,13 @@ mod file;
 mod flip_flop;
 pub(crate) mod hosts;
 mod nemesis;
+mod nemesis_syntax;
 mod nodes;
 mod options;
+mod schedule_syntax;
 mod schedule_tables;
-mod schedule_values;
 mod target_defaults;
+mod unset_options;
 mod validate_thresholds;
 
 use std::collections::BTreeSet;
@@ -45,12 +48,13 @@ use partita_targets::{CommandFault, Reads, Target};
 use partita_workloads::Workload;
 use serde::Serialize;
 
-pub(crate) use self::attach::AttachedNode;
+pub(crate) use self::attached_node::AttachedNode;
 pub(crate) use self::command_line::words;
+pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
-pub(crate) use self::nemesis::{DRAWN_INTERVAL_MS, is_asked};
+pub(crate) use self::nemesis_syntax::is_asked;
 pub(crate) use self::options::{OnViolation, Options, TOPOLOGIES, node_names, seed};
-pub(crate) use self::schedule_tables::ScheduleTable;
+pub(crate) use self::schedule_syntax::ScheduleTable;
 use crate::name_lookup::{self, unknown};
 use crate::target_and_fault_lookup;
 
@@ -178,7 +182,7 @@ impl Plan {
             options.schedule = ScheduleTable::read(file)?;
         }
         if options.schedule.is_empty() {
-            options.nemesis.retain(|name| name != nemesis::NONE);
+            options.nemesis.retain(|name| name != nemesis_syntax::NONE);
         } else {
             options.nemesis = options
                 .schedule
@@ -325,7 +329,7 @@ impl Plan {
                         .filter(|(name, _)| !self.left_out.contains_key(*name))
                         .collect()
                 }
-                None => vec![nemesis::named(asked)],
+                None => vec![nemesis_syntax::named(asked)],
             });
         asked.collect()
     }
@@ -341,7 +345,7 @@ impl Plan {
         // No set has the name of a fault.
         self.nemesis
             .iter()
-            .filter_map(|asked| fault::find_with(self.target.faults(), nemesis::named(asked).0))
+            .filter_map(|asked| fault::find_with(self.target.faults(), nemesis_syntax::named(asked).0))
     }
 
     /// Describes the faults that were asked for but did not fit into the time limit, if there are any.
@@ -397,7 +401,7 @@ fn check_own_faults(target: &dyn Target) -> anyhow::Result<()> {
     ];
     let is_ours = |name| {
         let is_fault = fault::find(name).is_some() && !NEWER.contains(&name);
-        is_fault || fault::Set::find(name).is_some() || name == nemesis::NONE
+        is_fault || fault::Set::find(name).is_some() || name == nemesis_syntax::NONE
     };
     match target.faults().iter().find(|fault| is_ours(fault.name)) {
         None => Ok(()),

@@ -12,6 +12,7 @@ mod protocol;
 mod session_settings;
 mod startup;
 mod status_observer;
+mod transaction;
 
 use std::collections::BTreeMap;
 use std::io;

@@ -4,7 +4,8 @@ use partita_history::{History, OpId, Value, counted};
 
 use super::findings::{Findings, Kind, NAMED_MAX, reader};
 use super::models::COUNTER;
-use super::split_by_key::{Object, Op, each_object};
+use super::operation::Op;
+use super::split_by_key::{Object, each_object};
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::prose::list_first;

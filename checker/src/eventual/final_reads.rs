@@ -3,7 +3,7 @@
 use partita_history::{FaultPhase, History};
 use rustc_hash::FxHashMap;
 
-use super::split_by_key::Op;
+use super::operation::Op;
 
 /// A test that does nothing for this long, in nanoseconds, is waiting for the system to settle.
 const PAUSE: u64 = 1_000_000_000;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use partita_history::{History, Outcome, Value, counted};
 
 use super::final_reads::FinalReads;
-use super::split_by_key::Op;
+use super::operation::Op;
 use crate::history_checker::CheckResult;
 use crate::prose::{Clock, client, client_via, list, list_first, sentence};
 use crate::specification::Options;

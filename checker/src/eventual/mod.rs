@@ -18,10 +18,12 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+pub(crate) mod checkers;
 mod counter;
 mod final_reads;
 mod findings;
-pub(crate) mod models;
+mod models;
+mod operation;
 mod permanent_loss_check;
 mod propagation_times;
 mod queue;

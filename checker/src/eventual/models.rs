@@ -1,16 +1,12 @@
-//! The eventual models. Each reads operations as a linearizable model does, and has its own check.
+//! The eventual models. Each reads operations as a linearizable model does.
 
-use partita_history::{History, Operation, Value};
+use partita_history::{Operation, Value};
 
-use super::findings::Findings;
-use super::{counter, queue, register, set};
-use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, UNSPECIFIED};
-use crate::input_error::InputError;
+use crate::history_checker::UNSPECIFIED;
 use crate::models;
 use crate::specification::function_names::{CAS, DEQUEUE, ENQUEUE, READ, WRITE};
 use crate::specification::{Access, Facts, Function, Model, OpClass, Options, Specification};
 
-/// An eventual model with its check.
 pub(crate) struct Eventual {
     pub(crate) model: Model,
     /// The linearizable models that it weakens. The first is its own stronger form.
@@ -18,7 +14,6 @@ pub(crate) struct Eventual {
     /// The one of them that reads its operations.
     reads_as: Model,
     functions: &'static [Function],
-    pub(super) find: for<'h> fn(&'h History, &Options) -> Result<Findings<'h>, InputError>,
 }
 
 pub(crate) const SET: Eventual = Eventual {
@@ -35,7 +30,6 @@ pub(crate) const SET: Eventual = Eventual {
         Function::new("contains", &["has", "ismember", "exists"]),
         READ,
     ],
-    find: set::find_in_sets,
 };
 
 pub(crate) const LIST: Eventual = Eventual {
@@ -47,7 +41,6 @@ pub(crate) const LIST: Eventual = Eventual {
     weakens: &[models::list::MODEL],
     reads_as: models::list::MODEL,
     functions: &[Function::new("append", &["push", "rpush", "add"]), READ],
-    find: set::find_in_lists,
 };
 
 pub(crate) const COUNTER: Eventual = Eventual {
@@ -59,7 +52,6 @@ pub(crate) const COUNTER: Eventual = Eventual {
     weakens: &[models::counter::MODEL],
     reads_as: models::counter::MODEL,
     functions: models::counter::FUNCTIONS,
-    find: counter::find,
 };
 
 pub(crate) const QUEUE: Eventual = Eventual {
@@ -76,7 +68,6 @@ pub(crate) const QUEUE: Eventual = Eventual {
     ],
     reads_as: models::fifo_queue::MODEL,
     functions: &[ENQUEUE, DEQUEUE, Function::new("peek", &["front", "head"])],
-    find: queue::find,
 };
 
 pub(crate) const REGISTER: Eventual = Eventual {
@@ -88,21 +79,7 @@ pub(crate) const REGISTER: Eventual = Eventual {
     weakens: &[models::cas_register::MODEL, models::register::MODEL],
     reads_as: models::cas_register::MODEL,
     functions: &[READ, WRITE, CAS],
-    find: register::find,
 };
-
-const ALL: &[Eventual] = &[SET, COUNTER, QUEUE, REGISTER, LIST];
-
-/// The eventual model of this name.
-pub(crate) fn named(name: &str) -> Option<&'static Eventual> {
-    ALL.iter().find(|it| it.model.name == name)
-}
-
-/// The eventual model that weakens the model of this name.
-pub(crate) fn weakening(name: &str) -> Option<&'static Eventual> {
-    ALL.iter()
-        .find(|it| it.weakens.iter().any(|model| model.name == name))
-}
 
 impl Eventual {
     fn reader(&self, options: &Options) -> Box<dyn Specification> {
@@ -111,20 +88,6 @@ impl Eventual {
             functions: self.functions,
             strong: (self.reads_as.specification)(options),
         })
-    }
-}
-
-impl HistoryChecker for Eventual {
-    fn name(&self) -> &str {
-        "eventual consistency"
-    }
-
-    fn summary(&self) -> &str {
-        self.model.summary
-    }
-
-    fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
-        (self.find)(history, context.options).map(Findings::conclude)
     }
 }
 

@@ -2,7 +2,8 @@
 
 use partita_history::History;
 
-use super::models::{QUEUE, REGISTER, named, weakening};
+use super::checkers::{named, weakening};
+use super::models::{QUEUE, REGISTER};
 use crate::specification::Options;
 use crate::verdict::{Analysis, Anomaly, Verdict};
 
@@ -20,18 +21,18 @@ fn is_loss(anomaly: &Anomaly) -> bool {
 /// Adds a sentence to the reason of an invalid result: whether the final reads show a loss. If they do, a loss becomes the first
 /// anomaly. Does nothing for a model without the level eventual, or if the sentence is there already.
 pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
-    let model = weakening(analysis.model.trim_start_matches("sequential-"));
-    let Some(model) =
-        model.filter(|_| analysis.verdict == Verdict::Invalid && loss_sentence(analysis).is_none())
+    let checker = weakening(analysis.model.trim_start_matches("sequential-"));
+    let Some(checker) =
+        checker.filter(|_| analysis.verdict == Verdict::Invalid && loss_sentence(analysis).is_none())
     else {
         return;
     };
-    let Ok(mut findings) = (model.find)(history, options) else {
+    let Ok(mut findings) = (checker.find)(history, options) else {
         return;
     };
     // Every stale read of a register returns an overwritten value. So it must be clear that the test meant a read as final.
-    let is_final =
-        findings.final_reads > 0 && (findings.is_settled || model.model.name != REGISTER.model.name);
+    let is_final = findings.final_reads > 0
+        && (findings.is_settled || checker.eventual.model.name != REGISTER.model.name);
     let is_loss_reported = analysis.anomalies.iter().any(is_loss);
     let sentence = match (findings.summary(true), findings.summary(false)) {
         (Some(lost), _) if is_final => {
@@ -43,7 +44,7 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
             loss.prefix_events = loss.prefix_events.max(linearizable.min(history.events()));
             let is_same = |first: &Anomaly| first.name == loss.name && first.culprit == loss.culprit;
             // For a register, what linearizability calls a lost write is the same story with a smaller proof.
-            if !(is_loss_reported && model.model.name == REGISTER.model.name
+            if !(is_loss_reported && checker.eventual.model.name == REGISTER.model.name
                 || analysis.anomalies.first().is_some_and(is_same))
             {
                 analysis.anomalies.insert(0, loss);
@@ -56,7 +57,7 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
         },
         _ if is_loss_reported => format!("{NO_MORE}."),
         (_, Some(others)) => format!("{NOT_LOST}, but it is not eventually consistent either: {others}."),
-        _ if model.model.name == QUEUE.model.name => {
+        _ if checker.eventual.model.name == QUEUE.model.name => {
             format!("{NOT_LOST}, as far as the drained queue shows.")
         }
         _ => format!("{NOT_LOST}, and the final reads agree."),
@@ -67,8 +68,8 @@ pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
 /// For a test that knows that its system had not settled in the end; `why` says so, as a clause. Makes an invalid result of an
 /// eventual model *not exercised*, if waiting longer could have mended all that was found.
 pub fn doubt_loss(analysis: &mut Analysis, history: &History, options: &Options, why: &str) {
-    let model = named(&analysis.model).filter(|_| analysis.verdict == Verdict::Invalid);
-    let findings = model.and_then(|model| (model.find)(history, options).ok());
+    let checker = named(&analysis.model).filter(|_| analysis.verdict == Verdict::Invalid);
+    let findings = checker.and_then(|checker| (checker.find)(history, options).ok());
     let Some(findings) = findings.filter(|findings| findings.may_be_late()) else {
         return;
     };

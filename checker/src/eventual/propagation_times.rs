@@ -3,8 +3,8 @@
 use rustc_hash::FxHashMap;
 
 use super::findings::reader;
+use super::operation::Op;
 use super::set_result::{Arrival, Element, Fate};
-use super::split_by_key::Op;
 
 /// The elements of the sets so far, and the nodes that they name.
 #[derive(Default)]

@@ -5,7 +5,8 @@ use rustc_hash::FxHashMap;
 
 use super::findings::{Findings, Kind, NAMED_MAX, shown};
 use super::models::QUEUE;
-use super::split_by_key::{Object, Op, each_object};
+use super::operation::Op;
+use super::split_by_key::{Object, each_object};
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
 use crate::models::collection::{Effect, effect};

@@ -5,7 +5,8 @@ use rustc_hash::FxHashMap;
 
 use super::findings::{Findings, Kind, shown};
 use super::models::REGISTER;
-use super::split_by_key::{Object, Op, each_object};
+use super::operation::Op;
+use super::split_by_key::{Object, each_object};
 use crate::input_error::InputError;
 use crate::specification::Options;
 

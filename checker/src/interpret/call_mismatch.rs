@@ -3,7 +3,7 @@
 use partita_history::{History, MicroOp, OpId, Operation, Outcome, Row, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::model_choice::ModelMismatch;
+use super::model_mismatch::ModelMismatch;
 use super::transaction_model_choice::part;
 use crate::input_error::InputError;
 use crate::models::transaction::TXN;

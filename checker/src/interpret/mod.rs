@@ -8,6 +8,7 @@
 mod call_mismatch;
 mod etcd_robustness_to_registers;
 mod model_choice;
+mod model_mismatch;
 mod non_register_detection;
 mod not_found_results;
 mod transaction_model_choice;
@@ -22,7 +23,8 @@ use crate::registry::DEFAULT;
 use crate::specification::{Function, Model, Options};
 use crate::{kafka_log, revisions};
 
-pub use self::model_choice::{ModelMismatch, fitting};
+pub use self::model_choice::fitting;
+pub use self::model_mismatch::ModelMismatch;
 pub use self::not_found_results::zero_value;
 pub use self::valid_if_hints::{Alternative, alternatives};
 pub use crate::deprecated::Misfit;

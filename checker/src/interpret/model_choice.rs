@@ -1,51 +1,17 @@
 //! Chooses the model that fits a history.
 
-use partita_history::{History, Operation, Outcome, PairingError, Value};
+use partita_history::{History, Operation, Outcome, Value};
 use rustc_hash::FxHashSet;
 
+use super::model_mismatch::ModelMismatch;
 use super::transaction_model_choice;
-use crate::eventual::models as eventual;
+use crate::eventual::checkers as eventual;
 use crate::input_error::InputError;
 use crate::models::rw_register::WRITES_FOLLOW_READS;
 use crate::models::transaction::TXN;
 use crate::registry::{ALL, DEFAULT};
 use crate::specification::{Function, Model, Options};
 use crate::unreadable_results;
-
-/// Why a history can't be judged.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ModelMismatch {
-    /// An operation makes no sense: the model that was named does not know its function, or its call and completion disagree.
-    #[error("{error}")]
-    Function {
-        /// The first such operation.
-        error: InputError,
-        /// The models that fit, the best first.
-        fitting: Vec<&'static str>,
-    },
-    /// No model was named, and none fits.
-    #[error("no model fits a history of {}", functions.join(", "))]
-    None {
-        /// The functions of the history.
-        functions: Vec<String>,
-        /// Why the model that knows all of them does not fit, if there is one: its name, and what is wrong.
-        nearest: Option<(&'static str, String)>,
-    },
-    /// No model knows all the micro-operations of its transactions.
-    #[error(
-        "operation {operation} is a transaction with `{part}`: transactions read (`r`), and either write registers \
-         (`w`) or append to lists (`append`), but not both in one history"
-    )]
-    Transactions {
-        /// The first operation that is one.
-        operation: usize,
-        /// What it does that does not fit.
-        part: String,
-    },
-    /// The history exceeds a limit of its representation.
-    #[error(transparent)]
-    Pairing(#[from] PairingError),
-}
 
 fn knows(functions: &[Function], f: &str) -> bool {
     functions

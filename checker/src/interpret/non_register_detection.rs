@@ -4,7 +4,7 @@ use partita_history::{EventType, History, Operation, Outcome, Row, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Note;
-use super::model_choice::ModelMismatch;
+use super::model_mismatch::ModelMismatch;
 use crate::checking::check;
 use crate::models::transaction::{TXN, is_transaction};
 use crate::registry::{ALL, DEFAULT};

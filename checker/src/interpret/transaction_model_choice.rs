@@ -4,7 +4,7 @@ use partita_history::{History, MicroOp, Outcome, Value};
 use partita_transactions::Objects;
 use rustc_hash::FxHashSet;
 
-use super::model_choice::ModelMismatch;
+use super::model_mismatch::ModelMismatch;
 use crate::models::transaction::{is_transaction, refusal};
 use crate::models::transaction_initial_state::initial;
 use crate::specification::{Engine, Model, Options, items_of};

@@ -8,12 +8,11 @@ use partita_history::Value;
 
 use super::sweep::{Operation, Order, Sweep, Violation};
 use super::sweep_adapter::{OnlineSweep, Translated};
-use super::{Monitor, MonitorResult, versioned};
+use super::{Monitor, MonitorResult, NOT_BY_ONE, versioned};
 use crate::models::counter::{ADD, READ};
 use crate::specification::{OpClass, Specification};
 use crate::subhistory::{Classes, Entry};
 
-pub(super) const OTHER: &str = "the counter is changed by other amounts than one";
 const OVERFLOWS: &str = "the count may overflow";
 
 /// The monitor of a counter.
@@ -116,7 +115,7 @@ fn step(class: &OpClass, overflows: bool) -> Result<Step, &'static str> {
         (READ, _, Value::Int(count)) => Ok(Step::Read(*count)),
         (ADD, Value::Int(1), Value::Null) => Ok(Step::Increment),
         (ADD, Value::Int(1), _) => Err("some increments tell the count"),
-        _ => Err(OTHER),
+        _ => Err(NOT_BY_ONE),
     }
 }
 

@@ -24,6 +24,9 @@ use partita_history::{History, OpId};
 use crate::specification::Specification;
 use crate::subhistory::{Classes, Entry};
 
+/// Why neither monitor of counters applies.
+const NOT_BY_ONE: &str = "the counter is changed by other amounts than one";
+
 /// What a monitor says of some operations; they are named by their indices.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum MonitorResult {

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::sync::OnceLock;
 
-use crate::eventual::models as eventual;
+use crate::eventual::checkers as eventual;
 use crate::specification::Model;
 
 /// What a system promises of single objects. Transactions have [isolation levels](crate::transactions::Level) instead.
@@ -103,7 +103,7 @@ impl Model {
             own if own == level => return Some(self),
             ObjectLevel::Linearizable => self,
             ObjectLevel::Sequential => self.sequential_of()?,
-            ObjectLevel::Eventual => Model::by_name(eventual::named(self.name)?.weakens[0].name)?,
+            ObjectLevel::Eventual => Model::by_name(eventual::named(self.name)?.eventual.weakens[0].name)?,
         };
         match level {
             ObjectLevel::Linearizable => Some(linearizable),
@@ -111,7 +111,9 @@ impl Model {
                 let mut all = SEQUENTIAL_MODELS.get_or_init(sequential_models).iter();
                 all.find_map(|(derived, of)| (of.name == linearizable.name).then_some(derived))
             }
-            ObjectLevel::Eventual => Model::by_name(eventual::weakening(linearizable.name)?.model.name),
+            ObjectLevel::Eventual => {
+                Model::by_name(eventual::weakening(linearizable.name)?.eventual.model.name)
+            }
         }
     }
 }

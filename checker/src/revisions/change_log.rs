@@ -4,7 +4,7 @@ use partita_history::{History, OpId, Value, counted};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::findings::{Findings, Focus, Kind, Words};
-use super::parse_requests::{Entry, Index, Key, Lease, NEVER, Request, Revision, Source, Step};
+use super::index::{Entry, Index, Key, Lease, NEVER, Request, Revision, Source, Step};
 use super::real_time::HighWater;
 
 pub(super) type ChangeId = usize;

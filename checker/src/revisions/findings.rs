@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_history::{History, OpId, Value, printable};
 
-use super::parse_requests::{Index, Key, Revision};
+use super::index::{Index, Key, Revision};
 use crate::prose::{Clock, client_via, list, sentence};
 use crate::specification::items_of;
 use crate::unreadable_results::shown;

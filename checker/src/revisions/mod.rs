@@ -6,6 +6,7 @@
 mod change_log;
 mod fields;
 mod findings;
+mod index;
 mod parse_requests;
 mod real_time;
 mod replay;
@@ -20,7 +21,7 @@ use partita_history::{History, counted};
 
 use self::change_log::ChangeLog;
 use self::findings::Findings;
-use self::parse_requests::Index;
+use self::index::Index;
 use self::real_time::HighWater;
 use self::watch_guarantees::ExpectedEvents;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};

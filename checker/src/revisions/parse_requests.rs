@@ -1,165 +1,13 @@
-//! Parses the requests of a history of the object `mvcc`, and numbers its keys in their order.
+//! Parses the requests of a history of the object `mvcc` into the index.
 
 use std::ops::Range;
 
 use partita_history::{History, OpId, Operation, Outcome, Value};
-use rustc_hash::FxHashMap;
 
-use super::fields::{Parsed, asked_revision, flag, integer, list, map, revision, text};
-use super::streams::{Streams, Watch};
+use super::fields::{Parsed, asked_revision, flag, integer, list, map, revision};
+use super::index::{Condition, Grant, Index, Key, NEVER, Read, Request, Revision, Source, Step};
+use super::streams::Streams;
 use crate::input_error::InputError;
-
-/// The place of a key among all keys and ends of ranges.
-pub(super) type Key = u32;
-pub(super) type Revision = i64;
-
-/// Below every revision.
-pub(super) const NEVER: Revision = -1;
-
-/// Keys are ordered by namespace, and the end of a namespace comes after its keys.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) struct KeyName<'h> {
-    pub(super) namespace: Option<&'h Value>,
-    is_end: bool,
-    pub(super) text: &'h str,
-}
-
-/// One key, or those before `end`.
-#[derive(Clone, Copy)]
-pub(super) struct Selection {
-    pub(super) key: Key,
-    pub(super) end: Option<Key>,
-}
-
-impl Selection {
-    pub(super) fn keys(self) -> Range<Key> {
-        self.key..self.end.map_or(self.key + 1, |end| end.max(self.key))
-    }
-}
-
-/// Where an entry was seen.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Source {
-    Read,
-    PutEvent,
-    DeleteEvent,
-    Previous,
-}
-
-/// What a client saw of a key.
-pub(super) struct Entry<'h> {
-    pub(super) op: OpId,
-    pub(super) source: Source,
-    pub(super) key: Key,
-    pub(super) value: Option<&'h Value>,
-    pub(super) modified: Option<Revision>,
-    pub(super) create: Option<Revision>,
-    pub(super) version: Option<i64>,
-    pub(super) lease: Option<i64>,
-}
-
-pub(super) struct Read {
-    pub(super) selection: Selection,
-    /// The older revision that was asked for.
-    pub(super) revision: Option<Revision>,
-    pub(super) limit: Option<i64>,
-    pub(super) entries: Option<Range<usize>>,
-    pub(super) count: Option<i64>,
-}
-
-pub(super) enum Step<'h> {
-    Put {
-        key: Key,
-        value: &'h Value,
-        lease: i64,
-    },
-    Delete {
-        selection: Selection,
-        deleted: Option<i64>,
-    },
-    Range(Read),
-}
-
-/// A comparison of a transaction. With 0, the key must be absent.
-pub(super) struct Condition {
-    pub(super) key: Key,
-    pub(super) is_version: bool,
-    pub(super) equals: i64,
-}
-
-/// A put, delete, range or transaction. The first three are transactions of one step.
-pub(super) struct Request {
-    pub(super) op: OpId,
-    pub(super) outcome: Outcome,
-    pub(super) invoked: u32,
-    /// The revision in the response.
-    pub(super) revision: Option<Revision>,
-    pub(super) conditions: Range<usize>,
-    /// The steps of `then` and of `else`.
-    pub(super) branches: [Range<usize>; 2],
-    /// The branch that ran, if the response says.
-    pub(super) taken: Option<usize>,
-    /// Whether it changed the store, if the response says.
-    pub(super) wrote: Option<bool>,
-}
-
-impl Request {
-    /// The branches that may have run.
-    pub(super) fn possible(&self) -> Range<usize> {
-        match (self.outcome, self.taken) {
-            (Outcome::Fail, _) => 0..0,
-            (_, Some(taken)) => taken..taken + 1,
-            (_, None) => 0..2,
-        }
-    }
-
-    /// The revision that it made, according to its response.
-    pub(super) fn made(&self) -> Option<Revision> {
-        self.revision.filter(|_| self.wrote == Some(true))
-    }
-}
-
-/// A revision, and the operation that reports it.
-pub(super) type ObservedRevision = (Revision, OpId);
-
-/// A namespace, and the id of a lease in it.
-pub(super) type Lease<'h> = (Option<&'h Value>, i64);
-
-/// What is known of a lease by one of its grants and those that began earlier.
-#[derive(Clone, Copy)]
-pub(super) struct Grant {
-    pub(super) invoked: u32,
-    /// The first position at which one was acknowledged; [`u32::MAX`] if none was.
-    pub(super) acknowledged: u32,
-    /// The highest revision at which one may have happened; [`Revision::MAX`] if that is unknown.
-    pub(super) revision: Revision,
-}
-
-#[derive(Default)]
-pub(super) struct Index<'h> {
-    pub(super) keys: Vec<KeyName<'h>>,
-    numbers: FxHashMap<KeyName<'h>, Key>,
-    /// In the order of invocation.
-    pub(super) requests: Vec<Request>,
-    pub(super) steps: Vec<Step<'h>>,
-    pub(super) conditions: Vec<Condition>,
-    pub(super) entries: Vec<Entry<'h>>,
-    pub(super) watches: Vec<Watch<'h>>,
-    /// Revisions that the store had reached when an operation ended.
-    pub(super) reached: Vec<ObservedRevision>,
-    /// Revisions below which the store was compacted when an operation ended.
-    pub(super) compacted: Vec<ObservedRevision>,
-    /// The exact revisions of compactions that may have happened, in order.
-    pub(super) compactions: Vec<ObservedRevision>,
-    /// Revisions that were refused as being in the future.
-    pub(super) refused_as_future: Vec<ObservedRevision>,
-    /// For each lease, the grants that may have happened, in the order of invocation.
-    pub(super) grants: FxHashMap<Lease<'h>, Vec<Grant>>,
-    /// The revocations that may have happened: the operation, its lease, and the revision in its response.
-    pub(super) revocations: Vec<(OpId, Lease<'h>, Option<Revision>)>,
-    /// Whether others may write to the store, outside the namespaces of the history.
-    pub(super) is_shared: bool,
-}
 
 impl<'h> Index<'h> {
     pub(super) fn new(history: &'h History, with_reads: bool) -> Result<Index<'h>, InputError> {
@@ -194,66 +42,6 @@ impl<'h> Index<'h> {
             }
         }
         Ok(index)
-    }
-
-    pub(super) fn branch(&self, request: &Request, branch: usize) -> &[Step<'h>] {
-        &self.steps[request.branches[branch].clone()]
-    }
-
-    /// The steps that may have run.
-    pub(super) fn possible_steps(&self, request: &Request) -> impl Iterator<Item = &Step<'h>> {
-        request
-            .possible()
-            .flat_map(move |branch| self.branch(request, branch))
-    }
-
-    fn number(&mut self, namespace: Option<&'h Value>, text: &'h str, is_end: bool) -> Key {
-        let name = KeyName {
-            namespace,
-            is_end,
-            text,
-        };
-        *self.numbers.entry(name).or_insert_with(|| {
-            self.keys.push(name);
-            (self.keys.len() - 1) as Key
-        })
-    }
-
-    fn key(&mut self, namespace: Option<&'h Value>, of: &'h Value) -> Parsed<Key> {
-        let key = text(map(of)?, "key")?.ok_or("expected a member `key`")?;
-        Ok(self.number(namespace, key, false))
-    }
-
-    pub(super) fn selection(&mut self, namespace: Option<&'h Value>, of: &'h Value) -> Parsed<Selection> {
-        Ok(Selection {
-            key: self.key(namespace, of)?,
-            end: match text(of, "end")? {
-                None | Some("") => None,
-                Some(end) => Some(self.number(namespace, end, end == "\0")),
-            },
-        })
-    }
-
-    /// Adds an entry, and returns its number.
-    pub(super) fn entry(
-        &mut self,
-        op: OpId,
-        namespace: Option<&'h Value>,
-        source: Source,
-        of: &'h Value,
-    ) -> Parsed<usize> {
-        let entry = Entry {
-            op,
-            source,
-            key: self.key(namespace, of)?,
-            value: of.get("value"),
-            modified: revision(of, "mod")?,
-            create: revision(of, "create")?,
-            version: integer(of, "version")?,
-            lease: integer(of, "lease")?,
-        };
-        self.entries.push(entry);
-        Ok(self.entries.len() - 1)
     }
 
     fn request(&mut self, id: OpId, op: &Operation<'h>) -> Parsed<()> {
@@ -422,31 +210,6 @@ impl<'h> Index<'h> {
             _ => self.revocations.push((id, (op.key, lease), reported)),
         }
         Ok(())
-    }
-
-    /// Renumbers the keys, so that a selection is a range of numbers.
-    fn sort_keys(&mut self) {
-        self.keys.sort_unstable();
-        let mut places = vec![0; self.keys.len()];
-        for (place, name) in self.keys.iter().enumerate() {
-            places[self.numbers[name] as usize] = place as Key;
-        }
-        self.numbers = FxHashMap::default();
-        let renumber = |key: &mut Key| *key = places[*key as usize];
-        let renumber_both = |it: &mut Selection| it.end.iter_mut().chain([&mut it.key]).for_each(renumber);
-        for step in &mut self.steps {
-            match step {
-                Step::Put { key, .. } => renumber(key),
-                Step::Delete { selection, .. } | Step::Range(Read { selection, .. }) => {
-                    renumber_both(selection)
-                }
-            }
-        }
-        self.watches
-            .iter_mut()
-            .for_each(|it| renumber_both(&mut it.selection));
-        self.conditions.iter_mut().for_each(|it| renumber(&mut it.key));
-        self.entries.iter_mut().for_each(|it| renumber(&mut it.key));
     }
 }
 

@@ -3,7 +3,7 @@
 use partita_history::{History, OpId, Outcome};
 
 use super::findings::{Findings, Focus, Kind};
-use super::parse_requests::{Index, NEVER, ObservedRevision, Revision, Step};
+use super::index::{Index, NEVER, ObservedRevision, Revision, Step};
 
 /// The highest revision that any operation had returned, at each position of the history.
 pub(super) struct HighWater(Vec<(u32, ObservedRevision)>);

@@ -4,61 +4,9 @@ use partita_history::{OpId, Operation, Outcome, Value, printable};
 use rustc_hash::FxHashMap;
 
 use super::fields::{Parsed, asked_revision, flag, list, map, revision, text};
-use super::parse_requests::{Index, NEVER, ObservedRevision, Revision, Selection, Source};
+use super::index::{Arrival, Watch};
+use super::index::{Index, NEVER, Revision, Source};
 use crate::unreadable_results::shown;
-
-/// An event or a progress notification.
-#[derive(Clone, Copy)]
-pub(super) struct Arrival {
-    pub(super) poll: OpId,
-    pub(super) revision: Revision,
-    /// The number of an event's entry. That of its previous value, if it has one, is the next.
-    pub(super) event: Option<usize>,
-    pub(super) has_previous: bool,
-    pub(super) begins_response: bool,
-}
-
-pub(super) struct Watch<'h> {
-    pub(super) op: OpId,
-    pub(super) id: &'h Value,
-    namespace: Option<&'h Value>,
-    pub(super) selection: Selection,
-    /// The type of events that it leaves out.
-    pub(super) filter: Option<Source>,
-    /// The first revision that it asked for; none for "from now on".
-    pub(super) revision: Option<Revision>,
-    /// The highest revision that its stream had reported before it was requested.
-    pub(super) stream_revision: Revision,
-    /// The poll that confirmed it, and the revision that this reported.
-    pub(super) created: Option<(OpId, Option<Revision>)>,
-    pub(super) arrivals: Vec<Arrival>,
-    /// The compaction for which it was cancelled.
-    pub(super) compacted: Option<ObservedRevision>,
-    /// How many progress requests went before it on its stream.
-    earlier_requests: usize,
-}
-
-impl Watch<'_> {
-    /// The first revision that it is owed. etcd reads the revision of `created` after the watch has begun, so a watch from
-    /// now on may begin a little earlier.
-    pub(super) fn start(&self) -> Option<Revision> {
-        let after_created = self.created.and_then(|(_, revision)| Some(revision? + 1));
-        let first = self
-            .arrivals
-            .first()
-            .map(|it| it.revision + Revision::from(it.event.is_none()));
-        self.revision.or(after_created.into_iter().chain(first).min())
-    }
-
-    /// Whether a notification for the whole stream, with so many before it, certainly speaks for this watch. etcd queues
-    /// `created` apart from notifications, so it may overtake one that was made before the watch existed.
-    fn is_meant_by(&self, revision: Revision, earlier_notifications: usize) -> bool {
-        let is_later = |(_, created): (OpId, Option<Revision>)| {
-            earlier_notifications >= self.earlier_requests || created.is_some_and(|it| revision > it)
-        };
-        !self.arrivals.is_empty() || self.created.is_some_and(is_later)
-    }
-}
 
 #[derive(Default)]
 struct Stream {

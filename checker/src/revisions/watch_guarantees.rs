@@ -6,8 +6,8 @@ use partita_history::{History, OpId, Operation, counted, printable};
 
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
 use super::findings::{Findings, Focus, Kind, Words};
-use super::parse_requests::{Index, Key, NEVER, Revision, Source};
-use super::streams::{Arrival, Watch};
+use super::index::{Arrival, Watch};
+use super::index::{Index, Key, NEVER, Revision, Source};
 use super::writes_without_revision::{self, Unseen};
 use crate::prose::client_via;
 

@@ -2,8 +2,8 @@
 
 use partita_history::{History, OpId, Value};
 
-use super::parse_requests::{Index, Source};
-use super::streams::{Arrival, Watch};
+use super::index::{Arrival, Watch};
+use super::index::{Index, Source};
 use super::watch_guarantees::{ExpectedEvents, Flaw};
 
 /// How many events are kept on either side of a violation.

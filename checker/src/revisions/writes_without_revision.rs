@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 
 use super::change_log::{Change, ChangeLog};
 use super::findings::{Findings, Focus, Kind};
-use super::parse_requests::{Index, Key, ObservedRevision, Request, Revision, Step};
+use super::index::{Index, Key, ObservedRevision, Request, Revision, Step};
 use super::real_time::HighWater;
 
 /// With more delete events than this around a delete, one of them is taken to be its own. It keeps the time near-linear.

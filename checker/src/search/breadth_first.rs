@@ -1,7 +1,8 @@
 //! Breadth-first search: keeps only the configurations of one level, so it needs little memory.
 
 use super::bitset::Mask;
-use super::configuration_graph::{Choice, Configuration, Graph};
+use super::configuration::Configuration;
+use super::configuration_graph::{Choice, Graph};
 use super::crashed_operations_used::{Antichain, Antichains, Usages};
 use super::hash_table::GrowingMap;
 use super::{Budget, SEEN_AGAIN, SearchResult};

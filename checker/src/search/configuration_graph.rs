@@ -13,18 +13,11 @@
 //! - R5: a crashed operation is forgotten as soon as no return to come can make use of it.
 
 use super::bitset::Mask;
+use super::configuration::Configuration;
 use super::crashed_operations_used::Usages;
 use super::history_layout::Layout;
 use super::register_pruning::Lookahead;
 use super::transition_cache::Transitions;
-
-/// What has taken effect, at some level.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Configuration<M> {
-    pub(crate) state: u32,
-    pub(crate) usage: u32,
-    pub(crate) mask: M,
-}
 
 /// What became of one choice.
 pub(crate) enum Choice<M> {

@@ -1,7 +1,8 @@
 //! Depth-first search: tries operations in the order of their returns, and backtracks.
 
 use super::bitset::Mask;
-use super::configuration_graph::{Choice, Configuration, Graph};
+use super::configuration::Configuration;
+use super::configuration_graph::{Choice, Graph};
 use super::crashed_operations_used::{Antichain, Antichains};
 use super::hash_table::GrowingMap;
 use super::{Budget, SEEN_AGAIN, SearchResult};

@@ -2,6 +2,7 @@
 
 mod bitset;
 mod breadth_first;
+mod configuration;
 mod configuration_graph;
 mod crashed_operations_used;
 mod depth_first;

@@ -10,7 +10,7 @@ use partita_history::Value;
 use rustc_hash::FxHashMap;
 
 use super::bitset::Mask;
-use super::configuration_graph::Configuration;
+use super::configuration::Configuration;
 use super::crashed_operations_used::Usages;
 use super::history_layout::Layout;
 use super::transition_cache::Transitions;

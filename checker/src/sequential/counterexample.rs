@@ -4,14 +4,13 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::{OpId, Value, counted};
-use rustc_hash::FxHashMap;
 
 use super::search::{Found, Keeps, search, search_to_the_end};
+use super::unique_registers::with_sources;
 use super::{Objects, Op, grow_only_pruning, unique_registers};
 use crate::minimise::delta_debug::reduce;
 use crate::prose::{Clock, client, client_via, list_first, sentence};
 use crate::search::Budget;
-use crate::specification::Access;
 use crate::verdict::{Anomaly, Edge, EdgeKind, Partial, Step, Stuck};
 
 /// How many operations may be looked at for one counterexample, and how many configurations in one attempt: about a second.
@@ -20,25 +19,6 @@ const ATTEMPT_MAX: u64 = 5_000;
 /// The most operations that a story lists, and the most clients at which it says that the order ends.
 const LISTED_MAX: usize = 16;
 const STUCK_MAX: usize = 3;
-
-/// The operations that are `wanted`, the writes of the register values that they found, and so on. Values must be unique.
-pub(super) fn with_sources(objects: &Objects<'_>, ops: &[Op], wanted: impl Fn(&Op) -> bool) -> Vec<Op> {
-    let access = |op: &Op| objects.keys[op.key].specification.access(objects.class(op));
-    let written = |(at, op): (usize, &Op)| Some(((op.key, access(op).and_then(Access::produces)?), at));
-    let writers: FxHashMap<(usize, &Value), usize> = ops.iter().enumerate().filter_map(written).collect();
-    let mut kept = vec![false; ops.len()];
-    let mut next: Vec<usize> = (0..ops.len()).filter(|&at| wanted(&ops[at])).collect();
-    while let Some(at) = next.pop() {
-        if !std::mem::replace(&mut kept[at], true) {
-            let found = access(&ops[at]).and_then(Access::requires);
-            next.extend(found.and_then(|value| writers.get(&(ops[at].key, value))));
-        }
-    }
-    ops.iter()
-        .zip(kept)
-        .filter_map(|(op, is_kept)| is_kept.then_some(*op))
-        .collect()
-}
 
 /// Explains why `ops` have no order. `hint` are some of them that may be enough.
 pub(super) fn explain(objects: &Objects<'_>, ops: &[Op], hint: &[OpId], budget: Budget<'_>) -> Anomaly {

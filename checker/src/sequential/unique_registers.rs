@@ -3,9 +3,9 @@
 
 use partita_history::{Call, History, OpId, Value};
 use partita_transactions::{self as transactions, Holds, Level};
+use rustc_hash::FxHashMap;
 use rustc_hash::FxHashSet;
 
-use super::counterexample::with_sources;
 use super::search::{Found, Keeps, search};
 use super::{Objects, Op};
 use crate::engine::{Algorithms, Object};
@@ -115,4 +115,23 @@ pub(super) fn decide(
         }
         Holds::Unknown => None,
     }
+}
+
+/// The operations that are `wanted`, the writes of the register values that they found, and so on. Values must be unique.
+pub(super) fn with_sources(objects: &Objects<'_>, ops: &[Op], wanted: impl Fn(&Op) -> bool) -> Vec<Op> {
+    let access = |op: &Op| objects.keys[op.key].specification.access(objects.class(op));
+    let written = |(at, op): (usize, &Op)| Some(((op.key, access(op).and_then(Access::produces)?), at));
+    let writers: FxHashMap<(usize, &Value), usize> = ops.iter().enumerate().filter_map(written).collect();
+    let mut kept = vec![false; ops.len()];
+    let mut next: Vec<usize> = (0..ops.len()).filter(|&at| wanted(&ops[at])).collect();
+    while let Some(at) = next.pop() {
+        if !std::mem::replace(&mut kept[at], true) {
+            let found = access(&ops[at]).and_then(Access::requires);
+            next.extend(found.and_then(|value| writers.get(&(ops[at].key, value))));
+        }
+    }
+    ops.iter()
+        .zip(kept)
+        .filter_map(|(op, is_kept)| is_kept.then_some(*op))
+        .collect()
 }

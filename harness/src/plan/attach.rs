@@ -1,87 +1,15 @@
 //! The option `--attach`: the nodes of a cluster that already runs, and which other options go with it.
 
 use std::collections::BTreeSet;
-use std::fmt;
-use std::net::SocketAddr;
-use std::str::FromStr;
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
 use partita_nemesis::check_names;
 use partita_nemesis::containers::{Access, Cli, Name};
 use partita_targets::Target;
-use serde::{Deserialize, Serialize};
 
-use super::{Options, Plan, nemesis};
-
-/// A node that already runs, as in `n1=127.0.0.1:2379`; or a selector, until it is replaced by the nodes that it finds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub(crate) enum AttachedNode {
-    Address {
-        node: String,
-        address: SocketAddr,
-        /// The name by which the address was given. It is looked up each time that a plan is read.
-        host: Option<String>,
-    },
-    Container(String, Name),
-    Selector(String),
-}
-
-impl AttachedNode {
-    fn node(&self) -> &str {
-        match self {
-            AttachedNode::Address { node, .. }
-            | AttachedNode::Container(node, _)
-            | AttachedNode::Selector(node) => node,
-        }
-    }
-}
-
-impl FromStr for AttachedNode {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        if Name::is_selector(text) {
-            return Ok(AttachedNode::Selector(text.to_owned()));
-        }
-        let (node, place) = (text.split_once('=')).ok_or(
-            "expected a name and an address or a container, as in n1=127.0.0.1:2379 or n1=docker:etcd1",
-        )?;
-        if Name::is_meant(place) {
-            return Ok(AttachedNode::Container(node.to_owned(), place.parse()?));
-        }
-        let (node, (address, host)) = (node.to_owned(), partita_targets::resolve(place)?);
-        Ok(AttachedNode::Address { node, address, host })
-    }
-}
-
-impl TryFrom<String> for AttachedNode {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        text.parse()
-    }
-}
-
-impl fmt::Display for AttachedNode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AttachedNode::Address {
-                node,
-                address,
-                host: Some(host),
-            } => write!(f, "{node}={host}:{}", address.port()),
-            AttachedNode::Address {
-                node,
-                address,
-                host: None,
-            } => write!(f, "{node}={address}"),
-            AttachedNode::Container(node, name) => write!(f, "{node}={name}"),
-            AttachedNode::Selector(text) => f.write_str(text),
-        }
-    }
-}
+use super::attached_node::AttachedNode;
+use super::{Options, Plan, nemesis_syntax};
 
 impl Options {
     /// The nodes that are attached as containers: all or none.
@@ -105,12 +33,6 @@ impl Options {
 
     pub(crate) fn has_containers(&self) -> bool {
         self.containers().next().is_some()
-    }
-}
-
-impl From<AttachedNode> for String {
-    fn from(attached: AttachedNode) -> String {
-        attached.to_string()
     }
 }
 
@@ -197,7 +119,7 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     check_names(&nodes)?;
     options.nodes = nodes;
     // It is the default, and what is not ours gets only faults that were named.
-    options.nemesis.retain(|asked| asked != nemesis::DEFAULT);
+    options.nemesis.retain(|asked| asked != nemesis_syntax::DEFAULT);
     Ok(())
 }
 

@@ -5,29 +5,9 @@ use partita_generator::faults::When;
 use partita_generator::settings::{Settings, Value};
 use partita_nemesis::fault::Failpoint;
 use partita_nemesis::sandbox::NetworkChoice;
-use serde::{Deserialize, Serialize};
 
 use super::nemesis::Constraints;
-
-/// The `when` of a table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, try_from = "String")]
-pub(super) enum Condition {
-    State(When),
-    Failpoint(String),
-}
-
-impl TryFrom<String> for Condition {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Condition, String> {
-        if text.starts_with("before") || text.starts_with("after") {
-            return text.parse::<Failpoint>().map(|_| Condition::Failpoint(text));
-        }
-        let unknown = |error| format!("{error}, and failpoints, as in \"before write of *.wal\"");
-        text.parse().map(Condition::State).map_err(unknown)
-    }
-}
+use super::schedule_syntax::Condition;
 
 /// The `when` and the settings of a planned fault. It has its failpoint among its settings.
 pub(super) fn as_planned(condition: Option<&Condition>, settings: &Settings) -> (Option<When>, Settings) {

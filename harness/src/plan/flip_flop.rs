@@ -22,7 +22,7 @@ pub(super) fn draw(options: &Options, kinds: Vec<FaultKind>) -> Vec<PlannedFault
     let named: BTreeSet<_> = options
         .nemesis
         .iter()
-        .map(|it| super::nemesis::named(it))
+        .map(|it| super::nemesis_syntax::named(it))
         .collect();
     let (mut tracks, mut of_sets) = (Vec::new(), Vec::new());
     for mut kind in kinds {

@@ -8,12 +8,9 @@ use partita_nemesis::fault::{self, Fault, SETS, Set};
 use partita_nemesis::sandbox::{NetworkChoice, NetworkKind};
 use partita_targets::{Capability, Target};
 
+use super::nemesis_syntax::{DEFAULT, NONE, named};
 use super::{FAULTS_MAX, Options, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown};
 
-/// The value of `--nemesis` for no faults.
-pub(super) const NONE: &str = "none";
-/// The default of `--nemesis`.
-pub(super) const DEFAULT: &str = "standard";
 /// Why the default has no kills for a target whose nodes need not be durable.
 const SPARED: &str = "these nodes need not keep files; if yours do, say --nemesis standard,kill";
 /// Why no set has faults of connections for a definition: one that never takes effect would make the run not exercised.
@@ -306,24 +303,6 @@ fn add(kinds: &mut Vec<FaultKind>, new: FaultKind) {
             }
         }
     }
-}
-
-/// `kill:leader` is the fault `kill` in the shape `leader`; `kill` is that fault in any shape; `kill@broker` has the shape
-/// `@broker`, which is any for that role.
-pub(super) fn named(asked: &str) -> (&str, Option<&str>) {
-    let (name, shape) = asked.split_at(asked.find([':', '@']).unwrap_or(asked.len()));
-    (
-        name,
-        shape
-            .strip_prefix(':')
-            .or(Some(shape).filter(|shape| !shape.is_empty())),
-    )
-}
-
-/// Whether a planned fault is of this name, and of this shape if there is one.
-pub(crate) fn is_asked(fault: &PlannedFault, (name, shape): (&str, Option<&str>)) -> bool {
-    let fits = |shape: &str| fault.shape == shape || (shape.starts_with('@') && fault.shape.ends_with(shape));
-    fault.fault == name && shape.is_none_or(fits)
 }
 
 #[cfg(test)]

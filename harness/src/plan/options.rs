@@ -18,8 +18,8 @@ use partita_targets::{LatencyDistribution, Reads};
 use partita_workloads::{Parameters, Settings};
 use serde::{Deserialize, Serialize};
 
-use super::target_defaults::{USUAL, concurrency, rate, time};
-use super::{AttachedNode, ScheduleTable, nemesis};
+use super::unset_options::{USUAL, concurrency, rate, time};
+use super::{AttachedNode, ScheduleTable, nemesis_syntax};
 use crate::consistency::Consistency;
 use crate::own_executable::first_line;
 use crate::units;
@@ -151,7 +151,7 @@ pub(crate) struct Options {
     pub(crate) schedule_file: Option<PathBuf>,
     /// Faults and sets of faults, separated by commas (see `partita list faults` and `partita list sets`), or `none`.
     /// Network faults also accept links, as in 'partition:n1>n2+n3'. A role narrows a fault, as in kill@broker
-    #[arg(long, default_value = nemesis::DEFAULT, value_delimiter = ',')]
+    #[arg(long, default_value = nemesis_syntax::DEFAULT, value_delimiter = ',')]
     pub(crate) nemesis: Vec<String>,
     /// Time faults as Jepsen does: each is in force and healed in turn, for up to twice --nemesis-interval (default: 10s).
     /// Partitions have Jepsen's shapes

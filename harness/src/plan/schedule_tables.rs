@@ -6,70 +6,15 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 use partita_generator::faults::FIRST_MS;
-use partita_generator::settings::Settings;
 use partita_generator::tracks::{self, NoTime, Order};
 use partita_nemesis::fault;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
-use super::fault_triggers::{self, Condition};
+use super::fault_triggers::{self};
 use super::nemesis::{Constraints, Drawn};
-use super::schedule_values::{Length, faults, milliseconds};
+use super::schedule_syntax::Length;
+use super::schedule_syntax::{ScheduleTable, TableOrder};
 use super::{FAULTS_MAX, Options};
-
-/// One table: a sequence of faults.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ScheduleTable {
-    /// The faults: `kill`, `kill:leader`, or a set.
-    #[serde(deserialize_with = "faults")]
-    faults: Vec<String>,
-    /// In the order listed, or random.
-    #[serde(default, skip_serializing_if = "is_default")]
-    order: TableOrder,
-    /// When the first begins, in milliseconds since the load began.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "milliseconds"
-    )]
-    at_ms: Option<u64>,
-    /// The time from the beginning of one to that of the next; without it, each is injected once.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "milliseconds"
-    )]
-    every_ms: Option<u64>,
-    /// When the last has ended; by default the end of the load.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "milliseconds"
-    )]
-    until_ms: Option<u64>,
-    /// How long each lasts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    for_ms: Option<Length>,
-    /// The condition that each waits for when its time has come.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    when: Option<Condition>,
-    /// Settings that are not left to the seed. Every fault of the track must have them.
-    #[serde(default, skip_serializing_if = "Settings::is_empty")]
-    settings: Settings,
-}
-
-/// The order of a track.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-enum TableOrder {
-    #[default]
-    Mix,
-    Sequence,
-}
-
-fn is_default(order: &TableOrder) -> bool {
-    *order == TableOrder::Mix
-}
 
 /// A file with such tables only.
 #[derive(Deserialize)]

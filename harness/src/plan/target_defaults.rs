@@ -1,4 +1,4 @@
-//! Options whose defaults depend on the target. Until the target is known, each holds a sentinel that no run can have.
+//! Gives the options that were left out their defaults, which depend on the target.
 
 use std::time::Duration;
 
@@ -6,14 +6,7 @@ use partita_targets::RunDefaults;
 
 use super::Options;
 use super::nemesis::DRAWN_INTERVAL_MS;
-use crate::units;
-
-/// The value of an option that is left to the target.
-pub(super) const USUAL: &str = "usual";
-
-const UNSET_TIME: u64 = u64::MAX;
-const UNSET_CONCURRENCY: u32 = u32::MAX;
-const UNSET_RATE: f64 = f64::MAX;
+use super::unset_options::{UNSET_CONCURRENCY, UNSET_RATE, UNSET_TIME};
 
 const TIME_LIMIT_MS: u64 = 30_000;
 const CONCURRENCY: u32 = 10;
@@ -24,32 +17,6 @@ const MESSAGES_IN_TIME: u64 = 10;
 
 /// How long a load without a time limit may last on a slow system, in milliseconds.
 pub(super) const LONGEST_MS: u64 = 120_000;
-
-/// A time in milliseconds, or `usual`.
-pub(super) fn time(text: &str) -> Result<u64, String> {
-    match text {
-        USUAL => Ok(UNSET_TIME),
-        _ => units::milliseconds(text),
-    }
-}
-
-/// A number of clients, or `usual`.
-pub(super) fn concurrency(text: &str) -> Result<u32, std::num::ParseIntError> {
-    match text {
-        USUAL => Ok(UNSET_CONCURRENCY),
-        _ => text
-            .parse()
-            .map(|clients: u32| clients.min(UNSET_CONCURRENCY - 1)),
-    }
-}
-
-/// Operations per second, or `usual`.
-pub(super) fn rate(text: &str) -> Result<f64, std::num::ParseFloatError> {
-    match text {
-        USUAL => Ok(UNSET_RATE),
-        _ => text.parse(),
-    }
-}
 
 /// The options that neither the user nor the target has set. A run may adapt them to the system.
 #[derive(Clone, Copy, Debug)]

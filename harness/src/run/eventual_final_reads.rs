@@ -14,7 +14,7 @@ use partita_history::{EventType, OpEvent, Value};
 use tokio::time::{Instant, sleep};
 
 use super::lock;
-use super::offline_checker::{checker_options, read_history, until};
+use super::offline_checker::{read_history, until};
 use super::setup::RunContext;
 use crate::plan::Plan;
 
@@ -283,7 +283,7 @@ pub(super) async fn wait(run: &RunContext<'_>, rounds: &Rounds) -> Convergence {
 
 /// Whether the run's check has no objection to the history so far. If it can't tell, waiting would not help.
 async fn is_complete(run: &RunContext<'_>) -> bool {
-    let (model, options) = (run.plan.models[0], checker_options(run.plan));
+    let (model, options) = (run.plan.models[0], run.plan.checker_options());
     let path = run.directory.join("history.jsonl");
     let in_time = until(Duration::from_millis(run.plan.checker_time_ms));
     let verdict = tokio::task::spawn_blocking(move || {

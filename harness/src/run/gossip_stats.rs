@@ -6,11 +6,9 @@ use std::path::Path;
 use partita_checker::eventual::{self, Fate};
 use partita_history::{History, Outcome, counted, object};
 use partita_reports::run::{FIGURES, FORMAT};
-use partita_targets::MessageCounts;
+use partita_targets::{MessageCounts, MessageStats};
 use serde::{Deserialize, Serialize};
 
-use super::controller_observations::Observations;
-use super::offline_checker::checker_options;
 use crate::files;
 use crate::plan::Plan;
 
@@ -59,11 +57,15 @@ pub(crate) struct StableLatency {
 
 impl Figures {
     /// None for a run that has neither messages nor stable latencies, unless its availability was asked about.
-    pub(super) fn of(plan: &Plan, history: &History, observed: &Observations) -> Option<Figures> {
-        if observed.messages.is_none() && !plan.has_stable_latencies() && plan.availability.is_none() {
+    pub(super) fn of(
+        plan: &Plan,
+        history: &History,
+        load: u64,
+        messages: Option<MessageStats>,
+    ) -> Option<Figures> {
+        if messages.is_none() && !plan.has_stable_latencies() && plan.availability.is_none() {
             return None;
         }
-        let load = observed.load.invoked;
         // Reads that only wait for convergence must not make a slow system look thrifty. Maelstrom has one for each client.
         let operations = match plan.models[0].level() {
             Some(partita_checker::ObjectLevel::Eventual) => load + u64::from(plan.concurrency),
@@ -78,7 +80,7 @@ impl Figures {
         Some(Figures {
             format: FORMAT,
             availability: availability(history, load),
-            messages: observed.messages.map(|stats| Messages {
+            messages: messages.map(|stats| Messages {
                 operations,
                 all: traffic(stats.all()),
                 clients: traffic(stats.clients),
@@ -146,7 +148,7 @@ fn availability(history: &History, load: u64) -> Option<Availability> {
 }
 
 fn stable_latency(plan: &Plan, history: &History) -> Option<StableLatency> {
-    let set = || eventual::set(history, &checker_options(plan)).ok();
+    let set = || eventual::set(history, &plan.checker_options()).ok();
     let set = plan.has_stable_latencies().then(set)??;
     let quantile = |quantile| set.latency_ms(Fate::Stable, quantile);
     Some(StableLatency {

@@ -1,19 +1,14 @@
-//! Finds the programs, the image or the containers that the nodes run, and identifies them for the report.
+//! The programs, the image or the containers that the nodes run, and how the report identifies them.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{anyhow, bail};
 use partita_nemesis::containers::Container;
 use partita_nemesis::image::Image;
 use partita_nemesis::sandbox::SearchPath;
-use partita_targets::{Compatibility, Options, Program};
-
-use super::deployment;
-use crate::failure::Failure;
-use crate::plan::Plan;
+use partita_targets::{Options, Program};
 
 /// The programs of a plan's nodes.
 #[derive(Clone)]
@@ -29,68 +24,6 @@ pub(crate) struct Programs {
 }
 
 impl Programs {
-    /// # Errors
-    /// When a program is missing, or an upgrade was asked for that the two don't support.
-    pub(crate) fn locate(plan: &Plan) -> Result<Programs, Failure> {
-        let options = Options {
-            own_program: crate::own_executable::path()?,
-            binary: plan.binary.clone(),
-            defect: plan.defect.map(|defect| defect.name.to_owned()),
-            snapshot_entries: plan.snapshot_entries,
-            lease_reads: plan.lease_reads,
-            steps: None,
-            isolation: plan.isolation.map(str::to_owned),
-        };
-        let deployment = deployment::of(plan);
-        let named = |flag: &str, path: &Path| {
-            let options = Options {
-                binary: Some(path.to_owned()),
-                ..options.clone()
-            };
-            let found = match path.components().count() > 1 && !path.exists() {
-                true => Err(format!("there is no file `{}`", path.display())),
-                false => deployment.program(plan.target, &options),
-            };
-            found.map_err(|error| Failure::Usage(anyhow!("{flag}: {error}")))
-        };
-        let mut first = match &plan.binary {
-            Some(path) => named("--binary", path)?,
-            None => deployment
-                .program(plan.target, &options)
-                .map_err(anyhow::Error::msg)?,
-        };
-        let other = plan
-            .binary_b
-            .as_ref()
-            .map(|path| named("--binary-b", path))
-            .transpose()?;
-        if let Some(other) = &other
-            && plan.asked_by_name().any(|fault| fault.needs_other_program())
-            && let Err(why) = Compatibility::of(plan.target, &first, other).upgrade
-        {
-            return Err(Failure::Usage(anyhow!("--binary-b: {why}")));
-        }
-        let image = plan.target.image().filter(|_| plan.attach.is_empty());
-        let image = image
-            .map(Image::open)
-            .transpose()
-            .map_err(|why| Failure::Usage(anyhow!(why)))?;
-        if let Some(image) = &image {
-            first.version = format!("the image {} ({})", first.version, image.id());
-        } else if !plan.hosts.is_empty() && !plan.target.is_ours() && plan.binary.is_none() {
-            first
-                .version
-                .push_str(" on the controller; the hosts run what is installed there");
-        }
-        Ok(Programs {
-            options,
-            first,
-            other,
-            image: image.map(Arc::new),
-            containers: containers(plan).map_err(Failure::Usage)?,
-        })
-    }
-
     /// The facts that identify the programs in a report.
     pub(super) fn facts(&self) -> Vec<(&'static str, String)> {
         let mut facts = vec![("target version", self.first.version.clone())];
@@ -110,19 +43,6 @@ impl Programs {
         }
         facts
     }
-}
-
-fn containers(plan: &Plan) -> anyhow::Result<Vec<(String, Container)>> {
-    let mut found: Vec<(String, Container)> = Vec::new();
-    for (node, name) in plan.containers() {
-        let container = Container::find(name, plan.context.as_deref(), &plan.container_access())
-            .map_err(|why| anyhow!("--attach {node}={name}: {why}"))?;
-        if let Some((other, _)) = found.iter().find(|(_, other)| other.is(&container)) {
-            bail!("--attach: {other} and {node} are the same container");
-        }
-        found.push((node.clone(), container));
-    }
-    Ok(found)
 }
 
 /// The path and checksum of a program.

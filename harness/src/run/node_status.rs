@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::checks::election_safety::Leaders;
-use super::checks::replica_agreement::AppliedBlocks;
+use super::checks::replica_agreement::{self, AppliedBlocks, CATCH_UP_LIMIT};
 use super::lock;
 use super::recorder::Recorder;
 use crate::verdict::CheckOutcome;
@@ -241,6 +241,29 @@ impl StatusPoller {
                 Some((node.name.clone(), role.to_owned()))
             })
             .collect()
+    }
+
+    /// Compares all nodes once they are at the same position; `None` if the target has no checksums.
+    pub(crate) async fn compare_replicas(&self, names: &[String]) -> Option<CheckOutcome> {
+        let deadline = tokio::time::Instant::now() + CATCH_UP_LIMIT;
+        loop {
+            let sums = self.checksums().await;
+            if sums.iter().any(|sums| matches!(sums, Ok(None))) {
+                return None;
+            }
+            let known = names
+                .iter()
+                .zip(&sums)
+                .filter_map(|(name, sums)| Some((name.as_str(), sums.as_ref().ok()?.as_ref()?)));
+            let result = self.divergence().map_or_else(
+                || replica_agreement::compare(names.len(), known),
+                CheckOutcome::Invalid,
+            );
+            if !matches!(result, CheckOutcome::Undecided(_)) || tokio::time::Instant::now() >= deadline {
+                return Some(result);
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
     }
 }
 

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use partita_checker::Verdict;
-use partita_nemesis::Cluster;
+use partita_nemesis::{Cluster, UnexpectedExit};
 use partita_reports::run::Summary;
 use partita_targets::{ClusterTarget, Remark, Target};
 
-use super::checks::unexpected_exits::unexpected_exits;
 use super::explanation::DOUBT;
 use crate::progress::Progress;
 use crate::verdict::BREACH;
@@ -118,4 +117,17 @@ pub(crate) fn shown(summary: &Summary) -> impl Iterator<Item = (&'static str, &S
     let facts = [BREACH, HINT, NOTE, DOUBT].into_iter();
     let facts = facts.filter_map(|name| Some((name, summary.facts.get(name)?)));
     facts.filter(|(_, text)| !summary.reason.contains(*text))
+}
+
+/// Describes the exits that no fault caused, each with the last lines of its log.
+pub(super) fn unexpected_exits(cluster: &Cluster) -> Vec<String> {
+    let describe = |exit: &UnexpectedExit| {
+        let program = match exit.is_other {
+            true => ", and it ran the other program (--binary-b)",
+            false => "",
+        };
+        let log = Vec::from_iter(exit.last_words.lines().map(str::trim)).join(" | ");
+        format!("{}: {}{program}; its log ends: {log}", exit.node, exit.exit)
+    };
+    cluster.unexpected_exits().iter().map(describe).collect()
 }

@@ -9,14 +9,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use partita_checker::{Analysis, InitialState, InputError, Model, Verdict};
+use partita_checker::{Analysis, InputError, Model, Verdict};
 use partita_history::{History, jsonl};
 use tokio::sync::oneshot;
 
 use super::phase_timings::PhaseTimer;
 use super::setup::RunContext;
-use crate::consistency::Consistency;
-use crate::plan::Plan;
 
 /// How long to spend on explaining a violation: about what a person who already has the verdict will wait. After that the
 /// explanation is brief; `partita check` takes as long as it needs.
@@ -54,7 +52,7 @@ impl OfflineChecker {
         let (send_judged, judged) = oneshot::channel();
         let (send_explained, explained) = oneshot::channel();
         let models = run.plan.models.clone();
-        let options = checker_options(run.plan);
+        let options = run.plan.checker_options();
         let limit = Duration::from_millis(run.plan.checker_time_ms);
         let path = run.directory.join("history.jsonl");
         let (progress, times) = (run.progress.clone(), run.times.clone());
@@ -162,20 +160,6 @@ fn analyses(results: Vec<Result<Analysis, InputError>>, models: &[&Model]) -> an
         result => Ok(result?),
     };
     results.into_iter().zip(models).map(analysis).collect()
-}
-
-/// What both checkers assume, and how much the offline one may spend.
-pub(super) fn checker_options(plan: &Plan) -> partita_checker::Options {
-    partita_checker::Options {
-        // A run begins with empty nodes, or with keys of its own.
-        before: InitialState::nothing(),
-        memory_bytes_max: plan.checker_memory_bytes,
-        consistency: plan
-            .consistency
-            .and_then(Consistency::isolation)
-            .unwrap_or_default(),
-        ..partita_checker::Options::default()
-    }
 }
 
 #[cfg(test)]

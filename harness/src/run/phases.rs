@@ -12,11 +12,11 @@ use partita_reports::run::Summary;
 use tokio::task::JoinSet;
 
 use super::checks::protocol_invariants::InvariantChecker;
-use super::checks::{self, replica_agreement};
+use super::checks::{self};
 use super::controller_observations::Observations;
 use super::explanation::PendingExplanation;
 use super::gossip_stats::Figures;
-use super::offline_checker::{CHECK, OfflineChecker, checker_options};
+use super::offline_checker::{CHECK, OfflineChecker};
 use super::online_checker::{self, OnlineChecker, Tap};
 use super::setup::RunContext;
 use super::startup::{self, LiveCluster};
@@ -41,7 +41,7 @@ pub(crate) async fn execute(
     // 2. Hosts and network come up.
     let preparing = run.times.first("preparation");
     let cluster = startup::prepare_hosts(run, &mut observed).await?;
-    let (tap, online) = online_checker::start(run.plan.models[0], &checker_options(run.plan))
+    let (tap, online) = online_checker::start(run.plan.models[0], &run.plan.checker_options())
         .context("can't start the online checker's thread")?;
     let invariants = InvariantChecker::start(run.plan, &run.directory)?;
     drop(preparing);
@@ -124,7 +124,7 @@ async fn test(
     let offline = OfflineChecker::begin(run, observed.unsettled.clone())?;
     if observed.ended != EndReason::Violation && !run.deployment.is_shared() {
         let _lap = run.times.lap("comparison of the nodes");
-        observed.replicas = replica_agreement::compare(&live.status, &run.plan.nodes).await;
+        observed.replicas = live.status.compare_replicas(&run.plan.nodes).await;
     }
     metrics.stop().await?;
     announcing.shutdown().await;
@@ -154,7 +154,12 @@ async fn judge(
     }
     summary.facts.insert("online checker".into(), online.describe());
     let agreed = online.agree(&offline.analyses[0]);
-    observed.figures = Figures::of(run.plan, &offline.history, observed);
+    observed.figures = Figures::of(
+        run.plan,
+        &offline.history,
+        observed.load.invoked,
+        observed.messages,
+    );
     if let Some(figures) = &observed.figures {
         figures.write(&run.directory)?;
         summary.facts.extend(figures.facts());

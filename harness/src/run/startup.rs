@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -11,11 +12,11 @@ use humantime::format_rfc3339_micros;
 use partita_nemesis::{Cluster, PortRole, disk, fault};
 use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
 
-use super::checks::unexpected_exits;
 use super::clients::{ClientFactory, Clients};
 use super::cluster_operator::{Launcher, Operator};
 use super::controller_observations::Observations;
 use super::node_status::StatusPoller;
+use super::node_warnings;
 use super::online_checker::Tap;
 use super::operation_dispatch::Operations;
 use super::recorder::Recorder;
@@ -135,7 +136,7 @@ pub(super) async fn start_nodes(
                 _ => {}
             }
         }
-        unexpected_exits::unexpected_exits(cluster).into_iter().next()
+        node_warnings::unexpected_exits(cluster).into_iter().next()
     };
     let ready = async {
         let limit = target.start_limit();

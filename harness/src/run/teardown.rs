@@ -5,8 +5,8 @@ use std::time::Duration;
 use anyhow::bail;
 use partita_nemesis::{Cluster, UnexpectedExit};
 
-use super::checks::unexpected_exits;
 use super::controller_observations::Observations;
+use super::node_warnings;
 use super::setup::RunContext;
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
@@ -31,7 +31,7 @@ pub(super) async fn stop_nodes(
     observed.unexpected_exits = run
         .deployment
         .sees_processes()
-        .then(|| unexpected_exits::unexpected_exits(cluster));
+        .then(|| node_warnings::unexpected_exits(cluster));
     let machine_failed = machine_failed(cluster);
     observed.facts.extend(cluster.facts().clone());
     observed.list("ended because of a fault", &cluster.excused_exits());

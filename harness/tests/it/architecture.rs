@@ -281,7 +281,8 @@ fn imports_point_down_the_floors() {
                 .iter()
                 .position(|line| line.split(' ').any(|name| name == module))
         };
-        let imports = imports_of(folder);
+        let mut imports = imports_of(folder);
+        imports.retain(|module, _| !module.contains("::"));
         let listed: BTreeSet<&str> = floors.iter().flat_map(|line| line.split(' ')).collect();
         let found: BTreeSet<&str> = imports.keys().map(String::as_str).collect();
         let unlisted = found.symmetric_difference(&listed);
@@ -299,12 +300,23 @@ fn imports_point_down_the_floors() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// Top-level modules that may use each other: the crate's folder, the modules in alphabetical order, and why.
+/// Modules that may use each other: the crate's folder, the modules, and why. They are named in alphabetical order, or as `a::*` for
+/// those directly in `a`.
 const CYCLES: &[(&str, &str, &str)] = &[
     (
         "servers/protocols",
         "config defect facts invariant protocol registry store",
         "a protocol lists invariants that are generic over it, and a defect is declared beside the code that it changes",
+    ),
+    ("servers/protocols", "multi_paxos::*", ONE_STATE_MACHINE),
+    ("servers/protocols", "paxos::*", ONE_STATE_MACHINE),
+    ("servers/protocols", "raft::*", ONE_STATE_MACHINE),
+    ("servers/protocols", "viewstamped::*", ONE_STATE_MACHINE),
+    ("servers/protocols", "zab::*", ONE_STATE_MACHINE),
+    (
+        "servers/protocols",
+        "store::*",
+        "every type of object can refuse, and a refusal names a type of object",
     ),
     (
         "target-adapters/interface",
@@ -313,6 +325,9 @@ const CYCLES: &[(&str, &str, &str)] = &[
     ),
 ];
 
+const ONE_STATE_MACHINE: &str =
+    "a node is one state machine: it holds the state of each role, and each role's file has its methods";
+
 #[test]
 fn modules_do_not_use_each_other() {
     let mut wrong = Vec::new();
@@ -320,13 +335,16 @@ fn modules_do_not_use_each_other() {
         let imports = imports_of(folder);
         let allowed = CYCLES.iter().filter(|(of, ..)| *of == folder);
         let allowed: BTreeSet<String> = allowed.map(|(_, modules, _)| (*modules).to_owned()).collect();
-        let found = imports::cycles(&imports);
-        wrong.extend(
-            allowed
-                .difference(&found)
-                .map(|gone| format!("{folder}: `{gone}` is no cycle any more")),
-        );
-        for cycle in found.difference(&allowed) {
+        let mut unused = allowed.clone();
+        for cycle in imports::cycles(&imports) {
+            let siblings = cycle
+                .rsplit_once(' ')
+                .and_then(|(_, last)| last.rsplit_once("::"));
+            let siblings = siblings.map(|(parent, _)| format!("{parent}::*"));
+            if let Some(entry) = allowed.get(&cycle).or_else(|| allowed.get(siblings.as_ref()?)) {
+                unused.remove(entry);
+                continue;
+            }
             let is_in = |module: &str| cycle.split(' ').any(|name| name == module);
             let arrows = cycle
                 .split(' ')
@@ -335,6 +353,11 @@ fn modules_do_not_use_each_other() {
             let arrows: Vec<String> = arrows.map(|(used, file)| format!("{file} uses {used}")).collect();
             wrong.push(format!("{folder}: `{cycle}` is a cycle: {}", arrows.join(", ")));
         }
+        wrong.extend(
+            unused
+                .iter()
+                .map(|gone| format!("{folder}: `{gone}` is no cycle any more")),
+        );
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }

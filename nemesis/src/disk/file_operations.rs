@@ -18,11 +18,12 @@ use parking_lot::Mutex;
 use rustix::fs::RenameFlags;
 
 use super::Options;
+use super::dir_entry::DirEntry;
 use super::inode::Inode;
 use super::io_faults::{Call, IoFaults, Path as PathOf};
 use super::power_state::{Power, PowerSwitch};
 use super::undo_log::{Change, Moment, UndoLog};
-use super::undo_record::{DirEntry, OldData, OldName, read_up_to};
+use super::undo_record::{OldData, OldName, read_up_to};
 use super::unlinked_files::{Unlinked, UnlinkedFiles};
 
 pub(super) type Log = UndoLog<OldData, OldName>;

@@ -16,6 +16,7 @@ use nix::unistd::{Gid, Uid, Whence, fchownat, getegid, geteuid, lseek};
 use parking_lot::Mutex;
 use rustix::fs::RenameFlags;
 
+use super::dir_entry::DirEntry;
 use super::failpoints::FileCall;
 use super::file_operations::Volume;
 use super::fuse::{
@@ -24,7 +25,6 @@ use super::fuse::{
 use super::inode::Inode;
 use super::inode_table::InodeTable;
 use super::power_state::Power;
-use super::undo_record::DirEntry;
 
 /// A volume, and what the kernel knows of it.
 pub(super) struct Passthrough {

@@ -28,6 +28,7 @@
 
 mod backend;
 mod corruption;
+mod dir_entry;
 mod failpoints;
 mod fd_cache;
 mod file_operations;

@@ -12,11 +12,11 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
 use super::Options;
+use super::dir_entry::DirEntry;
 use super::fd_cache::OPEN_MAX;
 use super::file_operations::Volume;
 use super::inode::Inode;
 use super::rollback::{Extent, roll_back};
-use super::undo_record::DirEntry;
 
 /// Nothing is written back by age while a test runs.
 pub(super) const FOR_EVER: Options = Options {

@@ -1,6 +1,5 @@
 //! Undo records: how one change of data or of names is reversed.
 
-use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -11,7 +10,7 @@ use nix::errno::Errno;
 use nix::unistd::{UnlinkatFlags, Whence, lseek};
 use rustix::fs::RenameFlags;
 
-use super::fd_cache::Name;
+use super::dir_entry::DirEntry;
 use super::inode::Inode;
 use super::undo_log::FileKey;
 use super::unlinked_files::Unlinked;
@@ -169,63 +168,6 @@ pub(super) fn read_up_to(file: &File, buffer: &mut [u8], offset: u64) -> io::Res
         }
     }
     Ok(length)
-}
-
-/// A name in a directory.
-#[derive(Clone, Debug)]
-pub(super) struct DirEntry {
-    pub(super) directory: Arc<Inode>,
-    pub(super) name: OsString,
-}
-
-impl DirEntry {
-    pub(super) fn new(directory: &Arc<Inode>, name: &OsStr) -> DirEntry {
-        DirEntry {
-            directory: Arc::clone(directory),
-            name: name.to_owned(),
-        }
-    }
-
-    fn cache_name(&self) -> Name<'_> {
-        (self.directory.key, &self.name)
-    }
-
-    /// To a name that is free.
-    pub(super) fn rename(&self, to: &DirEntry) -> io::Result<()> {
-        self.rename_with(to, RenameFlags::empty(), None)
-    }
-
-    /// A file that is replaced thereby must have a second name, `aside`.
-    pub(super) fn rename_with(
-        &self,
-        to: &DirEntry,
-        flags: RenameFlags,
-        aside: Option<&DirEntry>,
-    ) -> io::Result<()> {
-        let fd_cache = &self.directory.fd_cache;
-        fd_cache.rename(
-            self.cache_name(),
-            to.cache_name(),
-            flags,
-            aside.map(DirEntry::cache_name),
-        )
-    }
-
-    pub(super) fn remove(&self, flag: UnlinkatFlags) -> io::Result<()> {
-        self.directory.fd_cache.remove(self.cache_name(), flag)
-    }
-
-    /// Removes it with all that is in it. On a strict disk, names can be durable in a directory whose own name is not.
-    fn remove_all(&self) -> io::Result<()> {
-        let inode = Arc::new(Inode::at(&self.directory, &self.name)?);
-        if !inode.metadata()?.is_dir() {
-            return self.remove(UnlinkatFlags::NoRemoveDir);
-        }
-        for entry in inode.entries()?.collect::<Vec<_>>() {
-            DirEntry::new(&inode, &entry?.file_name()).remove_all()?;
-        }
-        self.remove(UnlinkatFlags::RemoveDir)
-    }
 }
 
 /// How names were.

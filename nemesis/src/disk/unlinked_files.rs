@@ -10,9 +10,9 @@ use nix::fcntl::AtFlags;
 use nix::unistd::{UnlinkatFlags, linkat};
 use parking_lot::Mutex;
 
+use super::dir_entry::DirEntry;
 use super::inode::Inode;
 use super::undo_log::FileKey;
-use super::undo_record::DirEntry;
 
 /// How many names each file has in the directory of unlinked files. Nobody is to know of them.
 #[derive(Debug, Default)]

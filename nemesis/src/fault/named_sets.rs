@@ -1,6 +1,6 @@
 //! Named sets of faults, such as `standard` and `disk`.
 
-use super::{Category, Fault, all};
+use super::{Category, Fault};
 
 /// Some faults under one name.
 pub struct Set {
@@ -8,7 +8,7 @@ pub struct Set {
     pub name: &'static str,
     /// What is in it, in a few words.
     pub summary: &'static str,
-    holds: fn(&dyn Fault) -> bool,
+    pub(super) holds: fn(&dyn Fault) -> bool,
 }
 
 /// Every set there is, from the mildest to the harshest.
@@ -54,11 +54,6 @@ impl Set {
     /// The set of this name.
     pub fn find(name: &str) -> Option<&'static Set> {
         SETS.iter().find(|set| set.name == name)
-    }
-
-    /// What is in it.
-    pub fn faults(&self) -> impl Iterator<Item = &'static dyn Fault> {
-        all().filter(|fault| (self.holds)(*fault) && !fault.runs_twins() && !fault.needs_strict_disks())
     }
 }
 

@@ -38,3 +38,10 @@ pub fn find_with(own: &'static [CommandFault], name: &str) -> Option<&'static dy
     let mut own = own.iter().map(|fault| -> &dyn Fault { fault });
     own.find(|fault| fault.name() == name).or_else(|| find(name))
 }
+
+impl Set {
+    /// What is in it.
+    pub fn faults(&self) -> impl Iterator<Item = &'static dyn Fault> {
+        all().filter(|fault| (self.holds)(*fault) && !fault.runs_twins() && !fault.needs_strict_disks())
+    }
+}

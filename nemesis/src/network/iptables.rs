@@ -7,8 +7,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use super::addresses::{CLIENTS, address};
 use super::link::{Endpoint, Interference, Link, LinkFault};
-use super::netns::{CLIENTS, address};
 
 /// What a network of namespaces needs to be cut by packet filters.
 #[derive(Clone, Debug, PartialEq, Eq)]

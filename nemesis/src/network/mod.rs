@@ -1,5 +1,6 @@
 //! The network between nodes and clients, and how its links are cut.
 
+mod addresses;
 pub(crate) mod container_filter;
 mod endpoint;
 mod iptables;
@@ -63,7 +64,7 @@ fn fixed_port(role: PortRole) -> u16 {
 impl Network {
     pub(crate) fn listen(&self, node: usize, role: PortRole) -> SocketAddr {
         match self {
-            Network::Netns(_) => (netns::address(Endpoint::Node(node)), fixed_port(role)).into(),
+            Network::Netns(_) => (addresses::address(Endpoint::Node(node)), fixed_port(role)).into(),
             Network::Containers(_, fronts) => fronts[node][1].address(),
             Network::Proxy(proxy) => proxy.listen(node, role),
             Network::Messages(_) => (Ipv4Addr::LOCALHOST, 0).into(),
@@ -81,7 +82,7 @@ impl Network {
 
     pub(crate) fn control_source(&self) -> Option<IpAddr> {
         match self {
-            Network::Netns(_) => Some(netns::control_source()),
+            Network::Netns(_) => Some(addresses::control_source()),
             Network::Containers(..) | Network::Proxy(_) | Network::Messages(_) | Network::Attached(_) => None,
         }
     }

@@ -15,7 +15,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -23,6 +22,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, spawn_blocking};
 
+use super::addresses::{CLIENTS, CONTROL, address};
 use super::container_filter::ContainerFilters;
 use super::endpoint::{self, End, Ends, LocalEnd, RemoteEnd};
 use super::iptables::{self, Iptables};
@@ -37,9 +37,6 @@ use crate::netlink;
 /// More nodes than anyone wants. All namespaces share the kernel's table of neighbours, which by default has room for
 /// 1024: with more nodes, each of which knows all others, the host's own would be lost from it.
 const NODES_MAX: usize = 30;
-
-pub(super) const CLIENTS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 254);
-pub(super) const CONTROL: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 253);
 
 /// The links for which a probe has an expectation. Slow or lossy links may show either result.
 #[derive(Debug, PartialEq, Eq)]
@@ -90,33 +87,6 @@ pub(crate) struct Netns {
     faults: Arc<Mutex<LinkFaults>>,
     prober: Arc<Mutex<Prober>>,
     recovery: Recovery,
-}
-
-/// The address of a node, or of the clients.
-pub(crate) fn address(end: Endpoint) -> Ipv4Addr {
-    match end {
-        Endpoint::Node(index) => Ipv4Addr::new(10, 77, 0, u8::try_from(index + 1).unwrap_or(u8::MAX)),
-        Endpoint::Clients => CLIENTS,
-    }
-}
-
-/// The end that has this address.
-pub(super) fn end_of(address: Ipv4Addr) -> Option<Endpoint> {
-    match address.octets() {
-        _ if address == CLIENTS || address == CONTROL => Some(Endpoint::Clients),
-        [10, 77, 0, number] => Some(Endpoint::Node(usize::from(number).checked_sub(1)?)),
-        _ => None,
-    }
-}
-
-/// Whether it is the address that no fault cuts.
-pub(super) fn is_control(address: Ipv4Addr) -> bool {
-    address == CONTROL
-}
-
-/// The address from which the controller asks nodes how they are.
-pub(crate) fn control_source() -> IpAddr {
-    CONTROL.into()
 }
 
 impl Netns {

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::addresses::address;
 use super::link::Endpoint;
-use super::netns::address;
 
 /// The kernel's setting that bounds how long TCP waits before it tries again.
 pub(crate) const BACK_OFF: &str = "/proc/sys/net/ipv4/tcp_rto_max_ms";

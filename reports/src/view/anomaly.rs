@@ -7,6 +7,7 @@ use partita_checker::{Analysis, Anomaly, Edge, Partial, Step, Stuck, revisions};
 use partita_history::{History, Moment, OpId, Operation};
 use serde::Serialize;
 
+use super::anomaly_operations::{core, named};
 use super::faults::Band;
 use super::revision_chart::{self, RevisionChart};
 use super::{isolation, seconds, severity};
@@ -20,8 +21,6 @@ use crate::transaction_labels::KeyFilter;
 
 /// How many anomalies are drawn. The rest is counted.
 pub(super) const ANOMALIES_MAX: usize = 20;
-/// How many operations of the counterexample are drawn.
-const CORE_MAX: usize = 60;
 /// How many operations around the counterexample are drawn, in grey.
 const CONTEXT_MAX: usize = 48;
 /// How many attempts at an order are shown, and how many of the last steps of each.
@@ -245,32 +244,6 @@ fn part(anomaly: &Anomaly, id: OpId) -> Part {
     }
 }
 
-/// The operations that the anomaly refers to.
-fn named(history: &History, anomaly: &Anomaly) -> BTreeSet<OpId> {
-    let named = anomaly.operations.iter().copied().chain(essential(anomaly));
-    named.filter(|&id| id < history.len()).collect()
-}
-
-/// The culprit, and those that contradict one another.
-fn essential(anomaly: &Anomaly) -> impl Iterator<Item = OpId> {
-    let in_edges = anomaly.edges.iter().flat_map(|edge| [edge.before, edge.after]);
-    [anomaly.culprit].into_iter().chain(in_edges)
-}
-
-/// The operations of the counterexample, in order. If there are too many, it keeps those that contradict each other,
-/// and then those nearest to the culprit.
-pub(crate) fn core(history: &History, anomaly: &Anomaly) -> Vec<OpId> {
-    let essential: BTreeSet<OpId> = essential(anomaly).collect();
-    let mut core: Vec<OpId> = named(history, anomaly).into_iter().collect();
-    core.sort_by_key(|id| {
-        let far = id.abs_diff(anomaly.culprit);
-        (far > 0, !essential.contains(id), far)
-    });
-    core.truncate(CORE_MAX);
-    core.sort_unstable();
-    core
-}
-
 /// The stretch of the history that the counterexample covers.
 fn window(history: &History, core: &[OpId]) -> (Moment, Moment) {
     let operations = || core.iter().map(|&id| history.operation(id));
@@ -364,6 +337,7 @@ mod tests {
     use partita_history::{Event, EventType, OpEvent, Value};
 
     use super::*;
+    use crate::view::anomaly_operations::CORE_MAX;
 
     #[test]
     fn of_a_long_counterexample_the_end_is_drawn() {

@@ -1,6 +1,7 @@
 //! The view model: the JSON that is embedded in the report, and drawn by its script.
 
 mod anomaly;
+mod anomaly_operations;
 mod commit_index;
 mod coverage;
 mod faults;
@@ -19,7 +20,7 @@ mod severity;
 use partita_checker::Verdict;
 use serde::Serialize;
 
-pub(crate) use anomaly::core;
+pub(crate) use anomaly_operations::core;
 
 use crate::anomaly_context;
 use crate::columns::{self, Columns};

@@ -178,7 +178,7 @@ fn changes(operation: &Operation<'_>) -> Vec<String> {
 }
 
 fn answered(history: &History, anomaly: &Anomaly) -> Vec<Lane> {
-    let mut core = super::core(history, anomaly);
+    let mut core = super::anomaly_operations::core(history, anomaly);
     core.sort_by_key(|&id| history.operation(id).deadline());
     let mut members: BTreeMap<String, Vec<Chip>> = BTreeMap::new();
     let mut store: BTreeMap<i64, Vec<String>> = BTreeMap::new();

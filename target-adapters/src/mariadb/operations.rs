@@ -2,9 +2,9 @@
 
 use partita_history::Value;
 
-use super::client::Transaction;
 use super::connection::MariaDbError;
 use super::protocol::{QueryResult, Row, quoted};
+use super::transaction::Transaction;
 use crate::bank_over_registers::{self, ACCOUNTS, INITIAL};
 use crate::client_skeleton::to_json;
 use crate::{Completion, Request, micro_ops};

@@ -2,8 +2,8 @@
 
 use rustc_hash::FxHashMap;
 
+use super::canonical_functions::canonical;
 use super::key_not_found::is_no_such_key;
-use super::records::canonical_functions::canonical;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Columns, Functions, Options, ReadError, kafka_fields};
 use crate::history::final_marks::is_final_read;

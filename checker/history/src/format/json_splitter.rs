@@ -162,3 +162,41 @@ impl<'a> JsonObjects<'a> {
         Ok(None)
     }
 }
+
+/// The names of the first object's members, each with the text that follows; `None` if there is no object.
+pub(super) fn first_members(text: &[u8]) -> Option<Vec<(String, &[u8])>> {
+    let rest = without_comments(text);
+    let rest = rest.strip_prefix(b"[").unwrap_or(rest).trim_ascii_start();
+    rest.strip_prefix(b"{")?;
+    let (mut members, mut depth) = (Vec::new(), 0_usize);
+    let mut at = 0;
+    while let Some(&byte) = rest.get(at) {
+        at += 1;
+        match byte {
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' if depth == 1 => break,
+            b'}' | b']' => depth -= 1,
+            b'"' => {
+                let begin = at;
+                while rest.get(at).is_some_and(|&byte| byte != b'"') {
+                    at += if rest[at] == b'\\' { 2 } else { 1 };
+                }
+                // The text may be cut anywhere.
+                if at >= rest.len() {
+                    break;
+                }
+                let name = &rest[begin..at];
+                at += 1;
+                let after = rest.get(at..).unwrap_or_default().trim_ascii_start();
+                if let (1, Some(value)) = (depth, after.strip_prefix(b":")) {
+                    members.push((
+                        String::from_utf8_lossy(name).into_owned(),
+                        value.trim_ascii_start(),
+                    ));
+                }
+            }
+            _ => {}
+        }
+    }
+    Some(members)
+}

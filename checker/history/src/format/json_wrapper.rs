@@ -4,7 +4,8 @@ use std::io::{BufRead, Read};
 
 use super::byte_reader::Location;
 use super::json::mistake;
-use super::records::json::{Members, first_members, is_operation};
+use super::json_splitter::first_members;
+use super::records::json::{Members, is_operation};
 use super::{Options, ReadError, read_plain, unreadable};
 use crate::History;
 

@@ -9,6 +9,8 @@
 
 mod blocks;
 mod byte_reader;
+mod canonical_functions;
+mod columns;
 mod date;
 pub mod edn;
 mod error;
@@ -23,21 +25,23 @@ mod json_wrapper;
 pub mod jsonl;
 mod kafka_fields;
 mod key_not_found;
+mod outcome_words;
 mod plain_events;
 mod porcupine_kv;
 mod records;
 mod strip_line_prefixes;
 mod text_encoding;
+mod time;
 mod unknown_fields;
 mod zstd;
 
 use std::io::{BufRead, BufReader, Cursor, Read};
 
+pub use columns::Columns;
 pub use error::ReadError;
 use flate2::bufread::MultiGzDecoder;
 pub use function_renames::Functions;
 pub use key_not_found::is_no_such_key;
-pub use records::columns::Columns;
 
 use crate::History;
 pub use crate::value::DEPTH_MAX;

@@ -2,8 +2,8 @@
 //! ignoring it would check a different history.
 
 use super::key_not_found::{is_no_such_key, words};
-use super::records::{canonical_functions, outcome_words};
 use super::{Columns, ReadError};
+use super::{canonical_functions, outcome_words};
 use crate::{History, Outcome};
 
 /// At most this many names are tracked. An input with more uses names as data.

@@ -22,7 +22,7 @@ pub(in crate::monitor) fn counting(classes: &Classes, initial: i64) -> Box<dyn M
     let step = |class: &OpClass| match (class.action, &class.argument, &class.result) {
         (counter::READ, _, Value::Int(count)) => Ok(observe(state(*count), state(*count), None)),
         (counter::ADD, Value::Int(1), count) => Ok(change(count, state, 0)),
-        _ => Err(crate::monitor::counter::OTHER),
+        _ => Err(crate::monitor::NOT_BY_ONE),
     };
     monitor(
         classes.iter().map(step).collect(),

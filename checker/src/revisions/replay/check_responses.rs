@@ -7,7 +7,7 @@ use partita_history::{OpId, Outcome, counted};
 use super::Replay;
 use crate::revisions::change_log::Content;
 use crate::revisions::findings::{Focus, Kind, Words};
-use crate::revisions::parse_requests::{Condition, Key, Read, Request, Selection, Step};
+use crate::revisions::index::{Condition, Key, Read, Request, Selection, Step};
 
 /// Up to so many keys of a selection are visited though a response does not name them. It keeps the time near-linear.
 const VISITED_MAX: usize = 256;

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
 use super::findings::{Findings, Focus, Kind, Words};
-use super::parse_requests::{Index, Key, Lease, NEVER, Read, Revision, Step};
+use super::index::{Index, Key, Lease, NEVER, Read, Revision, Step};
 use super::real_time::HighWater;
 
 /// What happens at a revision, in this order. Each holds a number in the index or the log.

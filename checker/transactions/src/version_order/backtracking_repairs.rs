@@ -5,28 +5,16 @@
 //! that follows from one broken pair. One that grows too large is undone, and is tried again after all others, with other
 //! choices and a higher limit. Thus one hard place can't hide a plain contradiction elsewhere.
 
+use super::repair_queue::Repair;
 use super::repair_queue::RepairPriority;
-use super::search::Search;
+use super::search::{PARTS, Search};
 use super::topological_order::Checkpoint;
 use crate::version_index::NONE;
 
 /// A move over more places than this is long.
 const SHORT_MAX: u32 = 32;
-/// The ends of an edge may meet after 0 to this many parts of the way between them.
-pub(super) const PARTS: u32 = 4;
 /// How many long moves the first attempt at a repair may make. That doubles with every second attempt.
 const MOVES_FIRST: u64 = 100;
-
-/// A repair that is under way.
-pub(super) struct Repair {
-    first: RepairPriority,
-    /// How long the trail was before it.
-    trail: usize,
-    moves: u64,
-    pub(super) generation: u32,
-    /// The chains that it has swapped.
-    pub(super) swaps: Vec<[u32; 2]>,
-}
 
 impl Search<'_, '_> {
     /// Begins the repair of the first chain in the queue. The last one stands, and needs its decisions no more.

@@ -47,3 +47,14 @@ impl RepairQueue {
         }
     }
 }
+
+/// A repair that is under way.
+pub(super) struct Repair {
+    pub(super) first: RepairPriority,
+    /// How long the trail was before it.
+    pub(super) trail: usize,
+    pub(super) moves: u64,
+    pub(super) generation: u32,
+    /// The chains that it has swapped.
+    pub(super) swaps: Vec<[u32; 2]>,
+}

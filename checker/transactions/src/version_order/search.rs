@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 
 use rustc_hash::FxHashMap;
 
-use super::backtracking_repairs::{PARTS, Repair};
 use super::chains::Chains;
 use super::learning::{Learner, Literal, Nogood};
+use super::repair_queue::Repair;
 use super::repair_queue::{RepairPriority, RepairQueue};
 use super::topological_order::{Cause, Change, Path, TopologicalOrder};
 use crate::budget::{Budget, Spent};
@@ -16,6 +16,8 @@ use crate::version_index::{Dependency, VersionIndex};
 
 /// How much memory the learned nogoods and their cycles may take.
 const BYTES_MAX: usize = 1 << 30;
+/// The ends of an edge may meet after 0 to this many parts of the way between them.
+pub(super) const PARTS: u32 = 4;
 
 /// `Err` has the empty nogood: there is no order.
 pub(super) type Solved = Result<(), Nogood>;

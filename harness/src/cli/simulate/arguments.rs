@@ -8,8 +8,8 @@ use anyhow::{anyhow, ensure};
 use clap::Parser;
 use partita_simulator::Options;
 
-use super::output::replay_command;
 use crate::own_executable::first_line;
+use crate::own_executable::quoted;
 use crate::simulate::Simulation;
 use crate::units;
 
@@ -182,4 +182,12 @@ impl Arguments {
 /// Checks a command line that begins with `simulate`, without running it.
 pub(crate) fn check(words: &[String]) -> anyhow::Result<()> {
     Arguments::parse(words)?.simulation().map(drop)
+}
+
+/// The command that repeats a scenario.
+pub(super) fn replay_command(protocol: &str, file: &Path) -> String {
+    format!(
+        "partita simulate {protocol} --scenario {}",
+        quoted(&file.display().to_string())
+    )
 }

@@ -8,8 +8,8 @@ use partita_simulator::{Options, Scenario, Violation};
 use serde_json::json;
 
 use super::arguments::Arguments;
+use super::arguments::replay_command;
 use crate::console::json_result;
-use crate::own_executable::quoted;
 use crate::simulate::seed_sweep::Totals;
 use crate::units::counted;
 
@@ -119,14 +119,6 @@ pub(in crate::cli) fn smaller(
         after.options.clients,
         violation.what,
         replay_command(&before.protocol, file)
-    )
-}
-
-/// The command that repeats a scenario.
-pub(super) fn replay_command(protocol: &str, file: &Path) -> String {
-    format!(
-        "partita simulate {protocol} --scenario {}",
-        quoted(&file.display().to_string())
     )
 }
 

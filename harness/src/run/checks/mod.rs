@@ -9,7 +9,7 @@ mod ran_as_planned;
 mod recovery;
 pub(super) mod replica_agreement;
 mod thresholds;
-pub(super) mod unexpected_exits;
+mod unexpected_exits;
 mod unparsed_read_responses;
 
 use partita_checker::Analysis;

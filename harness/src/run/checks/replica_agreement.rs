@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use partita_targets::Checksum;
 
-use crate::run::node_status::StatusPoller;
 use crate::verdict::CheckOutcome;
 
 /// How long nodes may take to reach the same position after the last operation.
-const LIMIT: Duration = Duration::from_secs(10);
+pub(crate) const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
 
 /// How many blocks of operations are remembered: the newest.
 const REMEMBERED: usize = 10_000;
@@ -45,30 +44,11 @@ impl AppliedBlocks {
     }
 }
 
-/// Compares all nodes once they are at the same position; `None` if the target has no checksums.
-pub(crate) async fn compare(status: &StatusPoller, names: &[String]) -> Option<CheckOutcome> {
-    let deadline = tokio::time::Instant::now() + LIMIT;
-    loop {
-        let sums = status.checksums().await;
-        if sums.iter().any(|sums| matches!(sums, Ok(None))) {
-            return None;
-        }
-        let known = names
-            .iter()
-            .zip(&sums)
-            .filter_map(|(name, sums)| Some((name.as_str(), sums.as_ref().ok()?.as_ref()?)));
-        let result = status
-            .divergence()
-            .map_or_else(|| judge(names.len(), known), CheckOutcome::Invalid);
-        if !matches!(result, CheckOutcome::Undecided(_)) || tokio::time::Instant::now() >= deadline {
-            return Some(result);
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-}
-
 /// Compares the checksums of the nodes that answered.
-fn judge<'a>(nodes: usize, known: impl Iterator<Item = (&'a str, &'a Checksum)>) -> CheckOutcome {
+pub(crate) fn compare<'a>(
+    nodes: usize,
+    known: impl Iterator<Item = (&'a str, &'a Checksum)>,
+) -> CheckOutcome {
     let mut positions: BTreeMap<u64, BTreeMap<&str, Vec<&str>>> = BTreeMap::new();
     for (node, Checksum { position, sum }) in known {
         let sums = positions.entry(*position).or_default();
@@ -99,7 +79,7 @@ fn judge<'a>(nodes: usize, known: impl Iterator<Item = (&'a str, &'a Checksum)>)
     }
     CheckOutcome::Undecided(format!(
         "the nodes could not be compared, because after {} s without operations they were still at different positions ({})",
-        LIMIT.as_secs(),
+        CATCH_UP_LIMIT.as_secs(),
         at.join(", ")
     ))
 }
@@ -121,7 +101,7 @@ mod tests {
                 )
             })
             .collect();
-        judge(3, sums.iter().map(|(node, sum)| (*node, sum)))
+        compare(3, sums.iter().map(|(node, sum)| (*node, sum)))
     }
 
     #[test]

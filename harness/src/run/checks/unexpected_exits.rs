@@ -1,7 +1,5 @@
 //! Checks that no node exited by itself.
 
-use partita_nemesis::{Cluster, UnexpectedExit};
-
 use super::Evidence;
 use crate::verdict::CheckOutcome;
 
@@ -14,17 +12,4 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
             CheckOutcome::Invalid(format!("nodes ended by themselves, {count} times: {exits}"))
         }
     })
-}
-
-/// Describes the exits that no fault caused, each with the last lines of its log.
-pub(crate) fn unexpected_exits(cluster: &Cluster) -> Vec<String> {
-    let describe = |exit: &UnexpectedExit| {
-        let program = match exit.is_other {
-            true => ", and it ran the other program (--binary-b)",
-            false => "",
-        };
-        let log = Vec::from_iter(exit.last_words.lines().map(str::trim)).join(" | ");
-        format!("{}: {}{program}; its log ends: {log}", exit.node, exit.exit)
-    };
-    cluster.unexpected_exits().iter().map(describe).collect()
 }

@@ -2,6 +2,7 @@
 //! runs. The rest of the run does not ask which.
 
 mod attached;
+mod find_programs;
 mod started;
 
 use std::path::{Path, PathBuf};

@@ -1,9 +1,12 @@
-//! Which top-level modules of a crate use which others, read from its source.
+//! Which modules of a crate use which of their siblings, read from its source.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For each top-level module, the others that it uses, each with a file in which it does.
+/// For each module, the siblings that it or its submodules use, each with a file that does. Modules are named by their
+/// paths, such as `search::fifo_queue`. A module and its own submodules count as one, and may use each other.
 pub(super) type Imports = BTreeMap<String, BTreeMap<String, String>>;
+
+type ModulePath<'a> = Vec<&'a str>;
 
 /// The imports of a crate, from the text of each file by its path below `src/`. Tests may use everything, and are left
 /// out. So are the deprecated aliases, which must be re-exported wherever their names used to be.
@@ -12,32 +15,59 @@ pub(super) fn imports(files: &BTreeMap<String, String>) -> Imports {
         .iter()
         .filter(|(name, _)| !name.contains("tests") && *name != "deprecated.rs");
     let files: BTreeMap<&str, Vec<&str>> = files.map(|(name, text)| (name.as_str(), tokens(text))).collect();
-    let is_root = |name: &str| matches!(name, "lib.rs" | "main.rs");
-    let modules: BTreeSet<&str> = files
-        .keys()
-        .filter(|name| !is_root(name))
-        .map(|name| module(name)[0])
-        .collect();
+    let mut names = Names {
+        modules: files.keys().map(|name| module(name)).collect(),
+        ..Names::default()
+    };
+    for (name, tokens) in &files {
+        names.add_uses(module(name), tokens);
+    }
 
-    // What a name at the root stands for: `crate::Verdict` is `verdict`, and an inline facade is all that it re-exports.
-    let mut exported: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for (_, tokens) in files.iter().filter(|(name, _)| is_root(name)) {
-        let (mut depth, mut facade) = (0, None);
+    let modules = names.modules.iter().filter(|module| !module.is_empty());
+    let mut imports: Imports = modules
+        .map(|module| (module.join("::"), BTreeMap::new()))
+        .collect();
+    for (name, tokens) in &files {
+        let own = module(name);
+        let starts =
+            (1..tokens.len()).filter(|&at| matches!(tokens[at], "crate" | "super") && tokens[at - 1] != "::");
+        for (path, _) in starts.flat_map(|at| paths(&tokens[at..]).0) {
+            for used in names.resolve(&own, own.clone(), &path) {
+                let shared = own.iter().zip(&used).take_while(|(a, b)| a == b).count();
+                if shared < own.len() && shared < used.len() {
+                    let found = imports.get_mut(&own[..=shared].join("::")).unwrap();
+                    found.insert(used[..=shared].join("::"), (*name).to_owned());
+                }
+            }
+        }
+    }
+    imports
+}
+
+#[derive(Default)]
+struct Names<'a> {
+    /// The modules that have a file.
+    modules: BTreeSet<ModulePath<'a>>,
+    /// The paths that a module imports under a name. An inline module stands for all that it re-exports.
+    uses: BTreeMap<(ModulePath<'a>, &'a str), Vec<ModulePath<'a>>>,
+}
+
+impl<'a> Names<'a> {
+    fn add_uses(&mut self, module: ModulePath<'a>, tokens: &[&'a str]) {
+        let (mut depth, mut inline) = (0, None);
         for (at, &token) in tokens.iter().enumerate() {
             match token {
                 "{" => depth += 1,
+                "}" if depth == 1 => (depth, inline) = (0, None),
                 "}" => depth -= 1,
-                "mod" if depth == 0 => facade = Some(tokens[at + 1]),
-                "use" => {
-                    for (path, name) in paths(&tokens[at + 1..]).0 {
-                        let from = path
-                            .iter()
-                            .find(|part| !matches!(**part, "crate" | "self" | "super"));
-                        let name = facade.filter(|_| depth > 0).unwrap_or(name);
-                        exported
-                            .entry(name)
-                            .or_default()
-                            .extend(from.and_then(|from| modules.get(from)));
+                "mod" if depth == 0 && tokens[at + 2] == "{" => inline = Some(tokens[at + 1]),
+                "use" if depth == 0 || inline.is_some() => {
+                    for (mut path, name) in paths(&tokens[at + 1..]).0 {
+                        if inline.is_some() && path[0] == "super" {
+                            path.remove(0);
+                        }
+                        let key = (module.clone(), inline.unwrap_or(name));
+                        self.uses.entry(key).or_default().push(path);
                     }
                 }
                 _ => {}
@@ -45,32 +75,34 @@ pub(super) fn imports(files: &BTreeMap<String, String>) -> Imports {
         }
     }
 
-    let mut imports: Imports = modules
-        .iter()
-        .map(|&module| (module.to_owned(), BTreeMap::new()))
-        .collect();
-    for (name, tokens) in files.iter().filter(|(name, _)| !is_root(name)) {
-        let own = module(name);
-        let starts =
-            (1..tokens.len()).filter(|&at| matches!(tokens[at], "crate" | "super") && tokens[at - 1] != "::");
-        for (path, _) in starts.flat_map(|at| paths(&tokens[at..]).0) {
-            let up = path.iter().take_while(|part| **part == "super").count();
-            let first = match path[0] {
-                "crate" => path.get(1),
-                _ => path.get(up).filter(|_| up >= own.len()),
-            };
-            let used = match first {
-                Some(&"*") => modules.clone(),
-                Some(first) if modules.contains(first) => BTreeSet::from([*first]),
-                Some(first) => exported.get(first).cloned().unwrap_or_default(),
-                None => continue,
-            };
-            let others = used.into_iter().filter(|used| *used != own[0]);
-            let found = imports.get_mut(own[0]).unwrap();
-            found.extend(others.map(|used| (used.to_owned(), (*name).to_owned())));
+    /// Follows `path` from `module` until it ends, or leaves `user` and the modules around that.
+    fn resolve(&self, user: &[&str], mut module: ModulePath<'a>, path: &[&'a str]) -> Vec<ModulePath<'a>> {
+        let Some((&first, rest)) = path.split_first().filter(|_| user.starts_with(&module)) else {
+            return vec![module];
+        };
+        let child = [&module[..], &[first]].concat();
+        match first {
+            "crate" => module.clear(),
+            "super" => drop(module.pop()),
+            "self" => {}
+            "*" => {
+                let below = self.modules.iter().filter(|other| other.starts_with(&module));
+                return below.cloned().collect();
+            }
+            _ if self.modules.contains(&child) => module = child,
+            _ => {
+                let Some(imported) = self.uses.get(&(module.clone(), first)) else {
+                    return vec![module];
+                };
+                // `use name::name` starts in another crate.
+                let imported = imported.iter().filter(|path| path[0] != first);
+                return imported
+                    .flat_map(|path| self.resolve(user, module.clone(), &[path, rest].concat()))
+                    .collect();
+            }
         }
+        self.resolve(user, module, rest)
     }
-    imports
 }
 
 /// The groups of modules that use each other, directly or through others: each as its names in order, separated by spaces.
@@ -105,10 +137,10 @@ pub(super) fn cycles(imports: &Imports) -> BTreeSet<String> {
 }
 
 /// The path of the module in this file.
-fn module(file: &str) -> Vec<&str> {
-    file.trim_end_matches(".rs")
-        .trim_end_matches("/mod")
-        .split('/')
+fn module(file: &str) -> ModulePath<'_> {
+    let parts = file.trim_end_matches(".rs").split('/');
+    parts
+        .filter(|part| !matches!(*part, "mod" | "lib" | "main"))
         .collect()
 }
 
@@ -191,9 +223,10 @@ fn imports_are_found_however_they_are_written() {
         ("a.rs", "use crate::{b::{self, X}, Other};"),
         (
             "b/mod.rs",
-            "// crate::a\nconst X: (char, &str) = ('\"', \"\\\" crate::a\");",
+            "use other::Y; // crate::a\nconst X: (char, &str) = ('\"', \"\\\" crate::a\");",
         ),
-        ("b/inner.rs", "use super::a; fn f() { super::super::c::f() }"),
+        ("b/inner.rs", "use super::{a, Y}; fn f() { super::super::c::f() }"),
+        ("b/other.rs", "use crate::b::inner::f;"),
         ("b/tests.rs", "use crate::a;"),
         (
             "c.rs",
@@ -213,6 +246,20 @@ fn imports_are_found_however_they_are_written() {
         .iter()
         .flat_map(|(from, used)| used.keys().map(move |to| format!("{from}>{to}")))
         .collect();
-    assert_eq!(arrows, ["a>b", "a>c", "b>c", "c>d", "d>b"]);
-    assert_eq!(cycles(&imports), BTreeSet::from(["b c d".to_owned()]));
+    assert_eq!(
+        arrows,
+        [
+            "a>b",
+            "a>c",
+            "b>c",
+            "b::inner>b::other",
+            "b::other>b::inner",
+            "c>d",
+            "d>b"
+        ]
+    );
+    assert_eq!(
+        cycles(&imports),
+        BTreeSet::from(["b c d".to_owned(), "b::inner b::other".to_owned()])
+    );
 }

@@ -9,8 +9,8 @@ use std::net::Ipv4Addr;
 use super::socket::Port;
 use crate::netlink::Netlink;
 use crate::netlink::redirect::Redirect;
+use crate::network::addresses::{CONTROL, address};
 use crate::network::link::{Endpoint, Link};
-use crate::network::netns::{CONTROL, address};
 
 /// Control's redirects have numbers above those of the links.
 const CONTROL_NUMBERS: u32 = 0x100;

@@ -36,8 +36,8 @@ use self::frame::FrameKind;
 pub(super) use self::frame_decisions::{Action, Core};
 pub(super) use self::frame_relay::relay_frames;
 use self::socket::Port;
+use super::addresses::{end_of, is_control};
 use super::link::{Endpoint, Link, LinkFault};
-use super::netns::{end_of, is_control};
 
 /// So many frames of one port are served before the next port has its turn.
 const TURN: usize = 32;

@@ -40,6 +40,7 @@ mod preallocate;
 mod recovery;
 mod scan;
 mod segment;
+mod segment_header;
 mod snapshot;
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail, ensure};
 
 use super::frame::{self, FRAME_HEADER_BYTES};
-use super::segment::{HEADER_BYTES, Header};
+use super::segment_header::{HEADER_BYTES, Header};
 
 /// How much is read at once. A frame that is longer is a piece by itself.
 const PIECE_BYTES: usize = 2 << 20;

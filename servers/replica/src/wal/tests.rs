@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use super::directory::{segment_path, snapshot_path, temporary};
 use super::frame::FrameBuilder;
 use super::recovery::Opened;
-use super::segment::HEADER_BYTES;
+use super::segment_header::HEADER_BYTES;
 use super::{Wal, WalEvent, Write};
 
 /// Small, so that the tests are quick, and yet more than what they write.

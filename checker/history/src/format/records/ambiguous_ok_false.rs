@@ -3,7 +3,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::event_order::{Row, Rows, Timestamp};
+use super::rows::{Row, Rows, Timestamp};
 use crate::format::ReadError;
 use crate::{Outcome, Value};
 

@@ -1,8 +1,8 @@
 //! One cell of a table, or one member of a JSON object.
 
-use super::time::refuse_rounded;
 use crate::Value;
 use crate::format::byte_reader::Location;
+use crate::format::time::refuse_rounded;
 
 /// A cell, as it was written.
 #[derive(Clone, Debug, Default)]

@@ -7,8 +7,8 @@ use std::io::BufRead;
 
 use super::Records;
 use super::cell::Cell;
-use super::columns::{Assignment, Columns, Name};
 use crate::format::byte_reader::{ByteReader, Location};
+use crate::format::columns::{Assignment, Columns, Name};
 use crate::format::{Format, Options, ReadError, unreadable};
 
 pub(in crate::format) const FORMAT: Format = Format {

@@ -13,110 +13,16 @@ use std::collections::BinaryHeap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::canonical_functions::{self, Evidence};
-use super::outcome_words::is_mismatch;
-use super::time::{Unit, is_fraction, nanoseconds};
+use super::rows::{Row, Rows, Timestamp};
+use crate::format::canonical_functions::{self, Evidence};
 use crate::format::history_builder::Builder;
+use crate::format::outcome_words::is_mismatch;
+use crate::format::time::{Unit, is_fraction, nanoseconds};
 use crate::format::{Options, ReadError, is_no_such_key};
 use crate::history::Record;
-use crate::{Dialect, EventType, History, Outcome, Value};
-
-/// The most operations that are read from records: all are held until the last is known, some 300 bytes each.
-const OPERATIONS_MAX: usize = 20_000_000;
-
-/// When something was said to happen.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Timestamp {
-    /// In parts, as [`Unit::convert`] has them; or of an unknown unit.
-    pub(super) time: i128,
-    /// The place of its record among all.
-    pub(super) position: u64,
-}
-
-/// One operation.
-#[derive(Clone, Debug)]
-pub(super) struct Row {
-    /// Where it stood.
-    pub(super) line: u64,
-    /// The number of its client's name, and that of its function.
-    pub(super) client: usize,
-    pub(super) f: usize,
-    pub(super) key: Option<Value>,
-    pub(super) input: Value,
-    /// `None` if it has none beside its argument.
-    pub(super) output: Option<Value>,
-    pub(super) start: Timestamp,
-    /// `None` if nobody saw its end.
-    pub(super) end: Option<Timestamp>,
-    pub(super) outcome: Outcome,
-    pub(super) node: Option<String>,
-    pub(super) error: Option<String>,
-    pub(super) details: Details,
-}
-
-/// What a record may say beside argument and result.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Details {
-    /// Whether a read found its key.
-    pub(super) found: Option<bool>,
-    /// Its result has `Ok: false`, and nothing says why.
-    pub(super) is_ok_false: bool,
-    /// `found` is from `Ok`, which also says whether a compare-and-set found what it wanted.
-    pub(super) is_found_ok: bool,
-    /// The version that it found or made, and the one that it required.
-    pub(super) version: Option<i64>,
-    pub(super) if_version: Option<i64>,
-    /// A result that was taken for how it went: `done`, `lost`.
-    pub(super) word: Option<String>,
-}
-
-/// Numbers for names.
-#[derive(Debug, Default)]
-pub(super) struct Names {
-    numbers: FxHashMap<String, usize>,
-    pub(super) names: Vec<String>,
-}
-
-impl Names {
-    pub(super) fn number(&mut self, name: &str) -> usize {
-        if let Some(&number) = self.numbers.get(name) {
-            return number;
-        }
-        self.names.push(name.to_owned());
-        self.numbers.insert(name.to_owned(), self.names.len() - 1);
-        self.names.len() - 1
-    }
-}
-
-/// All operations that were read.
-#[derive(Debug, Default)]
-pub(super) struct Rows {
-    pub(super) rows: Vec<Row>,
-    pub(super) clients: Names,
-    pub(super) functions: Names,
-    /// Whether the records are events (calls and returns), which come in order.
-    pub(super) are_events: bool,
-    /// What numbers count, if that is known. Dates are in nanoseconds.
-    pub(super) unit: Option<Unit>,
-    pub(super) notes: Vec<String>,
-    pub(super) dialect: Dialect,
-}
+use crate::{EventType, History, Outcome, Value};
 
 impl Rows {
-    /// Adds an operation; its number.
-    ///
-    /// # Errors
-    /// If there are too many.
-    pub(super) fn push(&mut self, row: Row) -> Result<usize, String> {
-        if self.rows.len() == OPERATIONS_MAX {
-            return Err(format!(
-                "more than {OPERATIONS_MAX} operations: records of calls and returns hold at most so many"
-            ));
-        }
-        self.rows.push(row);
-        Ok(self.rows.len() - 1)
-    }
-
     /// The history of all operations.
     ///
     /// # Errors

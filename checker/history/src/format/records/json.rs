@@ -7,11 +7,11 @@ use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::cell::Cell;
-use super::columns::{Assignment, Column, Columns, Name, Rows};
 use super::{Records, etcd_robustness};
 use crate::format::byte_reader::ByteReader;
+use crate::format::columns::{Assignment, Column, Columns, Name, Rows};
 use crate::format::json::mistake;
-use crate::format::json_splitter::{JsonObjects, without_comments};
+use crate::format::json_splitter::{JsonObjects, first_members};
 use crate::format::{Format, Options, ReadError};
 
 pub(in crate::format) const FORMAT: Format = Format {
@@ -158,44 +158,6 @@ pub(in crate::format) fn is_operation(text: &[u8], configured: &Columns) -> bool
         .iter()
         .any(|&column| assignment.has(column));
     assignment.rows().is_some() && says_what
-}
-
-/// The names of the first object's members, each with the text that follows; `None` if there is no object.
-pub(in crate::format) fn first_members(text: &[u8]) -> Option<Vec<(String, &[u8])>> {
-    let rest = without_comments(text);
-    let rest = rest.strip_prefix(b"[").unwrap_or(rest).trim_ascii_start();
-    rest.strip_prefix(b"{")?;
-    let (mut members, mut depth) = (Vec::new(), 0_usize);
-    let mut at = 0;
-    while let Some(&byte) = rest.get(at) {
-        at += 1;
-        match byte {
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' if depth == 1 => break,
-            b'}' | b']' => depth -= 1,
-            b'"' => {
-                let begin = at;
-                while rest.get(at).is_some_and(|&byte| byte != b'"') {
-                    at += if rest[at] == b'\\' { 2 } else { 1 };
-                }
-                // The text may be cut anywhere.
-                if at >= rest.len() {
-                    break;
-                }
-                let name = &rest[begin..at];
-                at += 1;
-                let after = rest.get(at..).unwrap_or_default().trim_ascii_start();
-                if let (1, Some(value)) = (depth, after.strip_prefix(b":")) {
-                    members.push((
-                        String::from_utf8_lossy(name).into_owned(),
-                        value.trim_ascii_start(),
-                    ));
-                }
-            }
-            _ => {}
-        }
-    }
-    Some(members)
 }
 
 #[cfg(test)]

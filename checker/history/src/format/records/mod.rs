@@ -13,31 +13,28 @@
 //! events.
 
 mod ambiguous_ok_false;
-pub(super) mod canonical_functions;
 mod cell;
-pub(super) mod columns;
 pub(super) mod csv;
 pub(super) mod etcd_robustness;
 mod event_order;
 pub(super) mod json;
 mod operation_fields;
-pub(super) mod outcome_words;
-mod time;
+mod rows;
 
 use std::fmt::Write as _;
 
 use rustc_hash::FxHashMap;
 
+use super::columns::{Assignment, Column, Name};
+use super::time::{Time, Unit};
 use cell::Cell;
-use columns::{Assignment, Column, Name};
-use event_order::{Details, Row, Rows, Timestamp};
 use operation_fields::Record;
-use time::{Time, Unit};
+use rows::{Details, Row, Rows, Timestamp};
 
 use super::byte_reader::Location;
 use super::history_builder::same_key;
 use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
-use super::{Options, ReadError};
+use super::{Options, ReadError, canonical_functions, columns, outcome_words, time};
 use crate::{History, Outcome, Value};
 
 const NO_FUNCTION: &str = "an operation has to have a function, such as read";

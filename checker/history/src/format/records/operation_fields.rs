@@ -1,10 +1,10 @@
 //! Extracts an operation's fields from the cells of one record.
 
 use super::cell::{Cell, integer};
-use super::columns::{Assignment, Column, Name};
-use super::event_order::Details;
-use super::outcome_words;
+use super::rows::Details;
 use crate::format::byte_reader::Location;
+use crate::format::columns::{Assignment, Column, Name};
+use crate::format::outcome_words;
 use crate::format::{ReadError, is_no_such_key};
 use crate::{Outcome, Value};
 

@@ -20,6 +20,7 @@ use self::schema::{
 use crate::format::ReadError;
 use crate::format::byte_reader::Location;
 use crate::format::json::mistake;
+use crate::format::json_splitter::first_members;
 use crate::{Call, History, Value};
 
 /// Whether this is one of etcd's requests.
@@ -43,7 +44,7 @@ pub(super) fn is_request(element: &[u8]) -> bool {
 
 /// Whether a file that begins like this is a `watch.json`.
 pub(in crate::format) fn is_watches(first_bytes: &[u8]) -> bool {
-    let fields = super::json::first_members(first_bytes).unwrap_or_default();
+    let fields = first_members(first_bytes).unwrap_or_default();
     !fields.is_empty() && (fields.iter()).all(|(name, _)| name == "Request" || name == "Responses")
 }
 

@@ -1,6 +1,6 @@
 //! Parses times: a number with some unit, or an ISO date.
 
-use crate::format::date;
+use super::date;
 
 /// The resolution of a time, in parts per unit: seconds may have nine decimals.
 const PARTS: i128 = 1_000_000_000;

@@ -1,10 +1,10 @@
 //! Maps common function names and numeric op codes to our names.
 
-use super::super::Functions;
+use super::Functions;
 use super::columns::plain;
 
 /// The name that all of Partita uses for a function.
-pub(in crate::format) fn canonical(name: &str) -> &str {
+pub(super) fn canonical(name: &str) -> &str {
     if matches!(name, "read" | "write" | "cas" | "append" | "txn") {
         return name;
     }

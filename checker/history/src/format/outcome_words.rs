@@ -5,11 +5,11 @@
 //! neither failed nor unknown reads constrain the history.
 
 use super::columns::plain;
+use super::key_not_found::words;
 use crate::Outcome;
-use crate::format::key_not_found::words;
 
 /// The outcome that a word stands for; `None` if it is not known.
-pub(in crate::format) fn named(word: &str) -> Option<Outcome> {
+pub(super) fn named(word: &str) -> Option<Outcome> {
     let word = plain(word);
     match word.as_str() {
         "ok" | "okay" | "success" | "succeeded" | "successful" | "true" | "yes" | "done" | "committed"

@@ -354,12 +354,12 @@ impl Columns {
     }
 
     /// Whether any column is mapped.
-    pub(in crate::format) fn names_any(&self) -> bool {
+    pub(super) fn names_any(&self) -> bool {
         !self.named.is_empty()
     }
 
     /// Our name for what is called so, if that was said.
-    pub(in crate::format) fn ours(&self, theirs: &str) -> Option<&'static str> {
+    pub(super) fn ours(&self, theirs: &str) -> Option<&'static str> {
         let found = self
             .named
             .iter()
@@ -368,7 +368,7 @@ impl Columns {
     }
 
     /// Whether this column is to be ignored. `Version` also matches `Input.Version`.
-    pub(in crate::format) fn ignores(&self, name: &str) -> bool {
+    pub(super) fn ignores(&self, name: &str) -> bool {
         let own = name.rsplit('.').next().unwrap_or(name);
         self.ignored
             .iter()

@@ -1,0 +1,46 @@
+//! An operation as the eventual checks see it.
+
+use std::ops::Deref;
+
+use partita_history::{History, OpId, Operation, Outcome};
+
+/// An operation with its number, under the model's name for its function.
+#[derive(Clone, Copy)]
+pub(super) struct Op<'h> {
+    pub(super) id: OpId,
+    pub(super) operation: Operation<'h>,
+}
+
+impl<'h> Deref for Op<'h> {
+    type Target = Operation<'h>;
+
+    fn deref(&self) -> &Operation<'h> {
+        &self.operation
+    }
+}
+
+impl<'h> Op<'h> {
+    pub(super) fn of(history: &'h History, id: OpId) -> Op<'h> {
+        let operation = history.operation(id);
+        Op { id, operation }
+    }
+
+    pub(super) fn is_ok(&self) -> bool {
+        self.outcome == Outcome::Ok
+    }
+
+    /// The position of its last event.
+    pub(super) fn end(&self) -> u32 {
+        self.completed.unwrap_or(self.invoked).position
+    }
+
+    /// The time of its last event.
+    pub(super) fn end_time(&self) -> u64 {
+        self.completed.unwrap_or(self.invoked).time
+    }
+
+    /// Whether it had certainly taken effect, if at all, before the other began.
+    pub(super) fn precedes(&self, other: &Op<'_>) -> bool {
+        self.deadline().is_some_and(|end| end < other.invoked.position)
+    }
+}
