@@ -47,6 +47,12 @@ pub(crate) fn write(directory: &Path, name: &str, contents: &str) -> anyhow::Res
         .with_context(|| format!("`{}` can't be written", directory.join(name).display()))
 }
 
+/// Creates a directory that must not exist yet, and its parents.
+pub(crate) fn create_new(directory: &Path) -> io::Result<()> {
+    fs::create_dir_all(directory.parent().unwrap_or(directory))?;
+    fs::create_dir(directory)
+}
+
 /// Creates a directory in `parent`. A number is appended if the name is taken: two runs may begin in the same second.
 pub(crate) fn create_unique(parent: &Path, name: &str) -> io::Result<PathBuf> {
     let (mut path, mut copy) = (parent.join(name), 1);

@@ -87,6 +87,7 @@ mod replay;
 mod run;
 #[cfg(target_os = "linux")]
 mod run_subprocess;
+mod runtime;
 mod serve;
 #[cfg(target_os = "linux")]
 mod shrink;

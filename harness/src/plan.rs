@@ -53,7 +53,7 @@ pub(crate) use self::command_line::words;
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::nemesis_syntax::is_asked;
-pub(crate) use self::options::{OnViolation, Options, TOPOLOGIES, node_names, seed};
+pub(crate) use self::options::{OnViolation, Options, node_names, seed};
 pub(crate) use self::schedule_syntax::ScheduleTable;
 use crate::name_lookup::{self, unknown};
 use crate::target_and_fault_lookup;

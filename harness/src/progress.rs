@@ -4,7 +4,9 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use anyhow::Context;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue, clock};
+use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
 use crate::console;
@@ -77,6 +79,13 @@ impl Progress {
             interrupted,
             ending,
         })))
+    }
+
+    /// As [`Progress::new`], for a command that has no runtime. It listens until the returned one is dropped.
+    pub(crate) fn on_own_thread(quiet: bool, ending: OnInterrupt) -> anyhow::Result<(Self, Runtime)> {
+        let runtime = crate::runtime::start(1, "the signal handler")?;
+        let progress = runtime.block_on(async { Progress::new(quiet, ending) });
+        Ok((progress.context("can't handle signals")?, runtime))
     }
 
     /// From now on, Ctrl-C does this.

@@ -45,6 +45,7 @@ pub use definition::shipped::{SHIPPED, Shipped};
 pub use deprecated::*;
 pub use etcd::join_cluster::Joining as EtcdJoining;
 pub use maelstrom::is_reserved_name;
+pub use maelstrom::topology::TOPOLOGIES;
 pub use tcp::resolve;
 
 use partita_protocols::ProtocolKind;

@@ -17,7 +17,7 @@ mod router;
 mod router_thread;
 mod services;
 mod stack_traces;
-mod topology;
+pub(crate) mod topology;
 mod translations;
 mod twins;
 mod workload_guess;
@@ -81,7 +81,7 @@ impl Maelstrom {
             .filter(|options| options.object == object::BROADCAST.name)?;
         let names: Vec<&str> = cluster.iter().map(|node| node.name.as_str()).collect();
         Some(topology::request(
-            options.topology.as_deref().unwrap_or("grid"),
+            options.topology.as_deref().unwrap_or(topology::TOPOLOGIES[0]),
             &names,
         ))
     }

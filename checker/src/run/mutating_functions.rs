@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::{History, Operation};
 
-use crate::{Analysis, Model, Options};
+use crate::{Analysis, Model, ObjectLevel, Options};
 
 /// A function counts as read-only after this many of its operations changed nothing.
 const LOOKED_AT_MAX: u32 = 200;
@@ -16,7 +16,8 @@ impl Writes {
     /// Classifies the functions of a history. Returns `None` if no check names a known model.
     pub fn of(checks: &[Analysis], history: &History) -> Option<Writes> {
         let mut models = checks.iter().filter_map(|check| Model::by_name(&check.model));
-        let model = models.find(|model| model.has_specification() || model.name.starts_with("eventual-"))?;
+        let model =
+            models.find(|model| model.has_specification() || model.level() == Some(ObjectLevel::Eventual))?;
         let specification = (model.specification)(&Options::default());
         let mut writes = BTreeSet::new();
         let mut looked: BTreeMap<&str, u32> = BTreeMap::new();

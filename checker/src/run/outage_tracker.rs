@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use partita_history::{EventType, OpEvent, Outcome};
+use partita_history::{EventType, OpEvent, Outcome, object};
 
 use super::{OUTAGE_NS_MIN, is_answer};
 
@@ -30,7 +30,7 @@ impl OutageTracker {
     /// An operation began or ended.
     pub fn note(&mut self, event: &OpEvent) {
         let now = event.time / 1_000_000;
-        if matches!(event.f.as_str(), "read" | "peek" | "contains") {
+        if object::signature(&event.f).is_read_only {
             if let (EventType::Invoke, Some(node)) = (event.kind, &event.node) {
                 self.last_reads.insert(node.clone(), now);
             }
@@ -112,7 +112,9 @@ mod tests {
         assert_eq!(note(10, EventType::Ok, "write").outages(5_000), 0, "nobody asks");
         note(5_000, EventType::Invoke, "write");
         note(6_000, EventType::Info, "write");
+        note(6_000, EventType::Invoke, "range");
         note(6_000, EventType::Invoke, "read");
+        note(6_005, EventType::Ok, "range");
         let down = note(6_010, EventType::Ok, "read");
         assert_eq!((down.outage(7_000), down.served(0, 7_000)), (2_000, 0));
         note(7_000, EventType::Invoke, "write");

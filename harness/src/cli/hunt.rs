@@ -3,20 +3,17 @@
 mod on_machines;
 mod output;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
-use partita_nemesis::hosts::Host;
 use serde_json::json;
 
 use super::{Failure, last_run, print_json, say, units};
 use crate::console::json_result;
-use crate::failure::usage;
 use crate::files;
 use crate::hunt::directory::HuntDir;
 use crate::hunt::reproduce::{Reproduction, reproduce};
@@ -25,7 +22,7 @@ use crate::hunt::summary::HuntSummary;
 use crate::hunt::{self, EPISODE, FAULTS, Hunt};
 use crate::night::directory::RESULT;
 use crate::night::shard::Shard;
-use crate::plan::{Options, Plan, hosts};
+use crate::plan::Options;
 use crate::progress::{self, Progress};
 use crate::remote::{Machines, send};
 use crate::run::directory;
@@ -124,70 +121,35 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
     let (options, time, json) = (arguments.options.clone(), arguments.time, arguments.json);
     let options = match &arguments.plan {
-        Some(file) => like_run(file, options, &arguments.given).map_err(Failure::Usage)?,
+        Some(file) => hunt::options::like_run(file, options, &arguments.given.0).map_err(Failure::Usage)?,
         None => options,
     };
-    let jobs = |plan: &Plan| hunt::jobs(arguments.jobs.map(usize::from), plan).map_err(Failure::Usage);
     let hunt = match (&arguments.resume, arguments.like.as_ref().zip(arguments.shard)) {
         (Some(directory), _) => Hunt::resume(directory),
         (None, Some((like, shard))) => Hunt::begin_shard(&arguments.dir, like, shard.number),
         (None, None) => {
-            if options.schedule_file.is_some()
-                || options.nemesis_interval_ms.is_some()
-                || options.nemesis_flip_flop
-            {
-                let why = "a hunt makes its own schedules: leave out --schedule, --nemesis-interval and --nemesis-flip-flop, or use `partita run`";
-                return Err(Failure::usage(anyhow!(why)));
-            }
             // Bad options are reported before anything is written.
-            let plan = Plan::new(options.clone()).map_err(Failure::Usage)?;
-            jobs(&plan)?;
-            if plan.has_containers() && arguments.plan.is_none() && !arguments.given.0.contains("nemesis") {
-                return Err(usage!(
-                    "containers that already run get only the faults that you name: add --nemesis"
-                ));
-            }
-            hunt::check_failpoints(&plan).map_err(Failure::Usage)?;
-            if arguments.machines.are_remote() {
-                if !plan.attach.is_empty() || !plan.hosts.is_empty() {
-                    return Err(usage!(
-                        "each shard needs clusters of its own: leave out --attach and --hosts"
-                    ));
-                }
+            let names_faults = arguments.plan.is_some() || arguments.given.0.contains("nemesis");
+            let (jobs, are_remote) = (arguments.jobs.map(usize::from), arguments.machines.are_remote());
+            let plan =
+                hunt::options::check(&options, names_faults, jobs, are_remote).map_err(Failure::Usage)?;
+            if are_remote {
                 let corpus = hunt::not_begun(options, &arguments.given.0).map_err(Failure::Usage)?;
                 return on_machines::main(arguments, &corpus, &hunt::stamped(&arguments.dir));
             }
             for (node, container) in Programs::locate(&plan)?.containers {
                 say(&format!("{node} is {container}"));
             }
-            let options = Options {
-                attach: if plan.has_containers() {
-                    plan.attach.clone()
-                } else {
-                    options.attach
-                },
-                context: plan.context.clone(),
-                ..options
-            };
-            Hunt::open(&arguments.dir, options, &arguments.given.0)
+            Hunt::open(
+                &arguments.dir,
+                hunt::options::pinned(options, &plan),
+                &arguments.given.0,
+            )
         }
     };
-    let mut hunt = hunt.map_err(Failure::Usage)?;
-    if !hunt.plan.hosts.is_empty() {
-        // Each episode starts agents of its own. These only say which faults are possible.
-        hosts::plan_with_agents(|| Ok(hunt.plan.clone()))?;
-        hosts::connected().iter().for_each(Host::release);
-        hunt = hunt.planned_anew().map_err(Failure::Usage)?;
-    }
-    let jobs = jobs(&hunt.plan)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(1)
-        .enable_all()
-        .build()
-        .context("can't start a thread that listens for signals")?;
-    let inside = runtime.enter();
-    let progress = Progress::new(json, at_once(hunt.dir.runs())).context("can't handle signals")?;
-    drop(inside);
+    let mut hunt = hunt.map_err(Failure::Usage)?.with_possible_faults()?;
+    let jobs = hunt::jobs(arguments.jobs.map(usize::from), &hunt.plan).map_err(Failure::Usage)?;
+    let (progress, _runtime) = Progress::on_own_thread(json, at_once(hunt.dir.runs()))?;
     let log = |text: &str| {
         if !json {
             say(text);
@@ -230,37 +192,6 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         files::write(&hunt.dir.path, RESULT, &output::json(&summary).to_string())?;
     }
     Ok(summary.verdict())
-}
-
-/// The options of the run with this plan. The faults, the length of an episode and the seed may be given beside it.
-fn like_run(file: &Path, typed: Options, given: &Given) -> anyhow::Result<Options> {
-    let options = <Options as clap::Args>::augment_args(Command::new("run"));
-    let mut ids = options.get_arguments().map(|arg| arg.get_id().as_str());
-    if ids.any(|id| given.0.contains(id) && !["nemesis", "time_limit_ms", "seed"].contains(&id)) {
-        bail!("--plan gives the options of `run`: beside it, give only --nemesis, --time-limit and --seed");
-    }
-    let run = Options::clone(&*Plan::read(file)?);
-    Ok(Options {
-        nemesis: match (given.0.contains("nemesis"), run.nemesis.is_empty()) {
-            (true, _) => typed.nemesis,
-            // Not a hunt's own default, which would kill nodes that never promised to keep files.
-            (false, true) => Options::default().nemesis,
-            (false, false) => run.nemesis.clone(),
-        },
-        time_limit_ms: typed.time_limit_ms,
-        seed: typed.seed,
-        // A hunt makes its own schedules, and the run's thresholds were not chosen for those.
-        faults: Vec::new(),
-        schedule: Vec::new(),
-        left_out: BTreeMap::new(),
-        nemesis_interval_ms: None,
-        nemesis_flip_flop: false,
-        availability: None,
-        max_msgs_per_op: None,
-        max_median_latency_ms: None,
-        max_stable_latency_ms: None,
-        ..run
-    })
 }
 
 /// What a second Ctrl-C does. The nodes of an episode end with this process.

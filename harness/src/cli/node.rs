@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Context;
 use partita_checker::Verdict;
 use partita_protocols::defect::UnknownDefect;
 use partita_protocols::{Defect, ProtocolKind};
@@ -100,11 +99,7 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         .with_writer(std::io::stderr)
         .with_ansi(false)
         .init();
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(NODE_THREADS)
-        .enable_all()
-        .build()
-        .context("the node's threads can't be started")?;
+    let runtime = crate::runtime::start(NODE_THREADS, "the node")?;
     runtime.block_on(partita_replica::run(options))?;
     Ok(Verdict::Valid)
 }

@@ -14,6 +14,7 @@ use super::{Failure, config_file, last_run, say, terminal};
 use crate::files;
 use crate::maelstrom_store::Store;
 use crate::plan::{Options, Plan, hosts};
+use crate::run::deployment;
 use crate::run::directory::Location;
 use crate::run::gossip_stats::Figures;
 use crate::run::node_programs::Programs;
@@ -124,7 +125,7 @@ fn announce(plan: &Plan, programs: &Programs, summary: &Summary, directory: &Pat
     for (node, container) in &programs.containers {
         say(&format!("{node} is {container}"));
     }
-    if !plan.attach.is_empty() && plan.nemesis.is_empty() {
+    if deployment::of(plan).is_shared() && plan.nemesis.is_empty() {
         say(
             "no faults: a cluster that already runs gets only those that --nemesis names, and `standard` does not count",
         );

@@ -36,11 +36,7 @@ pub(super) fn serve(dir: &Path, listen: SocketAddr) -> Result<Verdict, Failure> 
     if dir.join("verdict.json").is_file() {
         say("this is one run: open its report.html, or serve its parent directory");
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build()
-        .context("can't start the server's threads")?;
+    let runtime = crate::runtime::start(2, "the server")?;
     runtime.block_on(async {
         let listener = tokio::net::TcpListener::bind(listen)
             .await

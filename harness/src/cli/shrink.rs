@@ -117,7 +117,6 @@ fn json_of_scenario(
     violation: &Violation,
     file: &Path,
 ) -> serde_json::Value {
-    let quoted = quoted(&file.display().to_string());
     let members = serde_json::json!({
         "property": violation.property,
         "what": violation.what,
@@ -127,7 +126,7 @@ fn json_of_scenario(
         "clients": small.options.clients,
         "operations": small.turns.as_ref().map(Vec::len),
         "file": file,
-        "command": format!("partita simulate {} --scenario {quoted}", small.protocol),
+        "command": super::simulate::arguments::replay_command(&small.protocol, file),
     });
     json_result(Verdict::Invalid, members)
 }

@@ -7,17 +7,20 @@
 //! - [`coverage`], [`estimate_unseen_coverage`]: what the system did, and how much more a longer hunt would see. This is only
 //!   reported: steering by it found bugs no sooner.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
+//! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
 
 pub(crate) mod coverage;
 pub(crate) mod directory;
 pub(crate) mod estimate_unseen_coverage;
 mod fault_timing;
 mod fixed_first_schedule;
+pub(crate) mod options;
 mod random_schedule;
 pub(crate) mod reproduce;
 pub(crate) mod run_episodes;
 pub(crate) mod saved_state;
 mod search_space;
+pub(crate) mod shards;
 pub(crate) mod summary;
 mod targeted_schedules;
 
@@ -26,14 +29,16 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::{Context, bail, ensure};
+use partita_nemesis::hosts::Host;
 use rand::RngExt;
 
 use self::directory::HuntDir;
 use self::saved_state::{Corpus, Schedule};
+pub(crate) use self::search_space::VARIED;
 use self::search_space::{SearchSpace, search_space};
-pub(crate) use self::search_space::{VARIED, check_failpoints};
+use crate::failure::Failure;
 use crate::own_executable::command;
-use crate::plan::{OnViolation, Options, Plan, node_names, words};
+use crate::plan::{OnViolation, Options, Plan, hosts, node_names, words};
 use crate::run::deployment;
 use crate::units::stamp;
 
@@ -54,7 +59,8 @@ pub(crate) fn default_options() -> Options {
 /// # Errors
 /// When several are requested of a cluster that is attached.
 pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usize> {
-    if deployment::of(plan).is_shared() {
+    let deployment = deployment::of(plan);
+    if deployment.is_shared() {
         ensure!(
             requested <= Some(1),
             "there is only one attached cluster: leave out --jobs"
@@ -64,7 +70,7 @@ pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usiz
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let default = match plan.target.is_ours() {
         // Our cores say nothing about theirs.
-        _ if !plan.hosts.is_empty() => 1,
+        _ if deployment.has_agents() => 1,
         true => OURS_PER_CORE * cores,
         false => cores / 2,
     };
@@ -109,10 +115,16 @@ impl Hunt {
         Hunt::begin(directory, options, corpus.varied)
     }
 
-    /// The same hunt, with the faults that are possible now.
-    pub(crate) fn planned_anew(self) -> anyhow::Result<Hunt> {
-        let options = Options::parse(&self.dir.corpus.command)?;
-        Hunt::new(self.dir, options)
+    /// The same hunt, with only the faults that are possible on its hosts.
+    pub(crate) fn with_possible_faults(self) -> Result<Hunt, Failure> {
+        if self.plan.hosts.is_empty() {
+            return Ok(self);
+        }
+        // Each episode starts agents of its own. These only say which faults are possible.
+        hosts::plan_with_agents(|| Ok(self.plan.clone()))?;
+        hosts::connected().iter().for_each(Host::release);
+        let options = Options::parse(&self.dir.corpus.command).map_err(Failure::Usage)?;
+        Hunt::new(self.dir, options).map_err(Failure::Usage)
     }
 
     /// Resumes the hunt in this directory if there is one, and begins a new one otherwise. `given` names the options on the

@@ -16,6 +16,7 @@ use super::coverage::observe;
 use super::saved_state::{Corpus, EpisodeResult, Schedule, StoredViolation};
 use super::{Hunt, random_schedule};
 use crate::plan::Plan;
+use crate::run::deployment;
 use crate::run::{directory, message_diagram};
 use crate::run_subprocess::{self, Outcome};
 use crate::verdict::EndReason;
@@ -216,7 +217,7 @@ impl Shared<'_> {
     ) -> anyhow::Result<()> {
         self.broken += 1;
         // An agent was lost, or a container ended by itself: this episode may have had a violation.
-        self.hunt.undecided += u64::from(self.hunt.plan.has_containers() || !self.hunt.plan.hosts.is_empty());
+        self.hunt.undecided += u64::from(deployment::of(&self.hunt.plan).has_agents());
         if number == FIRST {
             self.first_broke += 1;
             self.is_first_due = self.first_broke == 1;

@@ -46,9 +46,7 @@ pub(crate) fn run(
     report: &(dyn Fn(Progress<'_>) + Sync),
 ) -> anyhow::Result<NightDir> {
     let folder = std::path::absolute(directory)?.with_added_extension("shards");
-    let created = std::fs::create_dir_all(folder.parent().unwrap_or(&folder))
-        .and_then(|()| std::fs::create_dir(&folder));
-    created.with_context(|| format!("can't create `{}`", folder.display()))?;
+    files::create_new(&folder).with_context(|| format!("can't create `{}`", folder.display()))?;
     let started = machines.run(work, &folder, report)?;
     let shards: anyhow::Result<_> = started.iter().map(|(_, start)| NightDir::read(start)).collect();
     let merged = shards

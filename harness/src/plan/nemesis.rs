@@ -171,7 +171,7 @@ impl Constraints<'_> {
             if let Some(set) = Set::find(asked) {
                 for fault in set.faults() {
                     let is_spared =
-                        set.name == DEFAULT && fault.name() == "kill" && !self.target.is_durable();
+                        set.name == DEFAULT && fault.crash_rank() > 0 && !self.target.is_durable();
                     let may_miss = fault.needs_connections() && self.target.definition().is_some();
                     let spared = is_spared.then_some(SPARED).or(may_miss.then_some(BRIEF));
                     match spared.map(str::to_owned).or_else(|| self.lacks(fault, None)) {

@@ -27,9 +27,6 @@ use crate::units;
 /// The version of `plan.toml`.
 pub(super) const FORMAT: u32 = 1;
 
-/// The values of `--topology`.
-pub(crate) const TOPOLOGIES: [&str; 7] = ["grid", "line", "total", "tree", "tree2", "tree3", "tree4"];
-
 /// What to do when the online checker sees a violation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
@@ -121,7 +118,7 @@ pub(crate) struct Options {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) max_writes_per_key: Option<u32>,
     /// For broadcast: which nodes are told that they are neighbours [default: grid]
-    #[arg(long, value_parser = TOPOLOGIES)]
+    #[arg(long, value_parser = partita_targets::TOPOLOGIES)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) topology: Option<String>,
     /// How many operations of each function that was called must end ok for a pass [default: 20, of every function]

@@ -4,10 +4,9 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use humantime::format_rfc3339_seconds;
-use partita_nemesis::fault;
-use partita_nemesis::sandbox::{NetworkKind, Sandbox};
+use partita_nemesis::sandbox::Sandbox;
 use partita_reports::run::Summary;
 use partita_targets::Target;
 use partita_workloads::Workload;
@@ -54,14 +53,10 @@ impl<'a> RunContext<'a> {
         quiet: bool,
         on_interrupt: impl FnOnce(&Path) -> OnInterrupt,
     ) -> Result<Self, Failure> {
-        check_possible(plan, &sandbox).map_err(Failure::Usage)?;
+        deployment::check_possible(plan, &sandbox).map_err(Failure::Usage)?;
         let times = Timings::new(began);
         let (directory, lock) = directory::create(location, plan, times.started()).map_err(Failure::Usage)?;
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(CONTROLLER_THREADS)
-            .enable_all()
-            .build()
-            .context("can't start the controller's threads")?;
+        let runtime = crate::runtime::start(CONTROLLER_THREADS, "the controller")?;
         let progress = runtime.block_on(async { Progress::new(quiet, on_interrupt(&directory)) });
         Ok(RunContext {
             plan,
@@ -101,48 +96,4 @@ impl<'a> RunContext<'a> {
             ..Summary::default()
         }
     }
-}
-
-/// Checks that everything in the plan is possible on this machine.
-fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<()> {
-    for fault in plan.asked_by_name() {
-        if !fault.networks().contains(&sandbox.kind()) && !plan.has_containers() {
-            bail!(
-                "fault `{}` is not possible here: {} ({}); or leave it out",
-                fault.name(),
-                fault::why_unsupported_network(fault, sandbox.kind()),
-                sandbox.why()
-            );
-        }
-    }
-    if plan.target.needs_own_addresses() && sandbox.kind() == NetworkKind::Proxy {
-        bail!(
-            "target `{}` needs an address for each node, which requires network namespaces, and here: {}",
-            plan.target.name(),
-            sandbox.why()
-        );
-    }
-    let disk_faults = plan.disk_faults();
-    if plan.has_containers() && !disk_faults.is_empty() {
-        bail!("failpoints are not possible here: Partita did not start these containers");
-    }
-    if !plan.hosts.is_empty() {
-        // The rest is about this machine.
-        return Ok(());
-    }
-    if !disk_faults.is_empty()
-        && let Some(obstacle) = sandbox.why_no_disk_faults()
-    {
-        let names = disk_faults.into_iter().collect::<Vec<_>>().join(", ");
-        bail!("{names}: not possible here: {obstacle}; or leave them out of --nemesis");
-    }
-    for (fault, planned) in plan.planned() {
-        if let Some(why) = fault.impossible_with(&planned.settings) {
-            bail!(
-                "fault `{}` is not possible here with these settings: {why}",
-                fault.name()
-            );
-        }
-    }
-    Ok(())
 }

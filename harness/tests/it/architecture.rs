@@ -248,13 +248,12 @@ const FLOORS: &[(&str, &[&str])] = &[
     (
         "harness",
         &[
-            "consistency console documented_formats failure files html name_lookup own_executable statistics units",
+            "consistency console documented_formats failure files html name_lookup own_executable runtime statistics units",
             "target_and_fault_lookup verdict plan progress night",
             "run_subprocess check run simulate",
-            "replay check_target shrink",
+            "replay check_target shrink remote",
             "hunt maelstrom_store",
             "calibrate serve compare",
-            "remote",
             "matrix",
             "cli",
             "cargo_test_api",

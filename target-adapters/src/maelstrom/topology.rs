@@ -2,7 +2,10 @@
 
 use serde_json::{Value as Json, json};
 
-/// The request that tells a node the topology with this name: `line`, `total`, `tree` to `tree4`, or else `grid`.
+/// The names of the topologies that a Maelstrom node can be given. The first is the default.
+pub const TOPOLOGIES: [&str; 7] = ["grid", "line", "total", "tree", "tree2", "tree3", "tree4"];
+
+/// The request that gives a node its neighbours in one of the [`TOPOLOGIES`].
 pub(super) fn request(topology: &str, nodes: &[&str]) -> Json {
     let of_node = |(at, name): (usize, &&str)| {
         let neighbours = neighbours(topology, at, nodes.len()).into_iter();

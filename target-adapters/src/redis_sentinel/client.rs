@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use partita_history::Value;
 use partita_history::object::SET;
+use partita_history::{Value, object};
 use tokio::time::Instant;
 
 use super::MASTER;
@@ -64,9 +64,9 @@ impl Driver for RedisClient {
             reconnect(kept.map(|(_, open)| open), deadline, open_master(at), &timed_out).await?;
         let reply = until(deadline, connection.ask(&words)).await.map_err(|why| {
             let why = format!("{why} (the master at {at})");
-            match request.f {
-                "read" | "contains" => OpError::Unavailable(why),
-                _ => OpError::Indefinite(why),
+            match object::signature(request.f).is_read_only {
+                true => OpError::Unavailable(why),
+                false => OpError::Indefinite(why),
             }
         })?;
         self.master = Some((at, connection));
@@ -148,7 +148,7 @@ fn interpret(request: Request<'_>, reply: Reply) -> Completion {
     match (request.f, reply) {
         (f, Reply::Error(error)) => match errors::find(&error) {
             Some(refusal) => Completion::refused(request, format!("{error} ({})", refusal.why)),
-            None if matches!(f, "read" | "contains") => Completion::refused(request, error),
+            None if object::signature(f).is_read_only => Completion::refused(request, error),
             None => Completion::unknown(request, error),
         },
         ("read", Reply::Nil) => Completion::ok(Value::Null),

@@ -130,17 +130,11 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
 
 /// Runs the test until one is not valid. Each run needs namespaces of its own, and so a process.
 fn repeat(count: u32) -> Result<Verdict, Failure> {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(1)
-        .enable_all()
-        .build()
-        .context("can't start a thread that listens for signals")?;
-    let _inside = runtime.enter();
     let ending = OnInterrupt {
         early: "",
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     };
-    let progress = Progress::new(true, ending).context("can't handle signals")?;
+    let (progress, _runtime) = Progress::on_own_thread(true, ending)?;
     let words = own_executable::words();
     let flags = 1 + words.iter().position(|word| word == "test").unwrap_or_default();
     for repetition in 0..count {

@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use partita_targets::TOPOLOGIES;
 
 use super::consistency_models;
 use crate::maelstrom_store::Logs;
@@ -72,7 +73,7 @@ pub(super) struct TestFlags {
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
     nemesis_interval: u64,
     /// For broadcast: the neighbours that nodes are told of
-    #[arg(long, default_value = "grid", value_parser = plan::TOPOLOGIES)]
+    #[arg(long, default_value = TOPOLOGIES[0], value_parser = TOPOLOGIES)]
     topology: String,
     /// The share of operations that must succeed: `total`, or from 0 to 1
     #[arg(long, value_name = "SHARE")]

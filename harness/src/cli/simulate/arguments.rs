@@ -185,7 +185,7 @@ pub(crate) fn check(words: &[String]) -> anyhow::Result<()> {
 }
 
 /// The command that repeats a scenario.
-pub(super) fn replay_command(protocol: &str, file: &Path) -> String {
+pub(in crate::cli) fn replay_command(protocol: &str, file: &Path) -> String {
     format!(
         "partita simulate {protocol} --scenario {}",
         quoted(&file.display().to_string())

@@ -1,6 +1,6 @@
 //! `partita simulate PROTOCOL`: our own protocols in virtual time. The work is done in [`crate::simulate`].
 
-mod arguments;
+pub(super) mod arguments;
 mod output;
 
 use std::fs::OpenOptions;

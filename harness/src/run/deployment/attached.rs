@@ -15,11 +15,19 @@ use crate::plan::{AttachedNode, Plan};
 /// What `docker build -t partita .` makes.
 const AGENT_IMAGE: &str = "partita";
 
-pub(super) struct Attached;
+#[derive(PartialEq)]
+pub(super) enum Attached {
+    Addresses,
+    Containers,
+}
 
 impl Deployment for Attached {
     fn is_shared(&self) -> bool {
         true
+    }
+
+    fn has_agents(&self) -> bool {
+        *self == Attached::Containers
     }
 
     fn program(&self, _: &dyn Target, _: &Options) -> Result<Program, String> {
@@ -36,8 +44,9 @@ impl Deployment for Attached {
         sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
+        let has_agents = self.has_agents();
         Box::pin(async move {
-            if plan.has_containers() {
+            if has_agents {
                 let (image, access) = (
                     plan.agent_image.as_deref().unwrap_or(AGENT_IMAGE),
                     plan.container_access(),

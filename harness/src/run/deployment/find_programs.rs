@@ -54,7 +54,7 @@ impl Programs {
         {
             return Err(Failure::Usage(anyhow!("--binary-b: {why}")));
         }
-        let image = plan.target.image().filter(|_| plan.attach.is_empty());
+        let image = plan.target.image().filter(|_| !deployment.is_shared());
         let image = image
             .map(Image::open)
             .transpose()

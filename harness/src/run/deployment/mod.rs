@@ -2,6 +2,7 @@
 //! runs. The rest of the run does not ask which.
 
 mod attached;
+mod check_possible;
 mod find_programs;
 mod started;
 
@@ -12,6 +13,9 @@ use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Target};
 
+use self::attached::Attached;
+pub(super) use self::check_possible::check_possible;
+use self::started::Started;
 use super::cluster_operator::Launcher;
 use super::node_programs::Programs;
 use crate::plan::Plan;
@@ -21,6 +25,9 @@ pub(crate) trait Deployment {
     /// Whether others may use the cluster, too. It then gets only the faults that were named, one run at a time; its
     /// whole state is never read; and a run waits for it to recover even after a violation.
     fn is_shared(&self) -> bool;
+
+    /// Whether agents stand between the controller and the nodes: on other machines, or beside containers.
+    fn has_agents(&self) -> bool;
 
     /// The program that the nodes run.
     fn program(&self, target: &dyn Target, options: &Options) -> Result<Program, String>;
@@ -52,9 +59,11 @@ pub(crate) trait Deployment {
 
 /// The deployment that a plan asks for.
 pub(crate) fn of(plan: &Plan) -> &'static dyn Deployment {
-    match plan.attach.is_empty() {
-        true => &started::Started,
-        false => &attached::Attached,
+    match (plan.attach.is_empty(), plan.hosts.is_empty()) {
+        (true, true) => &Started::Here,
+        (true, false) => &Started::OnHosts,
+        (false, _) if plan.has_containers() => &Attached::Containers,
+        (false, _) => &Attached::Addresses,
     }
 }
 

@@ -15,11 +15,19 @@ use crate::run::node_warnings;
 /// How many lines of each node's log are shown when the cluster does not start.
 const TAIL_LINES: usize = 15;
 
-pub(super) struct Started;
+#[derive(PartialEq)]
+pub(super) enum Started {
+    Here,
+    OnHosts,
+}
 
 impl Deployment for Started {
     fn is_shared(&self) -> bool {
         false
+    }
+
+    fn has_agents(&self) -> bool {
+        *self == Started::OnHosts
     }
 
     fn program(&self, target: &dyn Target, options: &Options) -> Result<Program, String> {
@@ -33,12 +41,11 @@ impl Deployment for Started {
         sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
+        let has_agents = self.has_agents();
         Box::pin(async move {
             Ok(match plan.target.relays_messages() {
                 true => Cluster::relayed(sandbox, &plan.nodes, directory)?,
-                false if plan.hosts.is_empty() => {
-                    Cluster::start_network(sandbox, &plan.nodes, directory).await?
-                }
+                false if !has_agents => Cluster::start_network(sandbox, &plan.nodes, directory).await?,
                 false => {
                     let given = [
                         Some(&programs.options.own_program),
@@ -71,7 +78,7 @@ impl Deployment for Started {
         };
         let tails = Vec::from_iter((0..cluster.len()).map(tail)).join("\n");
         let mut remarks = node_warnings::of_failed_start(cluster, target);
-        if !hosts::connected().is_empty() && !target.is_ours() {
+        if self.has_agents() && !target.is_ours() {
             remarks.push_str("Only the files that a node's command names are copied to its host; install the rest there.\n");
         }
         format!("{} did not start: {why}\n{remarks}{tails}", target.name())

@@ -1,0 +1,170 @@
+//! A hunt on several machines: each shard hunts with a seed of its own, and their results give one verdict.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context;
+use partita_checker::Verdict;
+use serde::{Deserialize, Serialize};
+
+use super::saved_state::Corpus;
+use crate::files;
+use crate::night::directory::RESULT;
+use crate::remote::{Machines, Work};
+use crate::units::counted;
+
+/// How much longer than its time a shard may take: its last episodes have to end.
+const OVERTIME: Duration = Duration::from_secs(1_800);
+
+/// What came of one start of a shard.
+#[derive(Serialize)]
+pub(crate) struct Outcome {
+    shard: u64,
+    verdict: Verdict,
+    reason: String,
+    episodes: u64,
+    /// The run with its violation.
+    pub(crate) run_dir: Option<PathBuf>,
+    #[serde(skip)]
+    has_ended: bool,
+}
+
+/// What matters here of a shard's `result.json`.
+#[derive(Deserialize)]
+struct Stored {
+    verdict: Verdict,
+    reason: String,
+    #[serde(default)]
+    found: serde_json::Value,
+}
+
+/// What the machines are to do. `corpus` is that of a hunt that has not begun.
+pub(crate) fn work(
+    machines: &Machines,
+    corpus: &Corpus,
+    time: Duration,
+    jobs: Option<u16>,
+) -> anyhow::Result<Work> {
+    Ok(Work {
+        command: &["hunt", "--like"],
+        file: serde_json::to_string(corpus).context("can't serialize the hunt")?,
+        options: vec![format!("--time={}ms", time.as_millis())],
+        shards: machines.shards(),
+        jobs,
+        longest: time.saturating_add(OVERTIME),
+        is_needless: Default::default(),
+    })
+}
+
+/// Whether the text of a shard's `result.json` reports a violation.
+pub(crate) fn has_violation(result: &str) -> bool {
+    serde_json::from_str(result).is_ok_and(|it: Stored| it.verdict == Verdict::Invalid)
+}
+
+/// Reads what a start of this shard left in its directory.
+pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<Outcome> {
+    let about = || format!("the shard in `{}`", start.display());
+    let corpus = std::fs::read_to_string(start.join(files::HUNT)).with_context(about)?;
+    let corpus = Corpus::parse(&corpus).with_context(about)?;
+    let stored = std::fs::read(start.join(RESULT))
+        .ok()
+        .map(|text| serde_json::from_slice(&text));
+    let stored: Option<Stored> = stored.transpose().with_context(about)?;
+    let has_ended = stored.is_some();
+    let runs = start.join("runs");
+    let found = stored
+        .as_ref()
+        .and_then(|it| Path::new(it.found["run_dir"].as_str()?).file_name());
+    let run_dir = found.map(|name| runs.join(name));
+    let (verdict, reason) = match stored {
+        Some(stored) => (stored.verdict, stored.reason),
+        None if corpus.found.is_empty() => (Verdict::NotExercised, "it did not run to its end".into()),
+        // The shard would have tried it again if the cluster was only late.
+        None => (
+            Verdict::Unknown,
+            format!("it was lost after an episode had failed: see {}", runs.display()),
+        ),
+    };
+    Ok(Outcome {
+        shard,
+        verdict,
+        reason,
+        episodes: corpus.episodes,
+        run_dir,
+        has_ended,
+    })
+}
+
+/// The worst of the shards. One that was lost and started again counts by its end, unless it had seen something. A violation
+/// ends the other shards, so it outranks their failures.
+pub(crate) fn judge(outcomes: &[Outcome], shards: u64) -> (Verdict, String) {
+    let counts = |outcome: &&Outcome| outcome.has_ended || outcome.verdict != Verdict::NotExercised;
+    let with = |verdict| {
+        outcomes
+            .iter()
+            .filter(counts)
+            .find(|outcome| outcome.verdict == verdict)
+    };
+    let worst = [
+        Verdict::Invalid,
+        Verdict::HarnessFailure,
+        Verdict::Unknown,
+        Verdict::NotExercised,
+    ]
+    .into_iter()
+    .find_map(with);
+    let missing = (1..=shards).find(|&shard| !outcomes.iter().any(|it| it.shard == shard && it.has_ended));
+    let episodes = counted(outcomes.iter().map(|outcome| outcome.episodes).sum(), "episode");
+    match (worst, missing) {
+        (Some(worst), _) => (worst.verdict, format!("shard {}: {}", worst.shard, worst.reason)),
+        (None, Some(shard)) => (
+            Verdict::NotExercised,
+            format!("nothing was violated in {episodes}, but shard {shard} did not run to its end"),
+        ),
+        (None, None) => (
+            Verdict::Valid,
+            format!(
+                "nothing was violated in {episodes} of {}",
+                counted(shards, "shard")
+            ),
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lost_shard_is_no_pass_and_a_second_start_hides_nothing() {
+        use Verdict::{Invalid, NotExercised, Unknown, Valid};
+        for (starts, expected) in [
+            (&[(1, Valid, true), (2, Valid, true)][..], Valid),
+            (&[(1, Valid, true)], NotExercised),
+            (&[(1, Valid, true), (2, NotExercised, false)], NotExercised),
+            (
+                &[(1, Valid, true), (2, NotExercised, false), (2, Valid, true)],
+                Valid,
+            ),
+            (
+                &[(1, Valid, true), (2, Unknown, false), (2, Valid, true)],
+                Unknown,
+            ),
+            (&[(1, Unknown, false), (2, Invalid, true)], Invalid),
+        ] {
+            let outcome = |&(shard, verdict, has_ended)| Outcome {
+                shard,
+                verdict,
+                reason: String::new(),
+                episodes: 1,
+                run_dir: None,
+                has_ended,
+            };
+            assert_eq!(
+                judge(&Vec::from_iter(starts.iter().map(outcome)), 2).0,
+                expected,
+                "{starts:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Starts the async runtime of a command.
+
+use anyhow::Context;
+use tokio::runtime::{Builder, Runtime};
+
+/// A runtime with this many threads. `owner` names its user in an error, as in "the controller".
+pub(crate) fn start(threads: usize, owner: &str) -> anyhow::Result<Runtime> {
+    let runtime = Builder::new_multi_thread()
+        .worker_threads(threads)
+        .enable_all()
+        .build();
+    runtime.with_context(|| format!("can't start the threads of {owner}"))
+}
