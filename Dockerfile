@@ -8,9 +8,9 @@
 # The folder must be writable by the container's user, and one that Docker creates belongs to root. With Podman or rootless
 # Docker, where you are the container's root, say --user root.
 #
-# It needs no privileges: links are then cut by forwarders on loopback. Network namespaces and faults of clocks need
+# It needs no privileges: links are then cut by forwarders on loopback. Network namespaces and clock faults need
 # --user root --cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_PTRACE --security-opt apparmor=unconfined
-# --security-opt seccomp=unconfined. Faults of disks also need --device /dev/fuse.
+# --security-opt seccomp=unconfined. Disk faults also need --device /dev/fuse.
 # `docker run --rm partita doctor` says what is allowed.
 FROM rust:1.95-bookworm AS build
 WORKDIR /src

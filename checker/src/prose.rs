@@ -89,7 +89,7 @@ pub(crate) fn client_via(operation: Operation<'_>) -> String {
     }
 }
 
-/// The first letter made large.
+/// Capitalizes the first letter.
 pub(crate) fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     match letters.next() {

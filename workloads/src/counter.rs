@@ -10,7 +10,7 @@ use crate::key_rotation::Keys;
 /// All amounts are positive, so a count is returned twice only if an addition was lost.
 pub(crate) const COUNTER: Builtin = Builtin {
     name: "counter",
-    summary: "additions to several counters, each telling the count after it, and reads; must be linearizable",
+    summary: "additions to several counters, each returning the new count, and reads; must be linearizable",
     object: object::COUNTER,
     functions: None,
     model: "counter",

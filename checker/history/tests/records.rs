@@ -319,7 +319,7 @@ fn what_is_not_certain_stops_with_its_place() {
         ),
         (
             "0,,1,5,10\n",
-            "line 2, column 3: `op`: an operation has to have a function",
+            "line 2, column 3: `op`: an operation must have a function",
         ),
         (
             "0,write,a,b,5,10\n",

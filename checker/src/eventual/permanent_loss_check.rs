@@ -75,7 +75,7 @@ pub fn doubt_loss(analysis: &mut Analysis, history: &History, options: &Options,
     };
     let found = findings.summary(true).or(findings.summary(false));
     let found = found.unwrap_or_default();
-    analysis.reason = format!("Late can't be told from lost, because {why}: {found}.");
+    analysis.reason = format!("Late and lost data can't be distinguished, because {why}: {found}.");
     analysis.verdict = Verdict::NotExercised;
     analysis.anomalies.clear();
     let keys = analysis.keys.iter_mut();

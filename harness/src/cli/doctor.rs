@@ -230,7 +230,7 @@ mod tests {
         let findings = [
             finding(sandbox::NETWORK, true, "netns: a namespace for each node", ""),
             finding("iptables", false, "not installed", "apt-get install iptables"),
-            finding("disks", false, "no faults of disks", "chmod 666 /dev/fuse"),
+            finding("disks", false, "no disk faults", "chmod 666 /dev/fuse"),
         ];
         let faults = [
             ("kill", None, None),

@@ -122,7 +122,7 @@ enum Verb {
     Hunt(hunt::Arguments),
     /// Run a matrix of tests (a night): many runs and one verdict
     Matrix(matrix::Arguments),
-    /// Make one night of the shards of a matrix
+    /// Merge the shards of a matrix into one night
     Merge(merge::Arguments),
     /// Compare runs, nights, targets or builds: verdicts, throughput and latency
     Compare(compare::Arguments),

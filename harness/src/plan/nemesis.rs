@@ -13,7 +13,7 @@ use super::{FAULTS_MAX, Options, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, u
 
 /// Why the default has no kills for a target whose nodes need not be durable.
 const SPARED: &str = "these nodes need not keep files; if yours do, say --nemesis standard,kill";
-/// Why no set has faults of connections for a definition: one that never takes effect would make the run not exercised.
+/// Why no set has connection faults for a definition: one that never takes effect would make the run not exercised.
 const BRIEF: &str = "it needs clients that keep their connections; if yours do, name it in --nemesis";
 const TOO_MANY: &str = "that would be too many faults: raise --nemesis-interval, or lower --time-limit";
 

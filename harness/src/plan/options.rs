@@ -117,7 +117,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) max_writes_per_key: Option<u32>,
-    /// For broadcast: which nodes are told that they are neighbours [default: grid]
+    /// For broadcast: the topology that nodes are given [default: grid]
     #[arg(long, value_parser = partita_targets::TOPOLOGIES)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) topology: Option<String>,

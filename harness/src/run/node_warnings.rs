@@ -78,7 +78,7 @@ pub(super) fn refusals(cluster: &Cluster) -> Option<String> {
     (!calls.is_empty()).then(|| {
         format!(
             "Nodes were refused {}, which Partita's file system does not support. If they can't do without, leave out \
-             the faults of disks.",
+             the disk faults.",
             calls.join(", ")
         )
     })

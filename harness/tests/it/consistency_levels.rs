@@ -148,7 +148,7 @@ fn nothing_is_called_lost_while_a_node_does_not_answer() {
         (
             Some("--node-arg=mute"),
             3,
-            "can't be told from lost, because n2 answered no final read",
+            "can't be distinguished, because n2 answered no final read",
         ),
     ] {
         let words = [

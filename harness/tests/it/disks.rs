@@ -1,4 +1,4 @@
-//! Faults of disks, on real servers.
+//! Disk faults, on real servers.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;

@@ -51,7 +51,7 @@ const LENGTH: usize = 8;
 pub(super) type SystemCalls = [c_long; 3];
 /// Those that sync by a descriptor.
 pub(super) const BY_DESCRIPTOR: SystemCalls = [libc::SYS_fsync, libc::SYS_fdatasync, libc::SYS_syncfs];
-/// Those of which the kernel does not tell FUSE.
+/// Those that the kernel does not pass to FUSE.
 pub(super) const HIDDEN_FROM_FUSE: SystemCalls = [libc::SYS_sync, libc::SYS_syncfs, libc::SYS_syncfs];
 
 /// Asks for these system calls, and lets all others pass. Jumps count from the step that follows.

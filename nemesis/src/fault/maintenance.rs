@@ -32,7 +32,7 @@ pub(super) const COMPACT: Builtin = Builtin {
 
 pub(super) const DEFRAGMENT: Builtin = Builtin {
     name: "defragment",
-    summary: "Makes nodes rewrite their database files, during which they serve nobody. Nothing to heal.",
+    summary: "Makes nodes rewrite their database files, and serve no requests meanwhile. Nothing to heal.",
     nodes_were: "told to defragment",
     shapes: shapes![ONE, ALL, LEADER],
     needs_maintenance: true,

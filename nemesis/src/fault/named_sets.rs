@@ -25,12 +25,12 @@ pub const SETS: &[Set] = &[
     },
     Set {
         name: "disk",
-        summary: "all faults of disks",
+        summary: "all disk faults",
         holds: |fault| fault.category() == Category::Disk,
     },
     Set {
         name: "clock",
-        summary: "all faults of clocks",
+        summary: "jumps, skews and strobes of clocks",
         holds: |fault| fault.category() == Category::Clock,
     },
     Set {

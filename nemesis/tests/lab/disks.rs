@@ -1,4 +1,4 @@
-//! Faults of disks, played inside a lab: nodes that write files, and what becomes of these.
+//! Disk faults, played inside a lab: nodes that write files, and what becomes of these.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -45,7 +45,7 @@ pub(crate) async fn play(sandbox: &Sandbox, run_dir: &Path) {
     assert!(!mounts.contains("partita "), "{mounts}");
 }
 
-/// Stays in the middle of faults of disks until it is killed.
+/// Stays in the middle of disk faults until it is killed.
 pub(crate) async fn stay_in_fault(sandbox: &Sandbox, run_dir: &Path) {
     let stage = Stage::set_on_disks(sandbox, run_dir).await;
     for node in 0..NODES {

@@ -72,7 +72,7 @@ pub(super) struct TestFlags {
     /// The mean time for which a fault is in force, and between faults
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
     nemesis_interval: u64,
-    /// For broadcast: the neighbours that nodes are told of
+    /// For broadcast: the topology that nodes are given
     #[arg(long, default_value = TOPOLOGIES[0], value_parser = TOPOLOGIES)]
     topology: String,
     /// The share of operations that must succeed: `total`, or from 0 to 1

@@ -37,7 +37,7 @@ use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Options, ReadError, canonical_functions, columns, outcome_words, time};
 use crate::{History, Outcome, Value};
 
-const NO_FUNCTION: &str = "an operation has to have a function, such as read";
+const NO_FUNCTION: &str = "an operation must have a function, such as read";
 
 /// Makes operations of records.
 pub(super) struct Records<'o> {
