@@ -15,7 +15,7 @@ use crate::run::deployment;
 use crate::run::directory::Location;
 use crate::run::node_programs::Programs;
 use crate::run::setup::RunContext;
-use crate::run::smoke_test::{self, Attempt, SmokeTest};
+use crate::run::try_each_function::{self, Attempt, SmokeTest};
 use partita_nemesis::sandbox;
 
 /// The system to try.
@@ -84,7 +84,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         early: "ending early",
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     })?;
-    let seen = run.runtime.block_on(smoke_test::attempt(&run));
+    let seen = run.runtime.block_on(try_each_function::attempt(&run));
     let complaints = complaints(&run.directory);
     // What can't be removed is in nobody's way.
     let _ = std::fs::remove_dir_all(&folder);

@@ -4,7 +4,7 @@
 //! them.
 
 use crate::format::{self, Options, edn, jsonl};
-use crate::history::edit_operations::push_events;
+use crate::history::rewrite_operations::push_events;
 use crate::{Event, History, OpEvent, Value};
 
 /// The deepest values that every format takes.

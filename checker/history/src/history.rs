@@ -1,7 +1,6 @@
 //! Events paired into operations.
 
 mod call_and_return;
-pub(crate) mod edit_operations;
 pub(crate) mod final_marks;
 mod independent_keys;
 mod interner;
@@ -10,6 +9,7 @@ mod micro_op;
 mod operation;
 mod operation_view;
 mod pairing_error;
+pub(crate) mod rewrite_operations;
 mod value_store;
 pub(crate) mod value_tokens;
 

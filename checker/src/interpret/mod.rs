@@ -20,6 +20,7 @@ use std::collections::BTreeSet;
 use partita_history::{EventType, History, Operation, Outcome, PairingError, Row, Value};
 
 use crate::registry::DEFAULT;
+use crate::revisions::{REVISIONS, WATCH};
 use crate::specification::{Function, Model, Options};
 use crate::{kafka_log, revisions};
 
@@ -135,7 +136,7 @@ fn normalise(
     let dialect = history.dialect();
     if dialect.is_etcd_report
         && model.map_or(dialect.lacks_clients, |it| {
-            !matches!(it.name, "revisions" | "watch")
+            ![REVISIONS.model.name, WATCH.model.name].contains(&it.name)
         })
     {
         history = etcd_robustness_to_registers::registers(&history)?;

@@ -7,6 +7,7 @@ use super::model_mismatch::ModelMismatch;
 use super::transaction_model_choice;
 use crate::eventual::checkers as eventual;
 use crate::input_error::InputError;
+use crate::models::grow_only_set;
 use crate::models::rw_register::WRITES_FOLLOW_READS;
 use crate::models::transaction::TXN;
 use crate::registry::{ALL, DEFAULT};
@@ -94,7 +95,7 @@ pub(super) fn choose(
     });
     let set = fitting
         .iter()
-        .find(|model| is_unread_set && model.name == "grow-only-set");
+        .find(|model| is_unread_set && model.name == grow_only_set::MODEL.name);
     if named.is_none()
         && let Some(best) = set.or(fitting.first())
     {

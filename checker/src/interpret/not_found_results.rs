@@ -5,6 +5,7 @@ use partita_history::{EventType, History, Operation, Outcome, PairingError, Row,
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::Note;
+use crate::models::{cas_register, register};
 use crate::registry::DEFAULT;
 use crate::specification::{Function, InitialState, Model, Options, Specification};
 
@@ -90,7 +91,7 @@ pub(super) fn deletes(
     let known = specification.functions();
     let meant = |f: &str| Some(known.iter().find(|it| it.is_called(f))?.name);
     if deletes.is_empty()
-        || !named.is_none_or(|model| matches!(model.name, "register" | "cas-register"))
+        || !named.is_none_or(is_register)
         || !others.iter().any(|f| meant(f) == Some("write"))
         || others.iter().any(|f| meant(f).is_none())
         // An argument may be a key or a condition.
@@ -132,7 +133,7 @@ pub(super) fn note_keyless(history: &mut History) {
 /// that was [interpreted](super::interpret).
 pub fn zero_value(history: &History, model: &Model, options: &Options) -> Option<Value> {
     let is_given = options.before != InitialState::Same || !options.initial.is_null();
-    if is_given || !matches!(model.name, "register" | "cas-register") {
+    if is_given || !is_register(model) {
         return None;
     }
     let is_found = |value: &Value| {
@@ -153,4 +154,8 @@ pub fn zero_value(history: &History, model: &Model, options: &Options) -> Option
         return None;
     };
     (!is_found(&Value::Null)).then_some(zero)
+}
+
+fn is_register(model: &Model) -> bool {
+    [register::MODEL.name, cas_register::MODEL.name].contains(&model.name)
 }

@@ -10,7 +10,7 @@ use super::{Failure, print};
 use crate::check_target::{System, check_target};
 use crate::name_lookup;
 use crate::plan::Plan;
-use crate::run::smoke_test::{Attempt, SmokeTest};
+use crate::run::try_each_function::{Attempt, SmokeTest};
 
 pub(super) type Arguments = System;
 

@@ -8,9 +8,9 @@
 //! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`controller_observations`] |
 //! | the cluster recovers | [`heal_and_final_reads`], [`eventual_final_reads`], [`failed_final_reads`], [`teardown`] |
 //! | the verdict | [`offline_checker`], [`gossip_stats`] and [`checks`], joined by [`crate::verdict`] |
-//! | after the verdict | [`explanation`], [`broken_clients`], [`node_warnings`]; [`after_verdict`], [`message_diagram`], [`free_preallocated_space`] |
+//! | after the verdict | [`explanation`], [`broken_clients`], [`node_diagnostics`]; [`after_verdict`], [`message_diagram`], [`free_preallocated_space`] |
 //!
-//! Beside runs: [`smoke_test`] tries each function once without faults, and [`retention`] removes old runs.
+//! Beside runs: [`try_each_function`] serves `check-target`, and [`retention`] removes old runs.
 
 mod actual_message_latency;
 pub(crate) mod after_verdict;
@@ -29,9 +29,9 @@ pub(crate) mod gossip_stats;
 mod heal_and_final_reads;
 mod load_phase;
 pub(crate) mod message_diagram;
+pub(crate) mod node_diagnostics;
 pub(crate) mod node_programs;
 mod node_status;
-pub(crate) mod node_warnings;
 mod offline_checker;
 mod online_checker;
 mod operation_dispatch;
@@ -41,9 +41,9 @@ pub(crate) mod phases;
 mod recorder;
 pub(crate) mod retention;
 pub(crate) mod setup;
-pub(crate) mod smoke_test;
 mod startup;
 mod teardown;
+pub(crate) mod try_each_function;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -21,7 +21,7 @@ use super::online_checker::{self, OnlineChecker, Tap};
 use super::setup::RunContext;
 use super::startup::{self, LiveCluster};
 use super::{
-    actual_message_latency, broken_clients, heal_and_final_reads, load_phase, node_warnings, teardown,
+    actual_message_latency, broken_clients, heal_and_final_reads, load_phase, node_diagnostics, teardown,
 };
 use crate::verdict::{self, EndReason, Findings};
 
@@ -95,7 +95,7 @@ async fn test(
     let (alarm, progress) = (online.alarm(), run.progress.clone());
     let mut announcing = JoinSet::new();
     let target = live.clients.factory.target.clone();
-    announcing.spawn(node_warnings::watch(
+    announcing.spawn(node_diagnostics::watch(
         Arc::clone(cluster),
         target,
         progress.clone(),
@@ -107,8 +107,8 @@ async fn test(
 
     // 5. All faults are healed, and everything that was used is read once more.
     observed.unsettled = Some("the run ended before its final reads were done".into());
-    let remarks = || node_warnings::of(cluster, &*live.clients.factory.target);
-    if observed.ended == EndReason::Violation || node_warnings::breach(&remarks()).is_some() {
+    let remarks = || node_diagnostics::of(cluster, &*live.clients.factory.target);
+    if observed.ended == EndReason::Violation || node_diagnostics::breach(&remarks()).is_some() {
         cluster.final_heal()?;
     } else {
         heal_and_final_reads::heal_and_read(run, &live, online, next_process, observed).await?;

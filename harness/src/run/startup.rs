@@ -15,8 +15,8 @@ use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
 use super::clients::{ClientFactory, Clients};
 use super::cluster_operator::{Launcher, Operator};
 use super::controller_observations::Observations;
+use super::node_diagnostics;
 use super::node_status::StatusPoller;
-use super::node_warnings;
 use super::online_checker::Tap;
 use super::operation_dispatch::Operations;
 use super::recorder::Recorder;
@@ -136,7 +136,7 @@ pub(super) async fn start_nodes(
                 _ => {}
             }
         }
-        node_warnings::unexpected_exits(cluster).into_iter().next()
+        node_diagnostics::unexpected_exits(cluster).into_iter().next()
     };
     let ready = async {
         let limit = target.start_limit();

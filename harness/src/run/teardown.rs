@@ -6,7 +6,7 @@ use anyhow::bail;
 use partita_nemesis::{Cluster, UnexpectedExit};
 
 use super::controller_observations::Observations;
-use super::node_warnings;
+use super::node_diagnostics;
 use super::setup::RunContext;
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
@@ -31,7 +31,7 @@ pub(super) async fn stop_nodes(
     observed.unexpected_exits = run
         .deployment
         .sees_processes()
-        .then(|| node_warnings::unexpected_exits(cluster));
+        .then(|| node_diagnostics::unexpected_exits(cluster));
     let machine_failed = machine_failed(cluster);
     observed.facts.extend(cluster.facts().clone());
     observed.list("ended because of a fault", &cluster.excused_exits());
@@ -61,7 +61,7 @@ fn machine_failed(cluster: &Cluster) -> Option<String> {
         UNSUPPORTED.iter().any(|name| words.contains(name))
     };
     if exits.iter().all(was_refused)
-        && let Some(refusals) = super::node_warnings::refusals(cluster)
+        && let Some(refusals) = super::node_diagnostics::refusals(cluster)
     {
         return Some(format!(
             "{} ended, saying that something is not supported. {refusals}",

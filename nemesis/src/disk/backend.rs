@@ -11,7 +11,7 @@ use super::failpoints::{ChosenCall, Progress};
 use super::file_pattern::FilePattern;
 use super::fuse_disk::{self, FuseDisk};
 use super::io_faults::{Hits, IoFault, IoFaults};
-use super::power_state::PowerSwitch;
+use super::power_switch::PowerSwitch;
 use super::seccomp_disk::{self, SeccompDisk, SyncInterceptor};
 use crate::namespaces::{self, Unsupported};
 

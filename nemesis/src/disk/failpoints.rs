@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::file_pattern::FilePattern;
-use super::power_state::PowerSwitch;
+use super::power_switch::PowerSwitch;
 
 /// The kinds of calls that can be held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

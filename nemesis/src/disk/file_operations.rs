@@ -21,7 +21,7 @@ use super::Options;
 use super::dir_entry::DirEntry;
 use super::inode::Inode;
 use super::io_faults::{Call, IoFaults, Path as PathOf};
-use super::power_state::{Power, PowerSwitch};
+use super::power_switch::{Power, PowerSwitch};
 use super::undo_log::{Change, Moment, UndoLog};
 use super::undo_record::{OldData, OldName, read_up_to};
 use super::unlinked_files::{Unlinked, UnlinkedFiles};

@@ -21,7 +21,7 @@ use super::fuse::Session;
 use super::fuse_request_handler::Passthrough;
 use super::inode_table::InodeTable;
 use super::io_faults::IoFaults;
-use super::power_state::{Power, PowerSwitch};
+use super::power_switch::{Power, PowerSwitch};
 use super::rollback::{self, Extent, Loss};
 use super::seccomp::{HIDDEN_FROM_FUSE, Listener};
 use super::seccomp_disk::SyncInterceptor;

@@ -24,7 +24,7 @@ use super::fuse::{
 };
 use super::inode::Inode;
 use super::inode_table::InodeTable;
-use super::power_state::Power;
+use super::power_switch::Power;
 
 /// A volume, and what the kernel knows of it.
 pub(super) struct Passthrough {

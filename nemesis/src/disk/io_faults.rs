@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::failpoints::Failpoints;
 use super::file_pattern::FilePattern;
-use super::power_state::PowerSwitch;
+use super::power_switch::PowerSwitch;
 
 /// A kind of call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -39,7 +39,7 @@ mod fuse_request_handler;
 mod inode;
 mod inode_table;
 mod io_faults;
-mod power_state;
+mod power_switch;
 mod rollback;
 mod scattered_loss;
 mod seccomp;

@@ -10,7 +10,7 @@ use nix::errno::Errno;
 
 use super::failpoints::FileCall;
 use super::io_faults::{Call, IoFaults};
-use super::power_state::PowerSwitch;
+use super::power_switch::PowerSwitch;
 use super::seccomp::{self, Listener, ListenerSocket, SyncCall, SystemCalls};
 use crate::namespaces::reset_sigchld;
 

@@ -468,7 +468,7 @@ fn power_goes_in_the_middle_of_the_next_long_write() {
         .volume
         .is_armed
         .store(true, std::sync::atomic::Ordering::Relaxed);
-    let is_cut = || scene.volume.gate.power() == super::power_state::Power::Cut;
+    let is_cut = || scene.volume.gate.power() == super::power_switch::Power::Cut;
     scene.volume.write(&file, 0, &[1; 100], false).unwrap();
     assert!(!is_cut(), "100 bytes lie within a sector");
     let volume = &scene.volume;

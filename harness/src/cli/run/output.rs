@@ -14,7 +14,7 @@ use crate::own_executable::quoted;
 use crate::progress::OnInterrupt;
 use crate::run::explanation::PendingExplanation;
 use crate::run::setup::RunContext;
-use crate::run::{after_verdict, broken_clients, directory, node_warnings};
+use crate::run::{after_verdict, broken_clients, directory, node_diagnostics};
 use crate::{files, verdict};
 
 /// The progress message while only the report is missing.
@@ -150,7 +150,7 @@ impl Output<'_> {
             self.run.progress.make_room();
             print(&format!("{results}\n"));
         }
-        for (name, text) in node_warnings::shown(&run.summary).filter(|_| !self.json) {
+        for (name, text) in node_diagnostics::shown(&run.summary).filter(|_| !self.json) {
             self.run.progress.make_room();
             print(&terminal::fitted(&format!("  {name}: {text}\n\n")));
         }

@@ -17,7 +17,7 @@ use partita_history::History;
 use partita_reports::run::Summary;
 
 use super::controller_observations::Observations;
-use super::node_warnings;
+use super::node_diagnostics;
 use crate::plan::Plan;
 use crate::verdict::{self, CheckKind, CheckOutcome, Findings};
 
@@ -76,12 +76,12 @@ pub(super) fn judge(
     }
     summary.time_zero_us = observed.time_zero_us;
     summary.snapshots_installed = observed.snapshots_installed;
-    let breach = node_warnings::breach(&observed.remarks);
+    let breach = node_diagnostics::breach(&observed.remarks);
     summary
         .facts
         .extend(breach.map(|text| (verdict::BREACH.to_owned(), text)));
     verdict::decide(summary, history, findings);
-    node_warnings::record(summary, &observed.remarks);
+    node_diagnostics::record(summary, &observed.remarks);
 }
 
 #[cfg(test)]

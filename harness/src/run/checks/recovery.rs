@@ -3,13 +3,13 @@
 use partita_history::FaultPhase;
 
 use super::{Evidence, unparsed_read_responses};
-use crate::run::{broken_clients, node_warnings};
+use crate::run::{broken_clients, node_diagnostics};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
 use crate::verdict::EndReason;
 
 pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
     let observed = run.observed;
-    if node_warnings::breach(&observed.remarks).is_some() {
+    if node_diagnostics::breach(&observed.remarks).is_some() {
         return Some(Undecided(
             "not judged, because a node did not keep to the protocol".into(),
         ));

@@ -10,7 +10,7 @@ use partita_targets::{BoxFuture, Options, Program, Start, Target};
 
 use super::{Deployment, Launcher, Programs};
 use crate::plan::{Plan, hosts};
-use crate::run::node_warnings;
+use crate::run::node_diagnostics;
 
 /// How many lines of each node's log are shown when the cluster does not start.
 const TAIL_LINES: usize = 15;
@@ -77,7 +77,7 @@ impl Deployment for Started {
             format!("--- the end of {name}'s log\n{tail}")
         };
         let tails = Vec::from_iter((0..cluster.len()).map(tail)).join("\n");
-        let mut remarks = node_warnings::of_failed_start(cluster, target);
+        let mut remarks = node_diagnostics::of_failed_start(cluster, target);
         if self.has_agents() && !target.is_ours() {
             remarks.push_str("Only the files that a node's command names are copied to its host; install the rest there.\n");
         }

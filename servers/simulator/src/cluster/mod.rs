@@ -1,10 +1,10 @@
-//! The simulated cluster: its nodes and network, and what faults can do to them. [`step`] handles the events of nodes.
+//! The simulated cluster: its nodes and network, and what faults can do to them. [`node_step`] handles the events of nodes.
 
 mod clock;
 mod disk;
 mod network;
 mod node;
-mod step;
+mod node_step;
 
 use std::collections::BTreeMap;
 

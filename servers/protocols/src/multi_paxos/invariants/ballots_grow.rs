@@ -1,4 +1,4 @@
-//! A proposer remembers the ballots that it began.
+//! A proposer's ballots increase, even across crashes.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Acknowledged operations are not lost.
+//! A replica keeps the operations that it acknowledged to the primary.
 
 use std::collections::BTreeMap;
 
