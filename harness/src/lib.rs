@@ -88,11 +88,13 @@ mod run;
 #[cfg(target_os = "linux")]
 mod run_subprocess;
 mod runtime;
+mod safe_open;
 mod serve;
 #[cfg(target_os = "linux")]
 mod shrink;
 mod simulate;
 mod statistics;
+mod tar_archive;
 mod target_and_fault_lookup;
 mod units;
 mod verdict;
@@ -132,7 +134,7 @@ pub mod checker {
         Anomaly, CheckContext, CheckResult, HistoryChecker, InputError, Options, Verdict, WitnessError,
         check_with,
     };
-    pub use partita_history::{Call, History, OpId, Operation, Outcome, Value};
+    pub use partita_history::{Call, History, Moment, OpId, Operation, Outcome, Value};
 }
 
 /// What a [`Fault`] of your own is made of.

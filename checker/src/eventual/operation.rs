@@ -38,9 +38,4 @@ impl<'h> Op<'h> {
     pub(super) fn end_time(&self) -> u64 {
         self.completed.unwrap_or(self.invoked).time
     }
-
-    /// Whether it had certainly taken effect, if at all, before the other began.
-    pub(super) fn precedes(&self, other: &Op<'_>) -> bool {
-        self.deadline().is_some_and(|end| end < other.invoked.position)
-    }
 }

@@ -16,8 +16,7 @@ use anyhow::{Context, bail};
 use tar::{Builder, Header};
 
 use crate::night::directory::{FILE, NightDir, RESULT, cell_path};
-use crate::serve::tar_download;
-use crate::{files, run_subprocess};
+use crate::{files, run_subprocess, tar_archive};
 
 /// It precedes the archive. A login script may have printed something before it.
 pub(super) const GREETING: &str = "\npartita shard 1\n";
@@ -131,7 +130,7 @@ fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
             }
             for run in its_runs {
                 if let (true, Ok(opened)) = (runs.insert(run.clone()), File::open(directory.join(&run))) {
-                    tar_download::append(&mut archive, &opened, &run.to_string_lossy())?;
+                    tar_archive::append(&mut archive, &opened, &run.to_string_lossy())?;
                 }
             }
             add(&mut archive, &name, &text)?;

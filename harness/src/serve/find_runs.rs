@@ -12,11 +12,11 @@ use partita_history::format;
 use partita_reports::run::{FaultCount, Outcomes, Rate};
 use serde::Deserialize;
 
-use super::safe_open::{entries, open_directory, open_file};
 use super::url::encode;
 use crate::files;
 use crate::html::{Html, html, mark};
 use crate::night::directory;
+use crate::safe_open::{entries, open_directory, open_file};
 use crate::statistics;
 
 /// The members needed from `verdict.json`.

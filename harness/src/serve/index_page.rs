@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::find_runs::{RunIndex, RunRow};
-use super::safe_open::open_directory;
-use super::tar_download;
 use super::trend;
 use super::url::encode;
 use crate::html::Column::{Labeled, Long, Name, Number, Short};
 use crate::html::{Html, cells, html, table};
+use crate::safe_open::open_directory;
+use crate::tar_archive;
 use crate::units;
 
 /// Rows on a page.
@@ -116,7 +116,7 @@ fn filters(rows: &[RunRow], form: &BTreeMap<String, String>, sort: &str) -> Html
 
 fn line(runs: &RunIndex, row: &RunRow) -> [Html; 9] {
     let faults = row.faults.iter().map(|(name, it)| format!("{} {name}", it.took));
-    let size = open_directory(&runs.root, &row.path).and_then(|run| tar_download::size(&run).ok());
+    let size = open_directory(&runs.root, &row.path).and_then(|run| tar_archive::size(&run).ok());
     let radio = |side| {
         html!(
             r#"<input type="radio" name="{0}" value="{1}" aria-label="{0}: {1}">"#,

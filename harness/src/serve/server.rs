@@ -22,10 +22,11 @@ use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 
 use super::find_runs::{RunIndex, has_runs, is_in_store, is_night, is_run};
-use super::safe_open::{Entry, entries, open_beneath, open_directory};
 use super::url::{decode, encode, form};
-use super::{index_page, side_by_side, tar_download};
+use super::{index_page, side_by_side};
 use crate::html::{Html, html};
+use crate::safe_open::{Entry, entries, open_beneath, open_directory};
+use crate::tar_archive;
 
 /// How long a client may take to send a request.
 const IDLE: Duration = Duration::from_secs(60);
@@ -144,7 +145,7 @@ fn find(runs: &RunIndex, path: &str, query: &str) -> Response {
         return directory.flatten().map_or_else(nothing, |directory| {
             let name = name.rsplit('/').next().unwrap_or(name).to_owned();
             streamed("application/x-tar", move |out| {
-                tar_download::write(&directory, &name, out)
+                tar_archive::write(&directory, &name, out)
             })
         });
     }

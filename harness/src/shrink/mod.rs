@@ -236,7 +236,7 @@ impl Search<'_> {
         while self.best.rate > plan_reductions::RATE_MIN
             && self.change(
                 &format!("half of {:.0} operations per second", self.best.rate),
-                |plan| plan.rate = (plan.rate / 2.0).max(plan_reductions::RATE_MIN),
+                plan_reductions::halve_rate,
             )?
         {}
         // The violation may now come earlier.

@@ -9,12 +9,26 @@ const AFTERWARDS_MS: u64 = 2_000;
 
 /// Ends the load soon after this time, and removes later faults.
 pub(super) fn end_after(plan: &mut Options, violated_ms: u64) {
-    plan.time_limit_ms = plan.time_limit_ms.min(violated_ms + AFTERWARDS_MS);
+    if violated_ms + AFTERWARDS_MS < plan.time_limit_ms {
+        plan.time_limit_ms = violated_ms + AFTERWARDS_MS;
+        expect_few_operations(plan);
+    }
     let end = plan.time_limit_ms;
     plan.faults.retain(|fault| fault.at_ms < end);
     for fault in &mut plan.faults {
         fault.for_ms = fault.for_ms.min(end - fault.at_ms);
     }
+}
+
+/// Halves the rate of operations, down to [`RATE_MIN`].
+pub(super) fn halve_rate(plan: &mut Options) {
+    plan.rate = (plan.rate / 2.0).max(RATE_MIN);
+    expect_few_operations(plan);
+}
+
+/// A small plan has too few operations for the usual minimum, so it could never pass once the bug is fixed.
+fn expect_few_operations(plan: &mut Options) {
+    plan.min_ok = Some(plan.min_ok.map_or(1, |least| least.min(1)));
 }
 
 /// Reduces the number of nodes.
@@ -27,6 +41,18 @@ mod tests {
     use super::*;
     use crate::plan::Plan;
     use crate::plan::tests::plan;
+
+    #[test]
+    fn a_plan_with_fewer_operations_can_still_pass() {
+        let after = |change: fn(&mut Options)| {
+            let mut small = plan("kill");
+            change(&mut small);
+            small.min_ok
+        };
+        assert_eq!(after(|plan| end_after(plan, 2_000)), Some(1));
+        assert_eq!(after(halve_rate), Some(1));
+        assert_eq!(after(|plan| end_after(plan, plan.time_limit_ms)), None);
+    }
 
     #[test]
     fn a_smaller_plan_can_be_run() {

@@ -212,14 +212,9 @@ fn at(moment: partita_history::Moment, timed: bool) -> String {
     }
 }
 
-/// Had it ended before the other began?
-fn precedes(a: &Operation<'_>, b: &Operation<'_>) -> bool {
-    a.deadline().is_some_and(|deadline| deadline < b.invoked.position)
-}
-
 /// May it have happened after `from` did, and before `to` did?
 fn may_come_between(it: &Operation<'_>, from: &Operation<'_>, to: &Operation<'_>) -> bool {
-    !precedes(it, from) && !precedes(to, it)
+    !it.precedes(from) && !to.precedes(it)
 }
 
 /// The position of its completion, for sorting observations.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_history::{Operation, Outcome, Value};
 
-use super::{Fate, Row, end, precedes};
+use super::{Fate, Row, end};
 use crate::display;
 
 /// The operations on one item.
@@ -93,7 +93,7 @@ impl<'a> Queue<'a> {
 
     /// The operations that found nothing, began after this insertion, and ended before `until`.
     fn found_nothing(&self, put: &Operation<'a>, until: u32) -> impl Iterator<Item = Operation<'a>> {
-        let after = self.empty.iter().filter(move |empty| precedes(put, empty));
+        let after = self.empty.iter().filter(move |empty| put.precedes(empty));
         after.filter(move |empty| end(empty) < until).copied()
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_history::{Operation, Outcome, Value};
 
-use super::{Fate, Row, end, may_come_between, precedes};
+use super::{Fate, Row, end, may_come_between};
 
 /// The limit on lookups of an element in a read. Beyond it, only the last reads are examined.
 const LOOKS_MAX: usize = 20_000_000;
@@ -133,7 +133,7 @@ impl<'a> Element<'a> {
         Some(match because {
             Because::Change(removal) => {
                 let note = format!("its removal by client {} had been acknowledged", removal.process);
-                let added = self.adds.iter().rfind(|add| precedes(add, first)).copied();
+                let added = self.adds.iter().rfind(|add| add.precedes(first)).copied();
                 row(Fate::Returned, added, Some(*first), present.len(), Some(note))
             }
             Because::Beginning => {
@@ -158,7 +158,7 @@ impl<'a> Element<'a> {
         };
         // An operation's own change comes after what it observed.
         let other = |it: &&Operation<'a>| it.invoked != look.invoked;
-        let made = makes.iter().filter(other).filter(|it| precedes(it, look));
+        let made = makes.iter().filter(other).filter(|it| it.precedes(look));
         let made = made.max_by_key(|it| it.invoked.position);
         if let Some(made) = made {
             let undone = undoes

@@ -72,4 +72,9 @@ impl Operation<'_> {
             Outcome::Ok | Outcome::Fail => self.completed.map(|moment| moment.position),
         }
     }
+
+    /// Whether it had certainly ended before the other began. Never for an unknown outcome.
+    pub fn precedes(&self, other: &Operation<'_>) -> bool {
+        self.deadline().is_some_and(|end| end < other.invoked.position)
+    }
 }

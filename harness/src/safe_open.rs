@@ -1,4 +1,4 @@
-//! Opens the file that a request names, without ever leaving the served directory.
+//! Opens files below a directory without ever leaving it, whatever the path and the links say.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -10,7 +10,7 @@ use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, openat, statat};
 
 /// An open directory or file. Holding it open keeps it from being swapped after the check.
 #[derive(Debug)]
-pub(super) enum Entry {
+pub(crate) enum Entry {
     Directory(File),
     File(File),
 }
@@ -20,7 +20,7 @@ pub(super) enum Entry {
 ///
 /// # Errors
 /// When it is not there, leads elsewhere, or is neither a directory nor a file.
-pub(super) fn open_beneath(directory: &File, path: &str) -> io::Result<Entry> {
+pub(crate) fn open_beneath(directory: &File, path: &str) -> io::Result<Entry> {
     if path.contains(['\\', '\0']) {
         return Err(io::ErrorKind::InvalidInput.into());
     }
@@ -35,7 +35,7 @@ pub(super) fn open_beneath(directory: &File, path: &str) -> io::Result<Entry> {
 }
 
 /// Opens an entry of a directory.
-pub(super) fn open_in(directory: &File, name: &OsStr) -> io::Result<Entry> {
+pub(crate) fn open_in(directory: &File, name: &OsStr) -> io::Result<Entry> {
     // A pipe would wait for a writer.
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let found = File::from(openat(directory, name, flags, Mode::empty())?);
@@ -50,7 +50,7 @@ pub(super) fn open_in(directory: &File, name: &OsStr) -> io::Result<Entry> {
 }
 
 /// [`open_beneath`], if the path leads to a directory.
-pub(super) fn open_directory(directory: &File, path: &str) -> Option<File> {
+pub(crate) fn open_directory(directory: &File, path: &str) -> Option<File> {
     match open_beneath(directory, path).ok()? {
         Entry::Directory(directory) => Some(directory),
         Entry::File(_) => None,
@@ -58,7 +58,7 @@ pub(super) fn open_directory(directory: &File, path: &str) -> Option<File> {
 }
 
 /// [`open_beneath`], if the path leads to a file.
-pub(super) fn open_file(directory: &File, path: &str) -> io::Result<File> {
+pub(crate) fn open_file(directory: &File, path: &str) -> io::Result<File> {
     match open_beneath(directory, path)? {
         Entry::File(file) => Ok(file),
         Entry::Directory(_) => Err(io::ErrorKind::IsADirectory.into()),
@@ -66,7 +66,7 @@ pub(super) fn open_file(directory: &File, path: &str) -> io::Result<File> {
 }
 
 /// The entries of a directory, sorted by name.
-pub(super) fn entries(directory: &File) -> io::Result<Vec<(OsString, FileType)>> {
+pub(crate) fn entries(directory: &File) -> io::Result<Vec<(OsString, FileType)>> {
     let mut entries = Vec::new();
     for entry in Dir::read_from(directory)? {
         let name = OsStr::from_bytes(entry?.file_name().to_bytes()).to_owned();

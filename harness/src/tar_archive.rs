@@ -6,10 +6,10 @@ use std::io::{self, ErrorKind, Read, Seek, Write};
 use rustix::fs::{SeekFrom, seek};
 use tar::{Builder, Header, HeaderMode};
 
-use super::safe_open::{Entry, entries, open_in};
+use crate::safe_open::{Entry, entries, open_in};
 
 /// Writes all files of a directory, which is called `name` in the archive.
-pub(super) fn write(directory: &File, name: &str, out: &mut impl Write) -> io::Result<()> {
+pub(crate) fn write(directory: &File, name: &str, out: &mut impl Write) -> io::Result<()> {
     let mut archive = Builder::new(out);
     append(&mut archive, directory, name)?;
     archive.into_inner()?;
@@ -22,7 +22,7 @@ pub(crate) fn append(archive: &mut Builder<impl Write>, directory: &File, name: 
 }
 
 /// How many bytes of files the archive has.
-pub(super) fn size(directory: &File) -> io::Result<u64> {
+pub(crate) fn size(directory: &File) -> io::Result<u64> {
     let mut bytes = 0;
     each_file(directory, "", &mut |_, file| {
         bytes += written(&file)?;
