@@ -149,11 +149,11 @@ const BUILT_IN: &[Registration] = &[
     with_own_rules!(multi_register),
     whole_history(models::list_append::MODEL, &IsolationChecker::of(Objects::Lists)),
     whole_history(
-        models::rw_register::MODEL,
+        models::txn_rw_register::MODEL,
         &IsolationChecker::of(Objects::Registers),
     ),
     whole_history(
-        models::rw_register::WRITES_FOLLOW_READS,
+        models::txn_rw_register::WRITES_FOLLOW_READS,
         &IsolationChecker {
             writes_follow_reads: true,
             ..IsolationChecker::of(Objects::Registers)

@@ -13,7 +13,7 @@ use crate::progress::OnInterrupt;
 use crate::run::broken_clients;
 use crate::run::deployment;
 use crate::run::directory::Location;
-use crate::run::node_programs::Programs;
+use crate::run::program_fingerprints::Programs;
 use crate::run::setup::RunContext;
 use crate::run::try_each_function::{self, Attempt, SmokeTest};
 use partita_nemesis::sandbox;

@@ -65,7 +65,7 @@ mod console;
 mod documented_formats;
 mod failure;
 mod files;
-mod html;
+mod html_builder;
 #[cfg(target_os = "linux")]
 mod hunt;
 #[cfg(target_os = "linux")]

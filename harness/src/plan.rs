@@ -1,10 +1,10 @@
 //! The plan of a run: everything needed to repeat it.
 //!
 //! - [`options`]: what `partita run` was asked for, which is also what `plan.toml` holds.
-//! - [`target_defaults`]: the options whose defaults depend on the target, and which are [unset](unset_options) until then.
+//! - [`target_defaults`]: the options whose defaults depend on the target, and which are [unset](option_sentinels) until then.
 //! - [`nodes`]: their number, names, arguments and latency.
 //! - [`checks`]: what judges the history. [`validate_thresholds`]: what judges its figures.
-//! - [`attach`]: a cluster that already runs, each node an [`attached_node`]. [`hosts`]: nodes on other machines.
+//! - [`attach`]: a cluster that already runs, [written](attach_syntax) node by node. [`hosts`]: nodes on other machines.
 //! - [`command_line`]: from options back to a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, which
 //!   [`schedule_syntax`] parses.
@@ -14,7 +14,7 @@
 //! - [`file`]: plans that are read from files.
 
 mod attach;
-mod attached_node;
+mod attach_syntax;
 mod checks;
 mod command_line;
 pub(crate) mod failpoints;
@@ -26,11 +26,11 @@ pub(crate) mod hosts;
 mod nemesis;
 mod nemesis_syntax;
 mod nodes;
+mod option_sentinels;
 mod options;
 mod schedule_syntax;
 mod schedule_tables;
 mod target_defaults;
-mod unset_options;
 mod validate_thresholds;
 
 use std::collections::BTreeSet;
@@ -48,7 +48,7 @@ use partita_targets::{CommandFault, Reads, Target};
 use partita_workloads::Workload;
 use serde::Serialize;
 
-pub(crate) use self::attached_node::AttachedNode;
+pub(crate) use self::attach_syntax::AttachedNode;
 pub(crate) use self::command_line::words;
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};

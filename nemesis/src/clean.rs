@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::cgroup;
+use crate::cgroup_freezer;
 use crate::mark::{Mark, VARIABLE};
 use crate::procfs::{self, Stat};
 
@@ -65,7 +65,7 @@ pub fn clean() -> Vec<Removed> {
 pub fn clean_groups() -> Vec<PathBuf> {
     match procfs::pid_namespace(std::process::id().cast_signed()) {
         None => Vec::new(),
-        Some(own) => cgroup::abandoned(|mark| mark.is_from(own) && !mark.controller_is_alive()),
+        Some(own) => cgroup_freezer::abandoned(|mark| mark.is_from(own) && !mark.controller_is_alive()),
     }
 }
 

@@ -83,7 +83,7 @@
 //! user named.
 
 pub mod agent;
-mod cgroup;
+mod cgroup_freezer;
 mod channel;
 pub mod clean;
 mod clock;

@@ -19,7 +19,7 @@
 
 mod anomaly_context;
 mod anomaly_op_labels;
-mod availability_comparison;
+mod availability_figures;
 mod columns;
 pub mod compression;
 mod deprecated;
@@ -47,7 +47,7 @@ mod terminal_summary;
 mod transaction_labels;
 mod view;
 
-pub use availability_comparison::{Availability, Leadership, availability, leadership};
+pub use availability_figures::{Availability, Leadership, availability, leadership};
 #[expect(deprecated, reason = "their released paths")]
 pub use deprecated::{elected, lines, tested};
 pub use html::html;

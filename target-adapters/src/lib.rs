@@ -4,7 +4,7 @@
 //! [`partita_target`] describes what a target has to provide; its types are re-exported here. An adapter states its facts with
 //! `constant_methods_macro`, writes its client on `client_skeleton`, and lists its system's errors in an `error_table`. Only an error
 //! that the table calls definite becomes `fail`; any other is `info`. The remaining modules are helpers: `http`, `tcp`, `tls`,
-//! `micro_ops`, `bank_over_registers`, `executable`, `helper_process` and `drop_root`.
+//! `micro_ops`, `bank_over_registers`, `executable`, `server_launcher_common` and `drop_root`.
 
 mod bank_over_registers;
 mod client_skeleton;
@@ -15,7 +15,6 @@ mod drop_root;
 mod error_table;
 mod etcd;
 mod executable;
-mod helper_process;
 mod http;
 mod kafka_micro_ops;
 mod linux_syscalls;
@@ -26,6 +25,7 @@ mod nats;
 mod partita_servers;
 mod postgres;
 mod redis_sentinel;
+mod server_launcher_common;
 mod tcp;
 mod tls;
 mod zookeeper;

@@ -9,8 +9,8 @@ mod errors;
 mod login;
 mod operations;
 mod protocol;
+mod server_launcher;
 mod session_settings;
-mod startup;
 mod status_observer;
 mod transaction;
 
@@ -24,12 +24,12 @@ use std::time::Duration;
 use client::MariaDbClient;
 use login::Login;
 use partita_history::object::{ACCOUNTS, IDS, LIST, MULTI_LIST, MULTI_REGISTER, REGISTER};
-use startup::{BootstrapRole, DATABASE_FOLDER, Startup, TEMPORARY_FOLDER};
+use server_launcher::{BootstrapRole, DATABASE_FOLDER, Startup, TEMPORARY_FOLDER};
 use status_observer::MariaDbObserver;
 
 use crate::client_skeleton::{Driver, within};
 use crate::constant_methods_macro::facts;
-use crate::helper_process::invalid;
+use crate::server_launcher_common::invalid;
 use crate::{
     BoxFuture, Capability, Client, ClientError, ClientOptions, ClusterOptions, Node, Observer, Options,
     Program, Start, Target, executable,

@@ -10,7 +10,7 @@ mod executable;
 mod operations;
 mod patroni;
 mod schema;
-mod startup;
+mod server_launcher;
 mod status_observer;
 
 use std::net::IpAddr;
@@ -120,7 +120,7 @@ impl Target for Postgres {
             Some(patroni) => command.extend(patroni.arguments(program, data, cluster, node)),
             None => {
                 let primary = cluster.first().filter(|primary| *primary != node);
-                command.extend(startup::arguments(&program.path, data, node, primary));
+                command.extend(server_launcher::arguments(&program.path, data, node, primary));
             }
         }
         command
@@ -137,7 +137,7 @@ impl Target for Postgres {
         Box::pin(async {
             match self.patroni {
                 Some(_) => patroni::run(arguments),
-                None => startup::run(arguments),
+                None => server_launcher::run(arguments),
             }
         })
     }

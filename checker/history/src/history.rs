@@ -1,7 +1,7 @@
 //! Events paired into operations.
 
-mod call_and_return;
 pub(crate) mod final_marks;
+mod from_calls;
 mod independent_keys;
 mod interner;
 mod key_groups;
@@ -20,7 +20,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::{Event, EventType, FaultEvent, OpEvent, Value};
 
-pub use call_and_return::Call;
+pub use from_calls::Call;
 pub use key_groups::KeyGroups;
 pub use micro_op::{MicroOp, MicroOps};
 pub use operation::{Moment, Operation, Outcome};

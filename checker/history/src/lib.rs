@@ -15,16 +15,15 @@
 //! Outcomes are Jepsen's: `ok` means that the operation happened, `fail` that it certainly did not, and `info` that it
 //! is unknown: the operation may take effect at any later time, or never.
 
-mod display;
 pub mod event;
 pub mod format;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 pub mod history;
 pub mod object;
+mod units_and_escaping;
 pub mod value;
 
-pub use display::{clock, counted, duration, is_printable, printable};
 pub use event::{
     ClockChange, DirectedLink, Event, EventType, FaultEffect, FaultEvent, FaultOutcome, FaultPhase,
     FaultValue, OpEvent,
@@ -33,4 +32,5 @@ pub use format::{ReadError, jsonl};
 pub use history::{
     Call, Dialect, History, KeyGroups, MicroOp, MicroOps, Moment, OpId, Operation, Outcome, PairingError, Row,
 };
+pub use units_and_escaping::{clock, counted, duration, is_printable, printable};
 pub use value::Value;

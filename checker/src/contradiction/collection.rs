@@ -6,7 +6,7 @@ use rustc_hash::FxHashMap;
 
 use super::Contradiction;
 use crate::models::bag;
-use crate::models::collection::{self, Effect};
+use crate::models::queue_and_stack_common::{self, Effect};
 use crate::subhistory::Subhistory;
 
 /// A moment that may lie before all events.
@@ -32,7 +32,7 @@ struct Items<'a> {
 
 /// The rules for queues, stacks and priority queues.
 pub(crate) fn find_in_order(ops: Subhistory<'_>) -> Option<Contradiction> {
-    let initial = collection::items(&ops.specification.initial());
+    let initial = queue_and_stack_common::items(&ops.specification.initial());
     find(ops, &initial)
 }
 
@@ -53,7 +53,7 @@ fn find<'a>(ops: Subhistory<'a>, initial: &'a [Value]) -> Option<Contradiction> 
         this.items.entry(item).or_default().initially += 1;
     }
     for at in 0..ops.entries.len() {
-        match collection::effect(ops.class(at)) {
+        match queue_and_stack_common::effect(ops.class(at)) {
             Effect::Put(item) => this.items.entry(item).or_default().puts.push(at),
             Effect::Take(item) => this.items.entry(item).or_default().takes.push(at),
             Effect::Peek(item) => this.items.entry(item).or_default().peeks.push(at),

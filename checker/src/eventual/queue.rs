@@ -9,7 +9,7 @@ use super::operation::Op;
 use super::split_by_key::{Object, each_object};
 use crate::history_checker::CheckResult;
 use crate::input_error::InputError;
-use crate::models::collection::{Effect, effect};
+use crate::models::queue_and_stack_common::{Effect, effect};
 use crate::prose::list_first;
 use crate::specification::{Options, items_of};
 

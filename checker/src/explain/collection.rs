@@ -8,7 +8,7 @@ use partita_history::{Outcome, Value};
 use rustc_hash::FxHashMap;
 
 use super::{Explainer, Explanation, precedes};
-use crate::models::collection::{Effect, Next, effect};
+use crate::models::queue_and_stack_common::{Effect, Next, effect};
 use crate::prose::{client, client_via, list, sentence};
 use crate::subhistory::Entry;
 

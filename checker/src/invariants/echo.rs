@@ -10,7 +10,7 @@ use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecif
 use crate::input_error::InputError;
 use crate::prose::{Clock, client_via, sentence};
 use crate::specification::Model;
-use crate::specification::describe_operations::Quoted;
+use crate::specification::description_phrases::Quoted;
 use crate::verdict::{Anomaly, Verdict};
 
 pub(crate) const MODEL: Model = unspecified("echo", "echo: every payload comes back unchanged");

@@ -9,7 +9,7 @@ use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
 use crate::input_error::InputError;
 use crate::models::unique_ids::MODEL;
 use crate::prose::{Clock, client_via, sentence};
-use crate::specification::describe_operations::{Name, Quoted};
+use crate::specification::description_phrases::{Name, Quoted};
 use crate::specification::{Options, items_of};
 use crate::witness::WitnessError;
 

@@ -8,7 +8,7 @@ mod cycles;
 mod findings;
 mod index;
 mod lag;
-mod messages;
+mod lost_and_duplicated;
 #[cfg(test)]
 mod tests;
 
@@ -24,7 +24,7 @@ use crate::verdict::{Anomaly, Verdict};
 
 pub use self::findings::Errors;
 pub use self::lag::Lag;
-pub use self::messages::{Fate, Message};
+pub use self::lost_and_duplicated::{Fate, Message};
 
 /// The name of this check, as a model.
 pub const NAME: &str = "kafka-log";
@@ -58,7 +58,7 @@ pub fn analyse(history: &History) -> Result<LogAnalysis<'_>, InputError> {
     let index = Index::new(history)?;
     let mut findings = Findings::new(&index);
     let final_polls = clients::check(&index, &mut findings);
-    let messages = messages::check(&index, &final_polls, &mut findings);
+    let messages = lost_and_duplicated::check(&index, &final_polls, &mut findings);
     cycles::check(&index, &mut findings);
     let errors = findings.into_errors();
     let (verdict, mut reason) = verdict(&errors, &messages, index.keys.len());

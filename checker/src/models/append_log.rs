@@ -11,7 +11,7 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, wrong};
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{Function, Model, NilReads, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
@@ -101,7 +101,7 @@ impl Specification for AppendLog {
                 _ => format!(
                     "read {name} at offset {}{}",
                     Quoted(input),
-                    describe_operations::found(operation)
+                    description_phrases::found(operation)
                 ),
             };
         }
@@ -112,7 +112,7 @@ impl Specification for AppendLog {
         format!(
             "append {} to {name}{at}{}",
             Quoted(input),
-            describe_operations::known(operation)
+            description_phrases::known(operation)
         )
     }
 
@@ -120,7 +120,7 @@ impl Specification for AppendLog {
         format!(
             "{} = [{}]",
             Name("log", key),
-            describe_operations::items(items_of(state))
+            description_phrases::items(items_of(state))
         )
     }
 

@@ -13,9 +13,9 @@
 
 use partita_history::{Operation, Value};
 
-use super::collection::{Collection, Effect, Kind, Next, effect};
 use super::helpers::last_mentions;
-use crate::specification::describe_operations::{self, Name};
+use super::queue_and_stack_common::{Collection, Effect, Kind, Next, effect};
+use crate::specification::description_phrases::{self, Name};
 use crate::specification::{Facts, Function, Model, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
@@ -172,7 +172,7 @@ impl Specification for Bag {
             0 => String::new(),
             n => format!(" (operations of unknown outcome may have taken up to {n})"),
         };
-        format!("{name} holds {}{less}", describe_operations::items(&all))
+        format!("{name} holds {}{less}", description_phrases::items(&all))
     }
 
     fn describe_need(&self, class: &OpClass) -> String {

@@ -11,7 +11,7 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, integer};
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{Function, Model, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
@@ -101,18 +101,18 @@ impl Specification for Bank {
             .key
             .map_or(String::new(), |key| format!(" of {}", Name("", Some(key))));
         match (operation.f, operation.input) {
-            (READ, _) => format!("read all accounts{bank}{}", describe_operations::found(operation)),
+            (READ, _) => format!("read all accounts{bank}{}", description_phrases::found(operation)),
             (_, Value::List(transfer)) if transfer.len() == 3 => format!(
                 "transfer {} from {} to {}{bank}{}",
                 transfer[2],
                 transfer[0],
                 transfer[1],
-                describe_operations::known(operation)
+                description_phrases::known(operation)
             ),
             (_, transfer) => format!(
                 "transfer {}{bank}{}",
                 Quoted(transfer),
-                describe_operations::known(operation)
+                description_phrases::known(operation)
             ),
         }
     }

@@ -15,7 +15,7 @@ use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, integer, wrong};
 use super::unknown_initial_state;
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{ClassifiedOp, Function, Model, NilReads, OpClass, Specification, function_names};
 
 pub(crate) const MODEL: Model = Model {
@@ -141,7 +141,7 @@ impl Specification for Counter {
         let name = Name("counter", operation.key);
         let Operation { f, input, output, .. } = *operation;
         if f == READ {
-            return format!("read {name}{}", describe_operations::found(operation));
+            return format!("read {name}{}", description_phrases::found(operation));
         }
         let by = match input {
             Value::Null => String::new(),
@@ -154,7 +154,7 @@ impl Specification for Counter {
         let verb = if f == ADD { "change" } else { f };
         format!(
             "{verb} {name}{by}{after}{}",
-            describe_operations::known(operation)
+            description_phrases::known(operation)
         )
     }
 

@@ -15,7 +15,7 @@ use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, false_as_fail, wrong};
 use super::lock_common::{self, ACQUIRE, FUNCTIONS, HELD, lock_function, process};
-use crate::specification::describe_operations::{Name, Quoted};
+use crate::specification::description_phrases::{Name, Quoted};
 use crate::specification::{ClassifiedOp, FailMeaning, Model, OpClass, Specification, items_of};
 
 pub(crate) const MODEL: Model = Model {

@@ -11,7 +11,7 @@
 //! front, whatever that was. A `fail` did nothing; if `fail` means "observed", a failed `dequeue` found the
 //! queue empty.
 
-use super::collection::{Collection, Kind, Next};
+use super::queue_and_stack_common::{Collection, Kind, Next};
 use crate::specification::function_names::{DEQUEUE, ENQUEUE};
 use crate::specification::{Facts, Function, Model};
 

@@ -12,7 +12,7 @@ use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, last_read_of_item};
 use super::set::{classify_read, describe_set, setup, with};
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{ClassifiedOp, Function, Model, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
@@ -75,11 +75,11 @@ impl Specification for GrowOnlySet {
     fn describe(&self, operation: &Operation) -> String {
         let name = Name("set", operation.key);
         match operation.f {
-            READ => format!("read {name}{}", describe_operations::found_all(operation)),
+            READ => format!("read {name}{}", description_phrases::found_all(operation)),
             _ => format!(
                 "add {} to {name}{}",
                 Quoted(operation.input),
-                describe_operations::known(operation)
+                description_phrases::known(operation)
             ),
         }
     }
@@ -93,7 +93,7 @@ impl Specification for GrowOnlySet {
             ADD => format!("it adds {}", Quoted(&class.argument)),
             _ => format!(
                 "it saw {{{}}}",
-                describe_operations::items(items_of(&class.result))
+                description_phrases::items(items_of(&class.result))
             ),
         }
     }

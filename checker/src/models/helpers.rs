@@ -5,7 +5,7 @@ use std::hash::Hash;
 use partita_history::{Operation, Outcome, Value};
 use rustc_hash::FxHashMap;
 
-use crate::specification::describe_operations::Quoted;
+use crate::specification::description_phrases::Quoted;
 use crate::specification::{FailMeaning, Function, NilReads, OpClass, Options, items_of};
 
 pub(super) fn class(action: &'static str, argument: Value, result: Value) -> OpClass {

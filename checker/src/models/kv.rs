@@ -14,7 +14,7 @@ use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function};
 use super::unknown_initial_state;
-use crate::specification::describe_operations::{Name, Quoted};
+use crate::specification::description_phrases::{Name, Quoted};
 use crate::specification::{ClassifiedOp, Function, Model, NilReads, OpClass, Specification, function_names};
 
 pub(crate) const MODEL: Model = Model {

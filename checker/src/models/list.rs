@@ -13,7 +13,7 @@ use rustc_hash::FxHashSet;
 
 use super::helpers::{Setup, class, common_methods, function, last_read_of_item, wrong};
 use super::unknown_initial_state;
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{
     ClassifiedOp, Function, Model, NilReads, OpClass, Specification, function_names, items_of,
 };
@@ -99,11 +99,11 @@ impl Specification for List {
     fn describe(&self, operation: &Operation) -> String {
         let name = Name("list", operation.key);
         match operation.f {
-            READ => format!("read {name}{}", describe_operations::found_all(operation)),
+            READ => format!("read {name}{}", description_phrases::found_all(operation)),
             _ => format!(
                 "append {} to {name}{}",
                 Quoted(operation.input),
-                describe_operations::known(operation)
+                description_phrases::known(operation)
             ),
         }
     }
@@ -112,14 +112,14 @@ impl Specification for List {
         format!(
             "{} = [{}]",
             Name("list", key),
-            describe_operations::items(items_of(state))
+            description_phrases::items(items_of(state))
         )
     }
 
     fn describe_need(&self, class: &OpClass) -> String {
         match class.action {
             APPEND => format!("it appends {}", Quoted(&class.argument)),
-            _ => format!("it saw [{}]", describe_operations::items(items_of(&class.result))),
+            _ => format!("it saw [{}]", description_phrases::items(items_of(&class.result))),
         }
     }
 

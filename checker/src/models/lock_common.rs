@@ -3,7 +3,7 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{false_as_fail, function};
-use crate::specification::describe_operations::{self, Name};
+use crate::specification::description_phrases::{self, Name};
 use crate::specification::{FailMeaning, Function, function_names};
 
 pub(crate) const ACQUIRE: &str = "acquire";
@@ -48,6 +48,6 @@ pub(super) fn describe(operation: &Operation, noun: &'static str, what: &str) ->
     format!(
         "{} {name}{what}{}",
         operation.f,
-        describe_operations::known(&false_as_fail(operation))
+        description_phrases::known(&false_as_fail(operation))
     )
 }

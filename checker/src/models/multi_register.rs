@@ -17,7 +17,7 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, last_need, wrong};
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{Function, Model, NilReads, OpClass, Specification, function_names, items_of};
 
 pub(crate) const MODEL: Model = Model {
@@ -240,7 +240,7 @@ impl Specification for MultiRegister {
     }
 
     fn describe(&self, operation: &Operation) -> String {
-        let known = describe_operations::known(operation);
+        let known = description_phrases::known(operation);
         let of = operation.key;
         let of = of.map_or(String::new(), |_| format!(" in {}", Name("registers", of)));
         let f = operation.f;

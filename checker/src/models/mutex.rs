@@ -13,7 +13,7 @@ use partita_history::{Operation, Value};
 
 use super::helpers::{Setup, class, common_methods, false_as_fail};
 use super::lock_common::{self, ACQUIRE, FUNCTIONS, HELD, NOT_HELD, RELEASE, lock_function};
-use crate::specification::describe_operations::Name;
+use crate::specification::description_phrases::Name;
 use crate::specification::{ClassifiedOp, Model, OpClass, Specification};
 
 pub(crate) const MODEL: Model = Model {

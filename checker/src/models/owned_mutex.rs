@@ -19,7 +19,7 @@ use rustc_hash::FxHashSet;
 use super::helpers::{Setup, class, common_methods, false_as_fail};
 use super::lock_common::{self, ACQUIRE, FUNCTIONS, HELD, NOT_HELD, RELEASE, lock_function, owner};
 use super::unknown_initial_state;
-use crate::specification::describe_operations::{Name, Quoted};
+use crate::specification::description_phrases::{Name, Quoted};
 use crate::specification::{ClassifiedOp, Model, OpClass, Specification};
 
 pub(crate) const MODEL: Model = Model {

@@ -12,7 +12,7 @@
 //! in; a `poll` of unknown outcome may have removed the largest, whatever that was. A `fail` did nothing; if
 //! `fail` means "observed", a failed `poll` found the queue empty.
 
-use super::collection::{Collection, Kind, Next};
+use super::queue_and_stack_common::{Collection, Kind, Next};
 use crate::specification::{Facts, Function, Model};
 
 pub(crate) const MODEL: Model = Model {

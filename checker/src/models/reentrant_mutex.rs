@@ -14,7 +14,7 @@ use partita_history::{Operation, Value};
 
 use super::helpers::{Setup, class, common_methods, false_as_fail};
 use super::lock_common::{self, ACQUIRE, FUNCTIONS, HELD, NOT_HELD, RELEASE, lock_function, owner};
-use crate::specification::describe_operations::{Name, Quoted};
+use crate::specification::description_phrases::{Name, Quoted};
 use crate::specification::{Model, OpClass, Specification};
 
 pub(crate) const MODEL: Model = Model {

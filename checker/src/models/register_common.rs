@@ -5,7 +5,7 @@ use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{class, false_as_fail, function, last_need};
 use super::unknown_initial_state;
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{
     Access, ClassifiedOp, Facts, FailMeaning, Function, NilReads, OpClass, Options, Specification,
 };
@@ -172,7 +172,7 @@ fn describe(operation: &Operation) -> String {
     let operation = if operation.f == CAS { &refused } else { operation };
     let key = Name("register", operation.key);
     let Operation { input, output, .. } = *operation;
-    let known = describe_operations::known(operation);
+    let known = description_phrases::known(operation);
     match (operation.f, input.as_pair()) {
         (READ, _) if operation.outcome == Outcome::Ok => format!("read {key} = {}", Quoted(output)),
         (READ, _) => format!("read {key}{known}"),

@@ -14,7 +14,7 @@ use partita_history::{Operation, Value};
 
 use super::helpers::{Setup, class, common_methods, false_as_fail, integer, wrong};
 use super::lock_common::{self, ACQUIRE, HELD, NOT_HELD, RELEASE, lock_function};
-use crate::specification::describe_operations::{Name, Quoted};
+use crate::specification::description_phrases::{Name, Quoted};
 use crate::specification::{Function, Model, OpClass, Specification};
 
 pub(crate) const MODEL: Model = Model {

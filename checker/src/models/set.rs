@@ -17,7 +17,7 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, last_mentions, wrong};
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{
     FailMeaning, Function, Model, NilReads, OpClass, Options, Specification, function_names, items_of,
 };
@@ -98,7 +98,7 @@ pub(super) fn describe_set(key: Option<&Value>, state: &Value) -> String {
     format!(
         "{} = {{{}}}",
         Name("set", key),
-        describe_operations::items(items_of(state))
+        description_phrases::items(items_of(state))
     )
 }
 
@@ -172,13 +172,13 @@ impl Specification for Set {
         let name = Name("set", operation.key);
         let Operation { f, input, output, .. } = *operation;
         let element = Quoted(input);
-        let known = describe_operations::known(operation);
+        let known = description_phrases::known(operation);
         let answer = match operation.outcome {
             Outcome::Ok => answer(f, input, output).unwrap_or_default(),
             Outcome::Fail | Outcome::Info => None,
         };
         match (f, answer) {
-            (READ, _) => format!("read {name}{}", describe_operations::found_all(operation)),
+            (READ, _) => format!("read {name}{}", description_phrases::found_all(operation)),
             (CONTAINS, Some(true)) => format!("{element} found in {name}"),
             (CONTAINS, Some(false)) => format!("{element} not found in {name}"),
             (CONTAINS, None) => format!("look for {element} in {name}{known}"),
@@ -204,7 +204,7 @@ impl Specification for Set {
             ABSENT => format!("it did not find {element} there"),
             _ => format!(
                 "it saw {{{}}}",
-                describe_operations::items(items_of(&class.result))
+                description_phrases::items(items_of(&class.result))
             ),
         }
     }

@@ -10,7 +10,7 @@
 //! unknown outcome may have put the item on top; a `pop` of unknown outcome may have removed what was on top,
 //! whatever that was. A `fail` did nothing; if `fail` means "observed", a failed `pop` found the stack empty.
 
-use super::collection::{Collection, Kind, Next};
+use super::queue_and_stack_common::{Collection, Kind, Next};
 use crate::specification::{Facts, Function, Model};
 
 pub(crate) const MODEL: Model = Model {

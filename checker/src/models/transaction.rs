@@ -13,7 +13,7 @@ use partita_transactions::{Level, Objects};
 use super::helpers::{class, function, wrong};
 use super::multi_register::{get, is_read, part, put};
 use super::transaction_initial_state::initial;
-use crate::specification::describe_operations::{self, Quoted};
+use crate::specification::description_phrases::{self, Quoted};
 use crate::specification::{Engine, Facts, Function, NilReads, OpClass, Options, Specification, items_of};
 
 pub(crate) const TXN: &str = "txn";
@@ -175,7 +175,7 @@ impl Specification for Transactions {
     }
 
     fn describe(&self, operation: &Operation) -> String {
-        let known = describe_operations::known(operation);
+        let known = description_phrases::known(operation);
         match self.done(operation) {
             Ok(parts) if parts.is_empty() => format!("{}{known}", operation.f),
             Ok(parts) => format!("{} ({}){known}", operation.f, in_words(&parts)),

@@ -10,7 +10,7 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function};
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{Function, Model, OpClass, Specification, items_of};
 
 pub(crate) const MODEL: Model = Model {
@@ -49,7 +49,7 @@ impl Specification for UniqueIds {
 
     fn describe(&self, operation: &Operation) -> String {
         let of = Name("the only generator", operation.key);
-        format!("generate an id of {of}{}", describe_operations::found(operation))
+        format!("generate an id of {of}{}", description_phrases::found(operation))
     }
 
     fn describe_state(&self, key: Option<&Value>, state: &Value) -> String {

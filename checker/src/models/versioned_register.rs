@@ -16,7 +16,7 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, common_methods, function, wrong};
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{FailMeaning, Function, Model, NilReads, OpClass, Specification, function_names};
 
 pub(crate) const MODEL: Model = Model {
@@ -140,7 +140,7 @@ impl Specification for VersionedRegister {
     fn describe(&self, operation: &Operation) -> String {
         let name = Name("register", operation.key);
         let Operation { f, input, output, .. } = *operation;
-        let known = describe_operations::known(operation);
+        let known = description_phrases::known(operation);
         let made = match (operation.outcome, version_made(f, input, output)) {
             (Outcome::Ok, Ok(Value::Int(version))) => format!(", making version {version}"),
             _ => String::new(),
@@ -149,7 +149,7 @@ impl Specification for VersionedRegister {
             (READ, _, Some((version, value))) if operation.outcome == Outcome::Ok => {
                 format!("read {name} = {}, version {version}", Quoted(value))
             }
-            (READ, _, _) => format!("read {name}{}", describe_operations::found(operation)),
+            (READ, _, _) => format!("read {name}{}", description_phrases::found(operation)),
             (CAS, Some((version, value)), _) => {
                 let seen = match operation.observed.and_then(Value::as_pair) {
                     Some((version, value)) => format!(" (saw {}, version {version})", Quoted(value)),

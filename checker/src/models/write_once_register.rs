@@ -16,7 +16,7 @@ use rustc_hash::FxHashMap;
 
 use super::helpers::{Setup, class, common_methods, function, wrong};
 use super::unknown_initial_state;
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{ClassifiedOp, Function, Model, NilReads, OpClass, Specification, function_names};
 
 pub(crate) const MODEL: Model = Model {
@@ -86,9 +86,9 @@ impl Specification for WriteOnceRegister {
 
     fn describe(&self, operation: &Operation) -> String {
         let name = Name("register", operation.key);
-        let known = describe_operations::known(operation);
+        let known = description_phrases::known(operation);
         match (operation.f, operation.outcome) {
-            (READ, _) => format!("read {name}{}", describe_operations::found(operation)),
+            (READ, _) => format!("read {name}{}", description_phrases::found(operation)),
             (_, Outcome::Ok) if !operation.output.is_null() => {
                 let (proposed, decided) = (Quoted(operation.input), Quoted(operation.output));
                 format!("propose {proposed} for {name}, which returned {decided}")

@@ -4,17 +4,17 @@
 //! and which each watch is compared with.
 
 mod change_log;
+mod demux_watch_responses;
 mod fields;
 mod findings;
 mod index;
 mod parse_requests;
 mod real_time;
 mod replay;
-mod streams;
 #[cfg(test)]
 mod tests;
+mod watch_chart_data;
 mod watch_guarantees;
-mod watch_summary;
 mod writes_without_revision;
 
 use partita_history::{History, counted};
@@ -29,7 +29,7 @@ use crate::input_error::InputError;
 use crate::specification::Model;
 use crate::verdict::Verdict;
 
-pub use self::watch_summary::{Mark, WatchSummary, WatchViolation};
+pub use self::watch_chart_data::{Mark, WatchSummary, WatchViolation};
 
 /// The check behind the models `revisions` and `watch`.
 pub(crate) struct RevisionsChecker {
@@ -65,7 +65,7 @@ pub fn watches(history: &History) -> Result<Vec<WatchSummary<'_>>, InputError> {
     let flaws = watch_guarantees::check(history, &index, &owed, &mut findings, &|| false);
     let watches = index.watches.iter().zip(flaws);
     Ok(watches
-        .map(|(watch, flaws)| watch_summary::summary(history, &index, &owed, watch, flaws))
+        .map(|(watch, flaws)| watch_chart_data::summary(history, &index, &owed, watch, flaws))
         .collect())
 }
 

@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use partita_history::{History, OpId, Operation, Outcome, Value};
 
+use super::demux_watch_responses::Streams;
 use super::fields::{Parsed, asked_revision, flag, integer, list, map, revision};
 use super::index::{Condition, Grant, Index, Key, NEVER, Read, Request, Revision, Source, Step};
-use super::streams::Streams;
 use crate::input_error::InputError;
 
 impl<'h> Index<'h> {

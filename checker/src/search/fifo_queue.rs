@@ -19,7 +19,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::hash_table::GrowingMap;
 use super::history_layout::Layout;
 use super::{Budget, SearchResult};
-use crate::models::collection::{self, Effect};
+use crate::models::queue_and_stack_common::{self, Effect};
 use crate::subhistory::{Subhistory, intern};
 
 /// No item.
@@ -289,12 +289,12 @@ pub(crate) fn search(
 impl Queue {
     fn new(ops: Subhistory<'_>) -> Option<Queue> {
         let entries = ops.entries;
-        let initial = collection::items(&ops.specification.initial());
+        let initial = queue_and_stack_common::items(&ops.specification.initial());
         let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
         let mut number = |item| intern(&mut numbers, item);
         let initial: Vec<u32> = initial.iter().map(&mut number).collect();
         let does: Vec<Option<QueueOp>> = (0..entries.len())
-            .map(|at| match collection::effect(ops.class(at)) {
+            .map(|at| match queue_and_stack_common::effect(ops.class(at)) {
                 Effect::Put(item) => Some(QueueOp::Put(number(item))),
                 Effect::Take(item) => Some(QueueOp::Take(number(item))),
                 Effect::Peek(item) => Some(QueueOp::Peek(number(item))),

@@ -5,7 +5,7 @@
 //! operations is then what they depend on, and that is known from vector clocks (Mattern, 1988).
 
 use super::register_history::RegisterHistory;
-use super::sessions::{SessionViolation, Sessions, Source};
+use super::session_histories::{SessionViolation, Sessions, Source};
 use super::topological_order::{self, TOO_MANY_CLIENTS, Walk};
 use crate::monitor::register::NONE;
 

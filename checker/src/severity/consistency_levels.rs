@@ -3,7 +3,7 @@
 use super::read_origin::Origin;
 use super::register_history::{RegisterHistory, refuted};
 use super::sequential::sequential;
-use super::sessions::{SessionViolation, Sessions};
+use super::session_histories::{SessionViolation, Sessions};
 use super::topological_order::OUT_OF_TIME;
 use super::{causal, regular_safe_eventual, session_guarantees};
 use crate::monitor::register::NONE;

@@ -10,15 +10,15 @@ mod causal;
 mod causal_across_keys;
 mod clock_error;
 mod consistency_levels;
+mod count_stale_reads;
 mod k_atomicity;
 pub(crate) mod read_origin;
 pub(crate) mod register_history;
 mod regular_safe_eventual;
 mod sequential;
 mod session_guarantees;
-mod sessions;
+mod session_histories;
 pub(crate) mod shortest_cycle;
-mod stale_reads;
 mod staleness;
 mod summary;
 mod topological_order;
@@ -53,7 +53,7 @@ pub(crate) fn measure(object: &Object<'_>, budget: Budget<'_>) -> Severity {
         };
     };
     let origins = read_origin::origins(&register);
-    let stale_reads = stale_reads::stale_reads(&register, &origins);
+    let stale_reads = count_stale_reads::stale_reads(&register, &origins);
     let (stale_by, clock_error) = match (budget.stop)() {
         true => (late(), late()),
         false => times(&register, &origins, &stale_reads),
@@ -73,7 +73,7 @@ pub(crate) fn measure(object: &Object<'_>, budget: Budget<'_>) -> Severity {
 pub(crate) fn writes_contradict(object: &Object<'_>) -> bool {
     RegisterHistory::new(object, &object.entries).is_some_and(|register| {
         let origins = read_origin::origins(&register);
-        let reads = stale_reads::stale_reads(&register, &origins);
+        let reads = count_stale_reads::stale_reads(&register, &origins);
         reads.from_nowhere == 0 && matches!(times(&register, &origins, &reads).0, Extent::Boundless(_))
     })
 }

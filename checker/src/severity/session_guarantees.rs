@@ -6,7 +6,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::sessions::{SessionEvent, SessionViolation, Sessions, Source};
+use super::session_histories::{SessionEvent, SessionViolation, Sessions, Source};
 use crate::monitor::register::NONE;
 
 /// The breach that shows first.

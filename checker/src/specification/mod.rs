@@ -3,14 +3,14 @@
 //! A [`Model`] makes a [`Specification`] for given [`Options`]. The built-in ones are in `models/`.
 
 mod check_options;
-pub(crate) mod describe_operations;
+pub(crate) mod description_phrases;
 pub(crate) mod function_names;
 
 use std::any::Any;
 
 use partita_history::{Operation, Outcome, Value};
 
-use self::describe_operations::{Name, Quoted};
+use self::description_phrases::{Name, Quoted};
 
 pub use self::check_options::{Engine, FailMeaning, InitialState, NilReads, Options};
 pub use self::function_names::Function;
@@ -188,7 +188,7 @@ pub trait Specification: Typed + Send + Sync {
         // Many clients repeat the argument in the completion.
         let says_more = !operation.output.is_null() && operation.output != operation.input;
         if operation.outcome != Outcome::Ok || says_more {
-            text.push_str(&describe_operations::found(operation));
+            text.push_str(&description_phrases::found(operation));
         }
         text
     }

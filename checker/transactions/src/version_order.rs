@@ -10,12 +10,12 @@
 
 mod backtracking_repairs;
 mod chains;
+mod incremental_toposort;
 mod learning;
 mod parallel_snapshot_isolation;
 mod refutation;
 mod repair_queue;
 mod search;
-mod topological_order;
 
 pub(crate) use refutation::Refutation;
 

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::guided_speedup::Speedup;
 use super::trial_result::Row;
-use crate::html::{Html, html, page};
+use crate::html_builder::{Html, html, page};
 
 /// All that was measured.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -273,7 +273,7 @@ mod tests {
         insta::assert_snapshot!("calibration-markdown", markdown(&calibration));
         insta::assert_snapshot!(
             "calibration-page",
-            html(&calibration).replace(crate::html::STYLE, "")
+            html(&calibration).replace(crate::html_builder::STYLE, "")
         );
         let output = serde_json::to_value(&calibration).unwrap();
         assert_documented("calibration.json", &output);

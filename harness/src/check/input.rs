@@ -12,7 +12,7 @@ use partita_history::format::{self, Columns, Format, Functions, Together};
 use super::choose_model::{self, Interpretation};
 use super::detect_jepsen_workload::StoredTest;
 use super::find_history::{self, Location};
-use super::missing_poll_results;
+use super::restore_maelstrom_polls;
 use super::run_settings::RunSettings;
 use crate::consistency::Consistency;
 use crate::failure::Failure;
@@ -232,7 +232,7 @@ impl InputOptions {
         }
         let history = format::read(open(&file)?, format, &options);
         let mut history = history.with_context(|| format!("`{}`", file.display()))?;
-        missing_poll_results::restore(&mut history, &file);
+        restore_maelstrom_polls::restore(&mut history, &file);
         let settings = RunSettings::beside(&file);
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         Ok(Recorded {

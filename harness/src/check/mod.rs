@@ -8,7 +8,7 @@ pub(crate) mod choose_model;
 mod detect_jepsen_workload;
 mod find_history;
 pub(crate) mod input;
-mod missing_poll_results;
+mod restore_maelstrom_polls;
 mod run_settings;
 
 use std::path::Path;

@@ -24,9 +24,9 @@ use crate::night::directory::RESULT;
 use crate::night::shard::Shard;
 use crate::plan::Options;
 use crate::progress::{self, Progress};
-use crate::remote::{Machines, send};
+use crate::remote::{Machines, send_results};
 use crate::run::directory;
-use crate::run::node_programs::Programs;
+use crate::run::program_fingerprints::Programs;
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
@@ -113,7 +113,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             let result = json_result(Verdict::HarnessFailure, json!({"reason": failure.message()}));
             files::write(&arguments.dir, RESULT, &result.to_string())?;
         }
-        send::linger(&arguments.dir, arguments.linger.unwrap_or_default());
+        send_results::linger(&arguments.dir, arguments.linger.unwrap_or_default());
     }
     ended
 }

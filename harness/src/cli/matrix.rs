@@ -17,7 +17,7 @@ use crate::night::cell::CellResult;
 use crate::night::directory::{Night, NightDir};
 use crate::night::summary::{NightSummary, json};
 use crate::night::{self, markdown};
-use crate::remote::{Machines, Progress, send};
+use crate::remote::{Machines, Progress, send_results};
 use crate::run::retention::Retention;
 use crate::units::stamp;
 
@@ -117,7 +117,7 @@ fn finish(arguments: &Arguments, dir: &NightDir) -> Result<Verdict, Failure> {
     if let Err(error) = remove_others(arguments, dir) {
         say(&format!("warning: {error:#}"));
     }
-    send::linger(&dir.directory, arguments.linger.unwrap_or_default());
+    send_results::linger(&dir.directory, arguments.linger.unwrap_or_default());
     Ok(verdict)
 }
 

@@ -17,8 +17,8 @@ use crate::plan::{Options, Plan, hosts};
 use crate::run::deployment;
 use crate::run::directory::Location;
 use crate::run::gossip_stats::Figures;
-use crate::run::node_programs::Programs;
 use crate::run::phases;
+use crate::run::program_fingerprints::Programs;
 use crate::run::setup::RunContext;
 
 /// Arguments of `run`: the options that affect the run, and where and how its results appear.

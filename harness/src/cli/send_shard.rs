@@ -3,10 +3,10 @@
 use partita_checker::Verdict;
 
 use super::Failure;
-use crate::remote::send;
-pub(super) use crate::remote::send::Arguments;
+use crate::remote::send_results;
+pub(super) use crate::remote::send_results::Arguments;
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    send::main(arguments)?;
+    send_results::main(arguments)?;
     Ok(Verdict::Valid)
 }

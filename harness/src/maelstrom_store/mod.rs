@@ -1,11 +1,11 @@
 //! Keeps a run where Maelstrom's users look for it: `store/WORKLOAD/TIME/`, an ordinary run directory with some more files.
 //!
 //! - [`results_edn`] and [`workload_results_edn`]: `results.edn`, laid out by [`edn_printer`]. [`history_edn`]: `history.edn`.
-//! - [`print_logs`]: prints the nodes' logs and messages while they run.
+//! - [`follow_node_logs`]: prints the nodes' logs and messages while they run.
 
 mod edn_printer;
+mod follow_node_logs;
 mod history_edn;
-mod print_logs;
 mod results_edn;
 mod workload_results_edn;
 
@@ -18,7 +18,7 @@ use partita_checker::Verdict;
 use partita_reports::Run;
 use partita_reports::run::Summary;
 
-pub(crate) use self::print_logs::Logs;
+pub(crate) use self::follow_node_logs::Logs;
 use crate::files::{self, NODE_LOGS};
 use crate::run::after_verdict::Warn;
 use crate::run::directory::node_directory;

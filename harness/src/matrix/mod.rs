@@ -25,7 +25,7 @@ use crate::night::cell::{Cell, Kind};
 use crate::night::directory::{FORMAT, Night, NightDir};
 use crate::night::shard::Shard;
 use crate::plan;
-use crate::run::{directory, node_programs};
+use crate::run::{directory, program_fingerprints};
 use crate::target_and_fault_lookup;
 use crate::units;
 use toml_line_numbers::CheckSimulation;
@@ -84,7 +84,7 @@ pub(crate) fn plan(options: &NightOptions, check: CheckSimulation, warn: fn(&str
     }
     let build = options
         .shard
-        .map(|_| node_programs::sum(Path::new("/proc/self/exe")));
+        .map(|_| program_fingerprints::sum(Path::new("/proc/self/exe")));
     let build = build
         .transpose()
         .context("can't read this program for its checksum")?;

@@ -5,8 +5,8 @@ use partita_checker::Verdict;
 use super::cell::{Attempt, Cell, CellResult};
 use super::directory::NightDir;
 use super::summary::NightSummary;
-use crate::html::Column::{Long, Name, Number, Short};
-use crate::html::{Html, cells, html, mark, table};
+use crate::html_builder::Column::{Long, Name, Number, Short};
+use crate::html_builder::{Html, cells, html, mark, table};
 
 /// `index.html`.
 pub(super) fn page(dir: &NightDir, summary: &NightSummary) -> String {
@@ -63,7 +63,7 @@ pub(super) fn page(dir: &NightDir, summary: &NightSummary) -> String {
         }),
     ];
     let title = format!("{}, {}", summary.verdict, night.started);
-    crate::html::page(&title, &parts.into_iter().flatten().collect())
+    crate::html_builder::page(&title, &parts.into_iter().flatten().collect())
 }
 
 fn row(cell: &Cell, done: Option<&CellResult>) -> [Html; 6] {
@@ -97,7 +97,7 @@ fn row(cell: &Cell, done: Option<&CellResult>) -> [Html; 6] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::html::STYLE;
+    use crate::html_builder::STYLE;
     use crate::night::summary::tests::sample_night;
 
     #[test]

@@ -8,7 +8,7 @@ use partita_nemesis::check_names;
 use partita_nemesis::containers::{Access, Cli, Name};
 use partita_targets::Target;
 
-use super::attached_node::AttachedNode;
+use super::attach_syntax::AttachedNode;
 use super::{Options, Plan, nemesis_syntax};
 
 impl Options {

@@ -18,7 +18,7 @@ use partita_targets::{LatencyDistribution, Reads};
 use partita_workloads::{Parameters, Settings};
 use serde::{Deserialize, Serialize};
 
-use super::unset_options::{USUAL, concurrency, rate, time};
+use super::option_sentinels::{USUAL, concurrency, rate, time};
 use super::{AttachedNode, ScheduleTable, nemesis_syntax};
 use crate::consistency::Consistency;
 use crate::own_executable::first_line;

@@ -6,7 +6,7 @@ use partita_targets::RunDefaults;
 
 use super::Options;
 use super::nemesis::DRAWN_INTERVAL_MS;
-use super::unset_options::{UNSET_CONCURRENCY, UNSET_RATE, UNSET_TIME};
+use super::option_sentinels::{UNSET_CONCURRENCY, UNSET_RATE, UNSET_TIME};
 
 const TIME_LIMIT_MS: u64 = 30_000;
 const CONCURRENCY: u32 = 10;

@@ -1,12 +1,12 @@
 //! Runs the shards of a night or a hunt on other machines, and fetches their results as they appear.
 //!
 //! A shard is an ordinary `partita matrix --shard` or `partita hunt --shard`. Beside it runs the hidden command `send-shard`, which
-//! [`send`]s its directory to standard output while it grows. We [`receive`] that through the user's own [`ssh`] or [`kubernetes`]
-//! command.
+//! [sends](send_results) its directory to standard output while it grows. We [receive](receive_results) that through the user's own
+//! [`ssh`] or [Kubernetes](kubernetes_job) command.
 
-mod kubernetes;
-mod receive;
-pub(crate) mod send;
+mod kubernetes_job;
+mod receive_results;
+pub(crate) mod send_results;
 mod ssh;
 
 use std::path::{Path, PathBuf};
@@ -70,7 +70,9 @@ impl Machines {
 
     /// The Job that would do the work, as JSON; none without `--kubernetes`.
     pub(crate) fn job(&self, work: &Work) -> Option<serde_json::Value> {
-        self.kubernetes.as_ref().map(|image| kubernetes::job(work, image))
+        self.kubernetes
+            .as_ref()
+            .map(|image| kubernetes_job::job(work, image))
     }
 
     /// Does the work. Returns the directories in `folder` that something was fetched into, each with the number of its shard. A shard
@@ -90,13 +92,13 @@ impl Machines {
             progress => report(progress),
         };
         let fetched = match &self.kubernetes {
-            Some(image) => kubernetes::run(work, image, folder, &report),
+            Some(image) => kubernetes_job::run(work, image, folder, &report),
             None => ssh::run(work, &self.on, folder, &report),
         };
         // This removes it only if nothing has arrived.
         let _ = std::fs::remove_dir(folder);
         let mut started = fetched?;
-        started.retain(|(_, start)| send::has_begun(start));
+        started.retain(|(_, start)| send_results::has_begun(start));
         anyhow::ensure!(
             !started.is_empty(),
             "no shard could be started; the lines above say why"

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::Context;
 
-use super::receive::receive;
+use super::receive_results::receive;
 use super::{Progress, Report, Work};
 use crate::own_executable::{self, quoted};
 

@@ -13,7 +13,7 @@ use partita_targets::{
     FaultCommands, Maintenance, Node, Program, Start,
 };
 
-use super::node_programs::Programs;
+use super::program_fingerprints::Programs;
 use super::{directory, lock};
 
 /// How long one change may take. It may have to wait for an election.

@@ -2,7 +2,7 @@
 //!
 //! | step | modules |
 //! |---|---|
-//! | before anything starts | [`setup`], [`node_programs`], [`directory`] |
+//! | before anything starts | [`setup`], [`program_fingerprints`], [`directory`] |
 //! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
 //! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`controller_observations`] |
@@ -30,7 +30,6 @@ mod heal_and_final_reads;
 mod load_phase;
 pub(crate) mod message_diagram;
 pub(crate) mod node_diagnostics;
-pub(crate) mod node_programs;
 mod node_status;
 mod offline_checker;
 mod online_checker;
@@ -38,6 +37,7 @@ mod operation_dispatch;
 mod pacing;
 mod phase_timings;
 pub(crate) mod phases;
+pub(crate) mod program_fingerprints;
 mod recorder;
 pub(crate) mod retention;
 pub(crate) mod setup;

@@ -14,8 +14,8 @@ use tokio::runtime::Runtime;
 
 use super::deployment::{self, Deployment};
 use super::directory::{self, Location};
-use super::node_programs::Programs;
 use super::phase_timings::Timings;
+use super::program_fingerprints::Programs;
 use crate::failure::Failure;
 use crate::plan::Plan;
 use crate::progress::{OnInterrupt, Progress};

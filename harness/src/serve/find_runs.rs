@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use super::url::encode;
 use crate::files;
-use crate::html::{Html, html, mark};
+use crate::html_builder::{Html, html, mark};
 use crate::night::directory;
 use crate::safe_open::{entries, open_directory, open_file};
 use crate::statistics;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::find_runs::{RunIndex, RunRow};
 use super::trend;
 use super::url::encode;
-use crate::html::Column::{Labeled, Long, Name, Number, Short};
-use crate::html::{Html, cells, html, table};
+use crate::html_builder::Column::{Labeled, Long, Name, Number, Short};
+use crate::html_builder::{Html, cells, html, table};
 use crate::safe_open::open_directory;
 use crate::tar_archive;
 use crate::units;
@@ -61,7 +61,7 @@ pub(super) fn page(runs: &RunIndex, form: &BTreeMap<String, String>) -> String {
         table(columns, shown.map(|row| line(runs, row))),
         Html::from_iter((pages > 1).then(|| html!("<p>Pages:{}", Html::from_iter(links)))),
     );
-    crate::html::page("Runs", &body)
+    crate::html_builder::page("Runs", &body)
 }
 
 /// The values of a row that a filter can choose from.
@@ -147,7 +147,7 @@ mod tests {
 
     use super::super::find_runs::tests::verdict;
     use super::*;
-    use crate::html::STYLE;
+    use crate::html_builder::STYLE;
     use crate::night::summary::tests::sample_night;
 
     #[test]

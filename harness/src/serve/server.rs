@@ -24,7 +24,7 @@ use tokio::sync::{Semaphore, mpsc};
 use super::find_runs::{RunIndex, has_runs, is_in_store, is_night, is_run};
 use super::url::{decode, encode, form};
 use super::{index_page, side_by_side};
-use crate::html::{Html, html};
+use crate::html_builder::{Html, html};
 use crate::safe_open::{Entry, entries, open_beneath, open_directory};
 use crate::tar_archive;
 
@@ -215,7 +215,7 @@ fn listing(directory: &File, path: &str) -> io::Result<String> {
         path,
         items
     );
-    Ok(crate::html::page(path, &body))
+    Ok(crate::html_builder::page(path, &body))
 }
 
 fn html(page: String) -> Response {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::find_runs::RunRow;
-use crate::html::{Html, html};
+use crate::html_builder::{Html, html};
 
 /// `/compare?a=...&b=...`.
 pub(super) fn page(a: &RunRow, b: &RunRow, latency: impl Fn(&RunRow) -> Option<(f64, f64)>) -> String {
@@ -67,7 +67,7 @@ pub(super) fn page(a: &RunRow, b: &RunRow, latency: impl Fn(&RunRow) -> Option<(
         b.link(),
         Html::from_iter(lines)
     );
-    crate::html::page("two runs", &body)
+    crate::html_builder::page("two runs", &body)
 }
 
 /// A row of the table, in bold if the runs differ in it.
@@ -86,7 +86,7 @@ fn text(name: &str, values: [impl std::fmt::Display; 2]) -> Html {
 mod tests {
     use super::super::find_runs::tests::row;
     use super::*;
-    use crate::html::STYLE;
+    use crate::html_builder::STYLE;
 
     #[test]
     fn two_runs_as_a_page() {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::url::encode;
-use crate::html::Column::{Labeled, Long, Name, Short};
-use crate::html::{Html, cells, html, mark, table};
+use crate::html_builder::Column::{Labeled, Long, Name, Short};
+use crate::html_builder::{Html, cells, html, mark, table};
 use crate::night::directory::NightDir;
 use crate::night::summary::NightSummary;
 

@@ -22,9 +22,9 @@ use super::fuse_request_handler::Passthrough;
 use super::inode_table::InodeTable;
 use super::io_faults::IoFaults;
 use super::power_switch::{Power, PowerSwitch};
-use super::rollback::{self, Extent, Loss};
 use super::seccomp::{HIDDEN_FROM_FUSE, Listener};
 use super::seccomp_disk::SyncInterceptor;
+use super::undo_unsynced_writes::{self, Extent, Loss};
 use crate::fd_limit;
 use crate::namespaces::{self, Unsupported};
 
@@ -158,7 +158,7 @@ impl FuseDisk {
         let _alone = self.rolling_back.lock();
         (self.power() != Power::On).then(|| {
             self.table.clear();
-            rollback::roll_back(&self.volume, extent)
+            undo_unsynced_writes::roll_back(&self.volume, extent)
         })
     }
 

@@ -26,7 +26,6 @@
 //! Modes, owners and times are not rolled back. Extended attributes, `O_TMPFILE` and ioctls are refused, as on file systems
 //! without them.
 
-mod backend;
 mod corruption;
 mod dir_entry;
 mod failpoints;
@@ -35,17 +34,18 @@ mod file_operations;
 mod file_pattern;
 mod fuse;
 mod fuse_disk;
+mod fuse_or_seccomp;
 mod fuse_request_handler;
 mod inode;
 mod inode_table;
 mod io_faults;
 mod power_switch;
-mod rollback;
 mod scattered_loss;
 mod seccomp;
 mod seccomp_disk;
 mod undo_log;
 mod undo_record;
+mod undo_unsynced_writes;
 mod unlinked_files;
 
 #[cfg(test)]
@@ -59,16 +59,16 @@ use serde::{Deserialize, Serialize};
 
 #[expect(deprecated, reason = "the old paths stay")]
 pub use crate::deprecated::{Reach, why_no_disk_faults as obstacle};
-pub use backend::DiskSupport;
-pub(crate) use backend::{Disk, detect, impossible, mechanism, why_not_strict};
 pub(crate) use corruption::{Damage, DamageKind, damage, files};
 pub(crate) use failpoints::{ChosenCall, FileCall, Files, Progress};
 pub(crate) use file_pattern::FilePattern;
 pub(crate) use fuse::UNSUPPORTED_CALLS;
 pub(crate) use fuse_disk::FuseDisk;
+pub use fuse_or_seccomp::DiskSupport;
+pub(crate) use fuse_or_seccomp::{Disk, detect, impossible, mechanism, why_not_strict};
 pub(crate) use io_faults::{Calls, Hits, IoError, IoFault};
-pub(crate) use rollback::{Extent, Loss};
 pub(crate) use seccomp_disk::SyncInterceptor;
+pub(crate) use undo_unsynced_writes::{Extent, Loss};
 
 /// Where a node keeps its data, in its folder.
 pub(crate) const DATA: &str = "data";

@@ -7,8 +7,8 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rustix::fs::RenameFlags;
 
-use super::rollback::Extent;
 use super::tests::{FOR_EVER, Scene, contents, make};
+use super::undo_unsynced_writes::Extent;
 
 fn strict() -> Scene {
     let scene = Scene::new(FOR_EVER);

@@ -16,7 +16,7 @@ use super::dir_entry::DirEntry;
 use super::fd_cache::OPEN_MAX;
 use super::file_operations::Volume;
 use super::inode::Inode;
-use super::rollback::{Extent, roll_back};
+use super::undo_unsynced_writes::{Extent, roll_back};
 
 /// Nothing is written back by age while a test runs.
 pub(super) const FOR_EVER: Options = Options {

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use super::builtin_definition::Builtin;
 use super::disk_io_common::FILES;
+use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::pending_injection::{Hit, Injection};
 use super::{Allowed, Category, Context, Setting};
 use crate::disk::{Damage, DamageKind, FilePattern};
 use crate::fault_evidence::Evidence;

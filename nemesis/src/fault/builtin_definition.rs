@@ -6,7 +6,7 @@ use std::time::Duration;
 use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 
-use super::pending_injection::{ByHand, Hit, Injection};
+use super::injection_context::{ByHand, Hit, Injection};
 use super::{
     BoxFuture, Capability, Category, Context, Failpoint, Fault, Injected, LENGTHS_MS, Setting, Shape,
     ShapeFacts,

@@ -2,8 +2,8 @@
 
 use super::PAUSES_MS;
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection};
-use crate::cgroup;
+use super::injection_context::{Hit, Injection};
+use crate::cgroup_freezer;
 use crate::fault_evidence::Evidence;
 
 pub(super) const FREEZE: Builtin = Builtin {
@@ -13,13 +13,13 @@ pub(super) const FREEZE: Builtin = Builtin {
     isolates: true,
     lengths_ms: PAUSES_MS,
     impossible,
-    mechanism: || cgroup::detect()?.ok().map(str::to_owned),
+    mechanism: || cgroup_freezer::detect()?.ok().map(str::to_owned),
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };
 
 fn impossible() -> Option<String> {
-    let error = cgroup::detect()?.err()?;
+    let error = cgroup_freezer::detect()?.err()?;
     Some(format!(
         "no control group of our own can be made ({error}): run as root (sudo), or in a group that is yours (systemd-run --user --scope -p Delegate=yes)"
     ))

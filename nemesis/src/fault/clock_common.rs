@@ -8,7 +8,7 @@ use partita_history::ClockChange;
 use rand::RngExt;
 
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use super::{Allowed, Category, Setting};
 use crate::clock::{self, ClockFault, ClockKind, Mechanism, UNIT};
 use crate::fault_evidence::Evidence;

@@ -4,7 +4,7 @@ use partita_generator::random;
 use rand::seq::IndexedRandom as _;
 
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use super::{Allowed, Context, Setting};
 use crate::fault_evidence::Evidence;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use super::{Allowed, Setting, kill};
 use crate::disk::{FilePattern, Hits, IoFault};
 use crate::fault_evidence::Evidence;

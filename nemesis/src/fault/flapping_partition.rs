@@ -7,7 +7,7 @@ use rand::RngExt;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::pending_injection::Hit;
+use super::injection_context::Hit;
 use crate::network::Interference;
 
 /// How long it is cut, or open, in milliseconds: about an election timeout, now below and now above it.

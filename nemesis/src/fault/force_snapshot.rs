@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection, nothing_to_heal};
+use super::injection_context::{Hit, Injection, nothing_to_heal};
 use super::{Capability, Changed, Context, Maintenance, Status, maintenance};
 use crate::fault_evidence::Evidence;
 use crate::shape::nodes::{ALL, LEADER, ONE};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::builtin_definition::Builtin;
+use super::injection_context::{Hit, Injection};
 use super::kill;
-use super::pending_injection::{Hit, Injection};
 use crate::cluster::Cluster;
 use crate::containers::Access;
 use crate::fault_evidence::Evidence;

@@ -6,7 +6,7 @@ use rand::RngExt as _;
 
 use super::builtin_definition::Builtin;
 use super::disk_io_common::{self, Description, FILES};
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use super::{Allowed, Category, Setting};
 use crate::disk::{self, Calls, DiskSupport, IoError, IoFault};
 

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::Context;
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use crate::cluster::Cluster;
 use crate::containers::Access;
 use crate::fault_evidence::Evidence;

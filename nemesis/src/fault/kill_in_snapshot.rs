@@ -5,8 +5,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::builtin_definition::Builtin;
+use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::pending_injection::{Hit, Injection};
 use super::{Administrator, Capability, Changed};
 use crate::fault_evidence::Evidence;
 

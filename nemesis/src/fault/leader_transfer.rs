@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::admin_interface::acknowledged_leader;
 use super::builtin_definition::Builtin;
-use super::pending_injection::{ByHand, Hit, Injection, nothing_to_heal};
+use super::injection_context::{ByHand, Hit, Injection, nothing_to_heal};
 use super::{Capability, Changed};
 use crate::fault_evidence::Evidence;
 use crate::shape::nodes;

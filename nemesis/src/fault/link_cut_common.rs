@@ -7,7 +7,7 @@ use partita_history::counted;
 
 use super::builtin_definition::Builtin;
 use super::flapping_partition::Flapping;
-use super::pending_injection::{ByHand, Hit, Injection};
+use super::injection_context::{ByHand, Hit, Injection};
 use super::{Category, await_snapshot_lag};
 use crate::cluster::Cluster;
 use crate::containers::Access;

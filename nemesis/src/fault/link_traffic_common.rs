@@ -7,7 +7,7 @@ use partita_generator::{Random, random};
 use rand::RngExt as _;
 
 use super::builtin_definition::Builtin;
-use super::pending_injection::{ByHand, Hit, Injection};
+use super::injection_context::{ByHand, Hit, Injection};
 use super::{Allowed, BoxFuture, Setting};
 use crate::containers::Access;
 use crate::network::{Interference, Share};

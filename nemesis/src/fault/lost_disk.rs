@@ -7,8 +7,8 @@ use partita_history::counted;
 
 use super::bit_rot::{CORRUPTING_NODES, CORRUPTING_SHAPES, corruptible};
 use super::builtin_definition::Builtin;
+use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::pending_injection::{Hit, Injection};
 use super::{Capability, Category};
 
 pub(super) const LOST_DISK: Builtin = Builtin {

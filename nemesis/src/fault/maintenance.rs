@@ -7,7 +7,7 @@ use partita_generator::random;
 use rand::seq::IndexedRandom as _;
 
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection, nothing_to_heal};
+use super::injection_context::{Hit, Injection, nothing_to_heal};
 use super::{Allowed, Changed, Maintenance, Setting};
 use crate::fault_evidence::Evidence;
 use crate::shape::nodes::{ALL, LEADER, ONE};

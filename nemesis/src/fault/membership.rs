@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 use super::admin_interface::{Administrator, who_agrees};
 use super::builtin_definition::Builtin;
+use super::injection_context::{ByHand, Hit, Injection};
 use super::kill::{self, Killed};
-use super::pending_injection::{ByHand, Hit, Injection};
 use super::{BoxFuture, Capability, Changed, Context};
 use crate::fault_evidence::Evidence;
 use crate::shape::{Course, nodes};

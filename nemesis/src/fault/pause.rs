@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use super::{Context, PAUSES_MS};
 use crate::cluster::Cluster;
 use crate::containers::Access;

@@ -3,8 +3,8 @@
 use partita_history::counted;
 
 use super::builtin_definition::Builtin;
+use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::pending_injection::{Hit, Injection};
 use super::{Category, Injected};
 use crate::disk::{self, DiskSupport, Extent, Loss};
 

@@ -5,8 +5,8 @@ use partita_generator::random;
 use super::Context;
 use super::builtin_definition::Builtin;
 use super::clock_common::span;
+use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::pending_injection::{Hit, Injection};
 use crate::fault_evidence::Evidence;
 
 pub(super) const OTHER_BOOT: Builtin = Builtin {

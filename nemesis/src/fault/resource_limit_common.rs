@@ -1,7 +1,7 @@
 //! Shared by the faults that limit a resource of node processes.
 
+use super::injection_context::{Hit, Injection};
 use super::kill;
-use super::pending_injection::{Hit, Injection};
 use crate::fault_evidence::Evidence;
 use crate::node::Resource;
 

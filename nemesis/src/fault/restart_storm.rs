@@ -7,8 +7,8 @@ use partita_generator::random;
 use rand::RngExt as _;
 
 use super::builtin_definition::Builtin;
+use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::pending_injection::{Hit, Injection};
 use crate::fault_evidence::Evidence;
 
 pub(super) const RESTART_STORM: Builtin = Builtin {

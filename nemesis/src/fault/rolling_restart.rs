@@ -1,7 +1,7 @@
 //! Nodes are restarted one after another, as at every deployment.
 
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection, nothing_to_heal};
+use super::injection_context::{Hit, Injection, nothing_to_heal};
 use super::{graceful_stop, kill};
 use crate::containers::Access;
 use crate::fault_evidence::Evidence;

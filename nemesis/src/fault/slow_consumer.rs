@@ -13,7 +13,7 @@ use rand::seq::SliceRandom as _;
 
 use super::Context;
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
 use crate::network::stall_connection::{self, ClientConnection};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Category;
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use super::power_cut::cut_power;
 use crate::disk::{DiskSupport, Extent};
 

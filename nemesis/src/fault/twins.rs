@@ -12,7 +12,7 @@ use rand::seq::SliceRandom;
 use tokio::time::{Instant, sleep};
 
 use super::builtin_definition::Builtin;
-use super::pending_injection::{ByHand, Hit, Injection};
+use super::injection_context::{ByHand, Hit, Injection};
 use super::{Allowed, Context, Setting};
 use crate::cluster::{Cluster, Twin};
 use crate::fault_evidence::Evidence;

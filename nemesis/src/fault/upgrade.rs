@@ -2,7 +2,7 @@
 //! otherwise all nodes keep the other one.
 
 use super::builtin_definition::Builtin;
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use super::{Administrator, Context, graceful_stop, kill};
 use crate::fault_evidence::Evidence;
 

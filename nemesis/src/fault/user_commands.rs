@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use partita_generator::faults::PlannedFault;
 use partita_target::{BoxFuture, CommandFault};
 
-use super::pending_injection::{ByHand, Hit, Injection};
+use super::injection_context::{ByHand, Hit, Injection};
 use super::{Context, Fault, Injected, Shape};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;

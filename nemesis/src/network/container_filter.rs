@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 
-use super::endpoint::{self, AddressBook, LocalEnd, RemoteEnd};
 use super::link::{Endpoint, Link, LinkFault, LinkFaults};
+use super::probe_endpoint::{self, AddressBook, LocalEnd, RemoteEnd};
 use super::shorten_tcp_backoff::Recovery;
 use super::switch::frame::{self, IP};
 use super::switch::{Action, Core, Counters};
@@ -164,7 +164,7 @@ pub(crate) fn serve(controller: &Arc<Channel>, node: usize, own: Ipv4Addr) -> Re
             Recovery::KernelDefault,
         )
     };
-    endpoint::serve(
+    probe_endpoint::serve(
         controller,
         open(Endpoint::Node(node))?,
         Some(open(Endpoint::Clients)?),

@@ -8,7 +8,7 @@ use super::message_switch::MessageSwitch;
 use super::netns::{Expected, Netns};
 use super::proxy::{Proxy, Traffic};
 use super::switch::Counters;
-use super::{NOT_OURS, Network, packet_fault_probe};
+use super::{NOT_OURS, Network, verify_packet_faults};
 use crate::fault_evidence::Evidence;
 
 /// The traffic of the links of a fault when it began, for comparison when it ends.
@@ -71,7 +71,7 @@ impl Network {
     pub(crate) async fn probe_refusal(&self, links: &BTreeSet<Link>) -> Option<Evidence> {
         match self {
             Network::Netns(netns) | Network::Containers(netns, _) => {
-                Some(packet_fault_probe::probe_refusal(netns, links).await)
+                Some(verify_packet_faults::probe_refusal(netns, links).await)
             }
             Network::Proxy(_) | Network::Messages(_) | Network::Attached(_) => None,
         }
@@ -87,10 +87,10 @@ impl Network {
     ) -> Evidence {
         match self {
             Network::Netns(netns) | Network::Containers(netns, _) => {
-                packet_fault_probe::probe(netns, fault, interference, links).await
+                verify_packet_faults::probe(netns, fault, interference, links).await
             }
             Network::Messages(switch) => {
-                packet_fault_probe::probe_messages(switch, interference, links).await
+                verify_packet_faults::probe_messages(switch, interference, links).await
             }
             Network::Proxy(proxy) if interference.is_cut() => {
                 watch_cut(proxy, &self.begin_period(links)).await
@@ -121,7 +121,7 @@ impl Network {
         let (Network::Netns(netns) | Network::Containers(netns, _)) = self else {
             return carried;
         };
-        let clear = packet_fault_probe::probe_clear(netns, links).await;
+        let clear = verify_packet_faults::probe_clear(netns, links).await;
         carried.and(clear)
     }
 

@@ -2,31 +2,31 @@
 
 mod addresses;
 pub(crate) mod container_filter;
-mod endpoint;
 mod iptables;
 mod link;
 mod link_probe;
 mod message_switch;
 mod netns;
-mod packet_fault_probe;
 pub(crate) mod port_forward;
+mod probe_endpoint;
 mod proxy;
 pub(crate) mod shorten_tcp_backoff;
 pub(crate) mod stall_connection;
 pub(crate) mod switch;
 mod udp_prober;
+mod verify_packet_faults;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-pub(crate) use endpoint::PORT;
 pub(crate) use iptables::Iptables;
 pub(crate) use link::LinkFault;
 pub use link::{Endpoint, Interference, Jitter, Link, Share};
 pub(crate) use message_switch::MessageSwitch;
 pub(crate) use netns::{Netns, NetnsBackend, NetnsSetup, join_switch};
 use port_forward::Front;
+pub(crate) use probe_endpoint::PORT;
 pub(crate) use proxy::Proxy;
 
 /// Which of a node's two ports.

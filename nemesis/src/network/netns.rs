@@ -24,9 +24,9 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::addresses::{CLIENTS, CONTROL, address};
 use super::container_filter::ContainerFilters;
-use super::endpoint::{self, End, Ends, LocalEnd, RemoteEnd};
 use super::iptables::{self, Iptables};
 use super::link::{Endpoint, Lifted, Link, LinkFault, LinkFaults, all_links};
+use super::probe_endpoint::{self, End, Ends, LocalEnd, RemoteEnd};
 use super::shorten_tcp_backoff::{Recovery, TcpChoice, write_setting};
 use super::switch::{Counters, Switch, relay_frames};
 use super::udp_prober::Prober;
@@ -292,7 +292,7 @@ impl Netns {
 
     /// Begins a connection over a link; whether it is refused. Nothing but the link refuses it.
     pub(crate) fn start_connect(&self, link: Link) -> JoinHandle<bool> {
-        let end = Arc::clone(endpoint::sender(&self.ends, link));
+        let end = Arc::clone(probe_endpoint::sender(&self.ends, link));
         spawn_blocking(move || end.is_refused(link))
     }
 
@@ -383,7 +383,7 @@ pub(crate) fn join_switch(
     relay_frames("cable", controller).map_err(context("relay frames"))?;
     let own = recovery.clone();
     thread.run(move || configure(end, None, &own))?;
-    endpoint::serve(controller, open_end(end, Arc::clone(thread), recovery)?, None);
+    probe_endpoint::serve(controller, open_end(end, Arc::clone(thread), recovery)?, None);
     Ok(())
 }
 

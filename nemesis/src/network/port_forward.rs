@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use socket2::{Domain, Socket, Type};
 
 use super::container_filter::CLIENTS;
-use super::endpoint::{End, RemoteEnd};
+use super::probe_endpoint::{End, RemoteEnd};
 use super::proxy::reserved_port::{self, ReservedPort};
 use crate::channel::{self, Channel, Topic};
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use super::endpoint::{Ends, sender};
 use super::link::{Endpoint, Link, all_links};
+use super::probe_endpoint::{Ends, sender};
 
 /// How long a cut link is watched, so that several datagrams have had the time to get through.
 const WATCH: Duration = Duration::from_millis(90);

@@ -193,7 +193,7 @@ async fn an_attached_node_is_never_touched_and_never_found_wanting() {
 
 #[test]
 fn no_fault_reaches_past_the_interface() {
-    // Asking what this machine supports is allowed: `cgroup::detect`, `clock::mechanism`, `disk::impossible`.
+    // Asking what this machine supports is allowed: `cgroup_freezer::detect`, `clock::mechanism`, `disk::impossible`.
     let local = [
         "procfs",
         "/proc",

@@ -20,7 +20,7 @@
 //! | `simulation` | the loop, with clients, the operator, fault injection, and a [`FaultRecord`] for each phase of a fault |
 //! | `scenario`, `minimize`, `seed_search` | a stored [`Scenario`], how to [`minimize()`] it, and [`find_failure`] |
 //! | `registry` | the built-in protocols: [`Simulator`], [`simulate_kind`] |
-//! | `step_replay` | [`Repeat`] checks the same invariants on the steps of real processes |
+//! | `replay_real_steps` | [`Repeat`] checks the same invariants on the steps of real processes |
 //!
 //! **Invariant.** A crash drops the core, and keeps the synced writes and some prefix of the others. An event of an
 //! earlier incarnation of a node, such as a tick or a completed write, never reaches a later one.
@@ -37,12 +37,12 @@ mod minimize;
 mod options;
 mod random_faults;
 mod registry;
+mod replay_real_steps;
 mod run_result;
 mod scenario;
 pub mod schedule;
 mod seed_search;
 mod simulation;
-mod step_replay;
 mod trace;
 
 pub use baseline_conditions::Stress;
@@ -52,9 +52,9 @@ pub use load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, List
 pub use minimize::{Run, minimize};
 pub use options::Options;
 pub use registry::{Simulator, simulate_kind};
+pub use replay_real_steps::{Repeat, repeat};
 pub use run_result::{Counts, Report, Violation};
 pub use scenario::Scenario;
 pub use seed_search::{Failure, find_failure, find_failure_guided};
 pub use simulation::{FaultRecord, Overrides, Phase, Recorded, simulate, simulate_with};
-pub use step_replay::{Repeat, repeat};
 pub use trace::{EventKind, TraceEvent};

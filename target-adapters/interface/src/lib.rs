@@ -116,9 +116,9 @@ mod cluster_options;
 mod command_fault;
 mod deprecated;
 mod diagnostics;
+mod node_role;
 mod recorded_message;
 mod relay;
-mod role;
 mod status_observer;
 mod target;
 mod upgrade_support;
@@ -133,10 +133,10 @@ pub use cluster_options::{ClusterOptions, LatencyDistribution};
 pub use command_fault::{CommandFault, FaultCommands};
 pub use deprecated::*;
 pub use diagnostics::Remark;
+pub use node_role::Role;
 pub use partita_history::{Outcome, Value};
 pub use recorded_message::{MESSAGES, RecordedMessage};
 pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, TwinStatus};
-pub use role::Role;
 pub use status_observer::{Checksum, Observer, Status};
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,

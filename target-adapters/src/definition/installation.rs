@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use super::template::Template;
 use super::validated::{Definition, Requirement};
-use crate::helper_process::process;
+use crate::server_launcher_common::process;
 use crate::{Program, executable};
 
 /// Partita's folder for data of the user's, by the XDG base directory specification.

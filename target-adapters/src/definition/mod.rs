@@ -4,10 +4,10 @@
 //! - [`template`]: strings with placeholders. [`placeholders`]: the values for a node. [`saved_values`]: those from answers.
 //! - [`shipped`]: the definitions in the binary. [`installation`]: finds the software that a definition needs.
 //! - [`life_cycle`]: the steps that make started nodes a cluster.
-//! - [`http_client`], [`program_client`], [`shared_program`]: the kinds of client. [`request_log`]: what they sent and received.
+//! - [`http_client`], [`program_client`], [`multiplexed_program_client`]: the kinds of client. [`request_log`]: what they sent and received.
 //! - [`extract_from_response`], [`http_outcome`], [`error_heuristics`], [`program_response`]: from a response to an outcome.
 //! - [`status_observer`]: status and checksums. [`administrator`]: changes.
-//! - [`admin_request`]: asks a node, through [`http_transport`], a [`subprocess`] or the shared program.
+//! - [`admin_request`]: asks a node, through [`http_transport`], a [command](spawn_command) or the shared program.
 
 mod admin_request;
 mod administrator;
@@ -17,6 +17,7 @@ mod http_client;
 mod http_outcome;
 mod http_transport;
 mod installation;
+mod multiplexed_program_client;
 mod parse;
 mod placeholders;
 mod program_client;
@@ -24,10 +25,9 @@ mod program_response;
 mod request_log;
 mod saved_values;
 mod setup_steps;
-mod shared_program;
 pub(crate) mod shipped;
+mod spawn_command;
 mod status_observer;
-mod subprocess;
 mod template;
 mod toml_schema;
 mod validated;
@@ -43,20 +43,20 @@ use std::time::{Duration, Instant};
 use self::administrator::DefinedAdministrator;
 use self::http_client::HttpClient;
 use self::http_transport::Transport;
+use self::multiplexed_program_client::{SharedClient, SharedProgram};
 use self::placeholders::NodeContext;
 use self::program_client::{Launch, ProgramClient, ReadBehavior};
 use self::program_response::Interpreter;
 use self::request_log::RequestLog;
 use self::saved_values::Saved;
 use self::setup_steps::LifeCycle;
-use self::shared_program::{SharedClient, SharedProgram};
+use self::spawn_command::CommandSpec;
 use self::status_observer::DefinedObserver;
-use self::subprocess::CommandSpec;
 use self::template::Template;
 use self::validated::{Clients, Definition, NodeSpec, RoleSpec};
 use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
-use crate::helper_process::process;
+use crate::server_launcher_common::process;
 use crate::{
     Administrator, BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, CommandFault,
     DEFAULT_LIMIT, FaultCommands, Node, Observer, Options, ProcessEnv, Program, Reads, Remark, Role, Start,

@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::program_response::Interpreter;
 use super::request_log::RequestLog;
-use super::subprocess::{self, CommandSpec};
+use super::spawn_command::{self, CommandSpec};
 use crate::client_skeleton::OpError;
 use crate::{BoxFuture, Client, Completion, Request};
 
@@ -274,7 +274,7 @@ fn waits(pipe: impl AsFd) -> bool {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        subprocess::kill(&mut self.child);
+        spawn_command::kill(&mut self.child);
     }
 }
 
@@ -302,7 +302,7 @@ pub(super) fn start(
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
-    let mut child = subprocess::spawn(command)?;
+    let mut child = spawn_command::spawn(command)?;
     let missing = || io::Error::other("a pipe is missing");
     let stdin = child.stdin.take().ok_or_else(missing)?;
     let stdout = child.stdout.take().ok_or_else(missing)?;

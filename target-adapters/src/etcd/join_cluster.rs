@@ -15,7 +15,7 @@ use nix::sys::signal::{Signal, raise};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::members::{Member, member_at};
-use crate::helper_process::{Arguments, exit_code, invalid, log, not_started, process};
+use crate::server_launcher_common::{Arguments, exit_code, invalid, log, not_started, process};
 use crate::{Options, http};
 
 const LOG_PREFIX: &str = "partita join-etcd";

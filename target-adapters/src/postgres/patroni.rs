@@ -17,9 +17,9 @@ use serde_json::{Value, json};
 
 use super::connection::USER;
 use super::executable as postgres;
-use super::startup::lock_data;
+use super::server_launcher::lock_data;
 use crate::drop_root::drop_root;
-use crate::helper_process::invalid;
+use crate::server_launcher_common::invalid;
 use crate::{Node, Program, executable, http};
 
 /// Patroni's replication mode.

@@ -2,8 +2,8 @@
 
 use std::io::{BufRead, Read};
 
-use super::blocks::{Blocks, Plain};
-use super::plain_events::Syntax;
+use super::fast_path_scanner::Syntax;
+use super::parallel_read_ahead::{Blocks, Plain};
 use super::{LINE_BYTES_MAX, ReadError};
 
 /// A position in the input: line and column, from 1.

@@ -3,10 +3,10 @@
 use std::io::BufRead;
 
 use super::byte_reader::ByteReader;
+use super::fast_path_scanner::Syntax;
 use super::history_builder::Builder;
 use super::json::Reader;
 use super::json_splitter::{JsonObjects, without_comments};
-use super::plain_events::Syntax;
 use super::{Format, Options, ReadError, records};
 use crate::History;
 

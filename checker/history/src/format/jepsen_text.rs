@@ -12,12 +12,12 @@
 
 use std::io::BufRead;
 
-use super::blocks::Blocks;
 use super::byte_reader::{ByteReader, Location, read_line};
 use super::edn::{self, Read, Reader};
+use super::fast_path_scanner::Syntax;
 use super::history_builder::{Builder, event_type};
 use super::jepsen_log_prefix::{self, word};
-use super::plain_events::Syntax;
+use super::parallel_read_ahead::Blocks;
 use super::{Format, Options, ReadError};
 use crate::history::Record;
 use crate::{EventType, History, OpEvent, Value};

@@ -3,8 +3,8 @@
 //! A comma after the last object, and lines that begin with `//` or `#`, are ignored.
 
 use super::ReadError;
-use super::blocks::Plain;
 use super::byte_reader::{ByteReader, Location};
+use super::parallel_read_ahead::Plain;
 
 /// What comes after white space and comments.
 pub(super) fn without_comments(text: &[u8]) -> &[u8] {

@@ -13,12 +13,12 @@ use std::io::{self, BufRead, Write};
 
 use serde::Serialize;
 
-use super::blocks::Blocks;
 use super::byte_reader::{Location, read_line};
+use super::fast_path_scanner::Syntax;
 use super::history_builder::Builder;
 use super::json::Reader;
 use super::json_splitter::{is_comment, without_comments};
-use super::plain_events::Syntax;
+use super::parallel_read_ahead::Blocks;
 use super::{Format, Options, jepsen_json, records};
 use crate::{Event, FaultValue, History};
 

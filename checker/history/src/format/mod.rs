@@ -7,13 +7,13 @@
 //! besides the history, and scan them in rayon's threads. Readers of whole operations hold all of them, to sort them. An operation may be [`LINE_BYTES_MAX`]
 //! long. Decompression uses at most 128 MiB, and refuses frames that need more. More than 2^32 - 1 events are an error.
 
-mod blocks;
 mod byte_reader;
 mod canonical_functions;
 mod columns;
 mod date;
 pub mod edn;
 mod error;
+mod fast_path_scanner;
 mod function_renames;
 mod history_builder;
 mod jepsen_json;
@@ -26,7 +26,7 @@ pub mod jsonl;
 mod kafka_fields;
 mod key_not_found;
 mod outcome_words;
-mod plain_events;
+mod parallel_read_ahead;
 mod porcupine_kv;
 mod records;
 mod strip_line_prefixes;

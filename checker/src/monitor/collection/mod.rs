@@ -26,8 +26,8 @@ use rustc_hash::FxHashMap;
 
 use self::item_table::{Failure, ItemTable, Moment};
 use super::{Monitor, MonitorResult};
-use crate::models::collection::{Effect, effect};
-use crate::models::{bag as bag_model, collection as collection_model};
+use crate::models::queue_and_stack_common::{Effect, effect};
+use crate::models::{bag as bag_model, queue_and_stack_common as collection_model};
 use crate::specification::Specification;
 use crate::subhistory::{Classes, Entry, intern};
 use partita_history::Value;

@@ -3,10 +3,10 @@
 use super::levels::{random, with_object};
 use super::{brute_force, seeds};
 use crate::search::Budget;
+use crate::severity::count_stale_reads::stale_reads;
 use crate::severity::k_atomicity::{self, Window};
 use crate::severity::read_origin::origins;
 use crate::severity::register_history::{Moment, NEVER, RegisterHistory};
-use crate::severity::stale_reads::stale_reads;
 use crate::severity::staleness::Zones;
 use crate::severity::{clock_error, measure};
 use crate::subhistory::Entry;

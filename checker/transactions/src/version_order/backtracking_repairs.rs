@@ -5,10 +5,10 @@
 //! that follows from one broken pair. One that grows too large is undone, and is tried again after all others, with other
 //! choices and a higher limit. Thus one hard place can't hide a plain contradiction elsewhere.
 
+use super::incremental_toposort::Checkpoint;
 use super::repair_queue::Repair;
 use super::repair_queue::RepairPriority;
 use super::search::{PARTS, Search};
-use super::topological_order::Checkpoint;
 use crate::version_index::NONE;
 
 /// A move over more places than this is long.

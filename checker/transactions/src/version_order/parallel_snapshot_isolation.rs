@@ -1,8 +1,8 @@
 //! The search for parallel snapshot isolation. That forbids only cycles with a single anti-dependency, so the topological
 //! order has none of those. Each read that is stale in that order is tested: does its reader depend on the overwriter?
 
+use super::incremental_toposort::{Cause, Path};
 use super::search::{Search, Solved};
-use super::topological_order::{Cause, Path};
 use crate::budget::{Budget, Spent};
 use crate::version_index::{Access, Dependency, Txn};
 

@@ -1,8 +1,8 @@
 //! Chooses the evidence that no version order exists, from the cycles that the proof of that needs.
 
+use super::incremental_toposort::Path;
 use super::learning::{Literal, Nogood};
 use super::search::Search;
-use super::topological_order::Path;
 use crate::EdgeKind;
 use crate::cycle::{self, Link};
 use crate::level_subgraph::{UPDATES, View};

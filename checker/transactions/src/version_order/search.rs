@@ -5,10 +5,10 @@ use std::cmp::Reverse;
 use rustc_hash::FxHashMap;
 
 use super::chains::Chains;
+use super::incremental_toposort::{Cause, Change, Path, TopologicalOrder};
 use super::learning::{Learner, Literal, Nogood};
 use super::repair_queue::Repair;
 use super::repair_queue::{RepairPriority, RepairQueue};
-use super::topological_order::{Cause, Change, Path, TopologicalOrder};
 use crate::budget::{Budget, Spent};
 use crate::level_subgraph::View;
 use crate::likely_order::EstimatedTimes;

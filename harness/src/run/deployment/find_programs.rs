@@ -10,7 +10,7 @@ use partita_targets::{Compatibility, Options};
 
 use crate::failure::Failure;
 use crate::plan::Plan;
-use crate::run::node_programs::Programs;
+use crate::run::program_fingerprints::Programs;
 
 impl Programs {
     /// # Errors

@@ -17,7 +17,7 @@ use self::attached::Attached;
 pub(super) use self::check_possible::check_possible;
 use self::started::Started;
 use super::cluster_operator::Launcher;
-use super::node_programs::Programs;
+use super::program_fingerprints::Programs;
 use crate::plan::Plan;
 
 /// One way to get at the nodes of a cluster.

@@ -1,6 +1,6 @@
-//! Carries out the faults of a plan: at the times in the plan, or at the pace of the system, as [`pacer`] decides.
+//! Carries out the faults of a plan: at the times in the plan, or at the pace of the system, as [`fault_timing`] decides.
 
-mod pacer;
+mod fault_timing;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use partita_nemesis::schedule::{self, ScheduleError};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use self::pacer::{Action, Impact, Limits, Measured, Pacer, RunState, median};
+use self::fault_timing::{Action, Impact, Limits, Measured, Pacer, RunState, median};
 use super::controller_observations::Observations;
 use super::directory;
 use super::online_checker::OnlineChecker;

@@ -12,7 +12,7 @@ mod counters;
 mod fast_path;
 pub(super) mod frame;
 mod frame_decisions;
-mod frame_relay;
+mod remote_tunnel;
 mod socket;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +34,7 @@ pub(crate) use self::counters::Counters;
 use self::fast_path::FastPath;
 use self::frame::FrameKind;
 pub(super) use self::frame_decisions::{Action, Core};
-pub(super) use self::frame_relay::relay_frames;
+pub(super) use self::remote_tunnel::relay_frames;
 use self::socket::Port;
 use super::addresses::{end_of, is_control};
 use super::link::{Endpoint, Link, LinkFault};

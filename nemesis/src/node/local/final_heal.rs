@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::LocalNode;
 use crate::node::OsError;
-use crate::{cgroup, clock, procfs};
+use crate::{cgroup_freezer, clock, procfs};
 
 /// How long a killed node may take to be gone.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -82,7 +82,7 @@ impl LocalNode {
         );
         if let Some(pid) = state.pid() {
             check(
-                cgroup::is_in_one(pid),
+                cgroup_freezer::is_in_one(pid),
                 format!("{name} is still in a control group of ours"),
             );
             let is_shifted = clock::boot_ahead(pid).is_some_and(|ahead| ahead != 0);

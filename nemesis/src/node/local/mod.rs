@@ -4,7 +4,7 @@
 
 mod child;
 mod clock_requests;
-mod data_directory;
+mod data_directory_requests;
 mod disk_requests;
 mod expected_exit;
 mod final_heal;
@@ -29,7 +29,7 @@ pub(crate) use self::log_tail::{read_from, tail};
 pub(crate) use self::rlimit::Resource;
 use super::process_spec::Exits;
 use super::{CommandSpec, OsError, ProcessState};
-use crate::cgroup::{self, Freezer};
+use crate::cgroup_freezer::{self, Freezer};
 use crate::clock::{self, NodeClock};
 use crate::disk::{Disk, SyncInterceptor};
 use crate::fault_evidence::Evidence;
@@ -235,7 +235,7 @@ impl LocalNode {
 
 /// Kills a node's processes, and unblocks those that a freezer or the disk keeps from dying.
 fn kill(process: &Process, disk: Option<&Arc<Disk>>) -> Option<i32> {
-    let pid = process.kill().inspect(|&pid| cgroup::release(pid));
+    let pid = process.kill().inspect(|&pid| cgroup_freezer::release(pid));
     if let Some(disk) = disk {
         disk.release();
     }

@@ -6,7 +6,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use super::{Held, LocalNode, Worker, poll};
-use crate::cgroup::{self, Freezer};
+use crate::cgroup_freezer::{self, Freezer};
 use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;
 use crate::procfs;
@@ -122,7 +122,7 @@ impl LocalNode {
             return Evidence::new(true, format!("{name} was thawed already"));
         };
         drop(freezer);
-        let is_inside = cgroup::is_in_one(pid);
+        let is_inside = cgroup_freezer::is_in_one(pid);
         let state = match is_inside {
             _ if self.state().pid() != Some(pid) => "was killed meanwhile",
             true => "is still in a control group of ours",

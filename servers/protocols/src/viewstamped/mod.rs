@@ -59,7 +59,7 @@ mod backup;
 mod defects;
 mod disk_waits;
 mod empty_disk_recovery;
-mod epoch_end_recovery;
+mod find_epoch_end;
 pub mod invariants;
 mod leader_transfer;
 mod log;

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::super::connection::{Connection, MariaDbError};
 use super::super::protocol::QueryResult;
-use super::super::startup::{DATABASE_FOLDER, Startup};
+use super::super::server_launcher::{DATABASE_FOLDER, Startup};
 use super::super::{GALERA, MariaDb, SERVER, create_tables};
 use super::{ERROR_DURING_COMMIT, ERRORS, NOT_READY};
 use crate::tcp::tests::{PATIENCE, Process, free_address, node_at, program};

@@ -20,9 +20,9 @@ pub use write::write;
 use parser::{Form, to_text};
 
 use super::byte_reader::{ByteReader, Location};
+use super::fast_path_scanner::Syntax;
 use super::history_builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
 use super::json_splitter::is_comment;
-use super::plain_events::Syntax;
 use super::{Format, Options, ReadError, kafka_fields};
 use crate::history::Record;
 use crate::{Event, FaultEvent, FaultValue, History, OpEvent, Value};

@@ -3,7 +3,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::rows::{Row, Rows, Timestamp};
+use super::unordered_operations::{Row, Rows, Timestamp};
 use crate::format::ReadError;
 use crate::{Outcome, Value};
 

@@ -13,7 +13,7 @@ use std::collections::BinaryHeap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::rows::{Row, Rows, Timestamp};
+use super::unordered_operations::{Row, Rows, Timestamp};
 use crate::format::canonical_functions::{self, Evidence};
 use crate::format::history_builder::Builder;
 use crate::format::outcome_words::is_mismatch;

@@ -19,7 +19,7 @@ pub(super) mod etcd_robustness;
 mod event_order;
 pub(super) mod json;
 mod operation_fields;
-mod rows;
+mod unordered_operations;
 
 use std::fmt::Write as _;
 
@@ -29,7 +29,7 @@ use super::columns::{Assignment, Column, Name};
 use super::time::{Time, Unit};
 use cell::Cell;
 use operation_fields::Record;
-use rows::{Details, Row, Rows, Timestamp};
+use unordered_operations::{Details, Row, Rows, Timestamp};
 
 use super::byte_reader::Location;
 use super::history_builder::same_key;

@@ -1,7 +1,7 @@
 //! Extracts an operation's fields from the cells of one record.
 
 use super::cell::{Cell, integer};
-use super::rows::Details;
+use super::unordered_operations::Details;
 use crate::format::byte_reader::Location;
 use crate::format::columns::{Assignment, Column, Name};
 use crate::format::outcome_words;

@@ -14,7 +14,7 @@
 
 mod acceptance_kept;
 mod agreement;
-mod ballots_grow;
+mod no_ballot_reuse;
 mod observed_acceptances;
 mod only_chosen_learned;
 mod p2b;
@@ -32,7 +32,7 @@ invariants! {
     Paxos:
     agreement::Agreement,
     only_chosen_learned::OnlyChosenLearned,
-    ballots_grow::BallotsGrow,
+    no_ballot_reuse::BallotsGrow,
     promise_kept::PromiseKept,
     acceptance_kept::AcceptanceKept,
     p2b::P2b,

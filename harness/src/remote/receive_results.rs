@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use tar::{Archive, EntryType};
 
-use super::send::{ALIVE, GREETING, RECEIVED};
+use super::send_results::{ALIVE, GREETING, RECEIVED};
 use super::{Progress, Report};
 use crate::files;
 use crate::night::directory::{FILE, RESULT};
@@ -58,7 +58,9 @@ pub(super) fn receive(
     let stored = store(BufReader::new(output), shard, directory, report);
     let _ = ended.send(stored.is_ok());
     // The far end cleans up now. It may be unreachable, though.
-    let complaint = complaint.recv_timeout(super::send::LEASE).unwrap_or_default();
+    let complaint = complaint
+        .recv_timeout(super::send_results::LEASE)
+        .unwrap_or_default();
     let _ = child.kill().and_then(|()| child.wait());
     stored.map_err(|error| match String::from_utf8_lossy(&complaint).trim() {
         "" => error,

@@ -15,7 +15,7 @@ use std::time::Duration;
 use super::status_observer::is_synced;
 use crate::Options;
 use crate::drop_root::drop_root;
-use crate::helper_process::{invalid, log, not_started, process};
+use crate::server_launcher_common::{invalid, log, not_started, process};
 
 /// How often to ask whether the previous node has joined.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -10,7 +10,7 @@ use partita_generator::settings::{Settings, Value};
 use partita_history::{FaultOutcome, counted, printable};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::pending_injection::{Hit, Injection};
+use super::injection_context::{Hit, Injection};
 use super::{BoxFuture, Fault, Injected};
 use crate::cluster::Cluster;
 use crate::disk::{ChosenCall, DiskSupport, FileCall, FilePattern, Files};

@@ -1,11 +1,11 @@
 //! Reads the input in blocks of whole lines. While the reader works on one block, other threads scan the next ones for
-//! [plain events](super::plain_events).
+//! [plain events](super::fast_path_scanner).
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::plain_events::{self, PlainEvent, Syntax};
+use super::fast_path_scanner::{self, PlainEvent, Syntax};
 use crate::history::Record;
 use crate::history::value_tokens::{Token, Tokens};
 
@@ -44,7 +44,7 @@ impl Block {
             Ok(text) => self.text = text,
             Err(error) => self.bytes = error.into_bytes(),
         }
-        plain_events::scan(&self.text, syntax, &mut self.events, &mut self.tokens);
+        fast_path_scanner::scan(&self.text, syntax, &mut self.events, &mut self.tokens);
     }
 
     /// Empties it, and keeps its memory.

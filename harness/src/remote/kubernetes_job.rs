@@ -11,8 +11,8 @@ use anyhow::{anyhow, bail};
 use partita_nemesis::containers::Cli;
 use serde_json::{Value, json};
 
-use super::receive::receive;
-use super::send::has_begun;
+use super::receive_results::receive;
+use super::send_results::has_begun;
 use super::{Progress, Report, Work};
 use crate::night::directory::RESULT;
 

@@ -3,7 +3,7 @@
 use partita_history::{Operation, Outcome, Value};
 
 use super::helpers::{Setup, class, false_as_fail, function, last_mentions, wrong};
-use crate::specification::describe_operations::{self, Name, Quoted};
+use crate::specification::description_phrases::{self, Name, Quoted};
 use crate::specification::{Facts, FailMeaning, Function, OpClass, Options, Specification, items_of};
 
 const PUT: &str = "put";
@@ -176,7 +176,7 @@ impl Specification for Collection {
     fn describe(&self, operation: &Operation) -> String {
         let name = Name(self.kind.noun, operation.key);
         let f = &operation.f;
-        let known = describe_operations::known(operation);
+        let known = description_phrases::known(operation);
         if *f == self.kind.functions[0].name {
             return format!("{f} {} on {name}{known}", Quoted(operation.input));
         }
@@ -194,7 +194,7 @@ impl Specification for Collection {
             [one] => format!("{name} holds {}", Quoted(one)),
             items => format!(
                 "{name} holds {} ({})",
-                describe_operations::items(items),
+                description_phrases::items(items),
                 self.kind.order
             ),
         }

@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use super::program_client::{self, RESTART_PAUSE};
 use super::program_response::{self, Interpreter};
 use super::validated::Clients;
-use super::{DefinedTarget, subprocess};
+use super::{DefinedTarget, spawn_command};
 use crate::client_skeleton::OpError;
 use crate::{BoxFuture, Client, ClientOptions, Completion, Node, Request, Target, lock};
 
@@ -167,7 +167,7 @@ const ENDED: &str = "the client program has ended; see clients.log";
 
 impl Drop for Running {
     fn drop(&mut self) {
-        subprocess::kill(&mut self.child);
+        spawn_command::kill(&mut self.child);
     }
 }
 

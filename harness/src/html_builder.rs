@@ -64,14 +64,14 @@ impl FromIterator<Html> for Html {
 /// Like `format!`, but escapes each value. `concat!` keeps the template from capturing a variable unescaped.
 macro_rules! html {
     ($template:literal $(, $value:expr)* $(,)?) => {
-        $crate::html::Html(std::fmt::format(format_args!(concat!($template) $(, $crate::html::Escape::escape(&$value))*)))
+        $crate::html_builder::Html(std::fmt::format(format_args!(concat!($template) $(, $crate::html_builder::Escape::escape(&$value))*)))
     };
 }
 
 /// A row of a [`table`].
 macro_rules! cells {
     ($($value:expr),* $(,)?) => {
-        [$($crate::html::html!("{}", $value)),*]
+        [$($crate::html_builder::html!("{}", $value)),*]
     };
 }
 pub(crate) use {cells, html};

@@ -15,7 +15,7 @@ use super::connection::{DATABASE, USER};
 use super::executable::{NOT_AS_ROOT, major};
 use crate::Node;
 use crate::drop_root::drop_root;
-use crate::helper_process::invalid;
+use crate::server_launcher_common::invalid;
 
 /// Settings that differ from the defaults.
 const SETTINGS: &[(&str, &str)] = &[
