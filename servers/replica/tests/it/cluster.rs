@@ -149,6 +149,18 @@ impl Cluster {
 
     /// Starts a node that does not run.
     pub(crate) fn start_node(&mut self, name: &str) {
+        self.start_node_with(name, &self.addresses.clone());
+    }
+
+    /// Starts a node whose messages to `unreachable` go to a port where nobody listens.
+    pub(crate) fn start_node_cut_off_from(&mut self, name: &str, unreachable: &str) {
+        let mut addresses = self.addresses.clone();
+        let (_, client) = addresses[unreachable];
+        addresses.insert(unreachable.to_owned(), (free(own_host()), client));
+        self.start_node_with(name, &addresses);
+    }
+
+    fn start_node_with(&mut self, name: &str, addresses: &BTreeMap<String, (SocketAddr, SocketAddr)>) {
         let log = File::options()
             .append(true)
             .create(true)
@@ -176,7 +188,7 @@ impl Cluster {
             .env(NODE, name)
             .env(
                 PEERS,
-                serde_json::to_string(&self.addresses).expect("addresses as JSON"),
+                serde_json::to_string(addresses).expect("addresses as JSON"),
             )
             .env(DATA, self.data(name))
             .env(PROTOCOL, self.setup.protocol.name())

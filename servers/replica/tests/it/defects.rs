@@ -36,13 +36,18 @@ fn followers(cluster: &Cluster, leader: &str) -> Vec<String> {
 }
 
 /// A leader is paused and replaced. It goes on, with a read waiting in its socket, and still takes itself for
-/// the leader.
+/// the leader. The others can't reach it, or their messages would wait there too, and mostly be read first.
 #[test]
 fn stale_reads_serves_the_past() {
     check("stale-reads", |cluster, value| {
         cluster.perform(&write(0));
         let paused = cluster.leader();
         cluster.signal(&paused, Signal::SIGSTOP);
+        let others = followers(cluster, &paused);
+        others.iter().for_each(|name| cluster.kill(name));
+        for name in &others {
+            cluster.start_node_cut_off_from(name, &paused);
+        }
         cluster.wait_for("a write at another leader", || {
             let next = cluster.other_leader(&paused);
             let (status, _) = cluster.client(&next).post("/v1/op", &write(value)).ok()?;
@@ -58,6 +63,8 @@ fn stale_reads_serves_the_past() {
         });
         let (status, answer) = answer.expect("an answer");
         assert_eq!(cluster.read("x"), json!(value));
+        // The next try starts them with the right addresses.
+        others.iter().for_each(|name| cluster.kill(name));
         status == 200 && answer == json!({"value": 0})
     });
 }
