@@ -1,7 +1,7 @@
 //! Runs our own protocols in virtual time, with the workloads, the checker and the reports of real runs.
 //!
 //! - [`Simulation`]: a protocol and its clients. [`seed_sweep`] runs many seeds of it; [`scenario_file`] stores one run.
-//! - [`workload`]: a workload as the simulator's load. [`store_operations`] and [`bank`] translate its operations.
+//! - [`workload_adapter`]: a workload as the simulator's load. [`store_operations`] and [`bank`] translate its operations.
 //! - [`client_history`], [`fault_events`]: the history of the built-in load, and of the faults.
 //! - [`run_directory`]: one run as a run directory with a report. [`diagram`]: its messages.
 
@@ -13,7 +13,7 @@ pub(crate) mod run_directory;
 pub(crate) mod scenario_file;
 pub(crate) mod seed_sweep;
 mod store_operations;
-mod workload;
+mod workload_adapter;
 
 use crate::name_lookup;
 use anyhow::{Context, bail};
@@ -55,10 +55,12 @@ impl Simulation {
     pub(crate) fn new(protocol: &str, workload: Option<&str>) -> anyhow::Result<Simulation> {
         let kind = name_lookup::protocol(protocol)?;
         let find = |name| {
-            workload::all(kind).find(|it| it.name() == name).with_context(|| {
-                let what = format!("workload for a simulation of {protocol}");
-                name_lookup::unknown(&what, name, workload::all(kind).map(Workload::name))
-            })
+            workload_adapter::all(kind)
+                .find(|it| it.name() == name)
+                .with_context(|| {
+                    let what = format!("workload for a simulation of {protocol}");
+                    name_lookup::unknown(&what, name, workload_adapter::all(kind).map(Workload::name))
+                })
         };
         Ok(Simulation {
             protocol: kind,
@@ -92,7 +94,7 @@ impl Simulation {
     /// When its history can't be checked. The same goes for the methods below.
     fn run(&self, seed: u64, options: &Options, overrides: Overrides) -> anyhow::Result<SimulatedRun> {
         if let Some(workload) = self.workload {
-            return workload::simulate(self.protocol, workload, seed, options, overrides);
+            return workload_adapter::simulate(self.protocol, workload, seed, options, overrides);
         }
         let (recorded, faults) = simulate_kind(self.protocol, seed, options, overrides);
         Ok(SimulatedRun {

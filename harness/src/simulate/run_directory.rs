@@ -13,7 +13,7 @@ use partita_simulator::{EventKind, Recorded, Scenario, TraceEvent, Violation};
 use partita_workloads::Workload;
 
 use super::scenario_file::{self, write};
-use super::{SimulatedRun, diagram, fault_events, workload};
+use super::{SimulatedRun, diagram, fault_events, workload_adapter};
 use crate::files;
 use crate::units::stamp;
 use crate::verdict::{self, EndReason, Findings};
@@ -145,7 +145,7 @@ fn findings(
     let fits = |it: &&dyn Workload| history.operations().all(|op| it.functions().contains(&op.f));
     let workload = workload.or_else(|| partita_workloads::ALL.iter().copied().find(fits));
     let checks = match workload {
-        Some(workload) if !history.is_empty() => workload::check(workload, history)?,
+        Some(workload) if !history.is_empty() => workload_adapter::check(workload, history)?,
         _ => Vec::new(),
     };
     let violation = recorded.report.violation.as_ref();
@@ -165,7 +165,7 @@ fn findings(
 
 /// The violation as a check of its own, unless the checker's analysis explains it.
 fn invariant(violation: &Violation, checks: &[Analysis]) -> Option<Analysis> {
-    let is_explained = violation.property == workload::PROPERTY
+    let is_explained = violation.property == workload_adapter::PROPERTY
         && checks.iter().any(|check| check.verdict == Verdict::Invalid);
     let at = violation.node.map_or(String::new(), |node| format!(" at {node}"));
     (!is_explained).then(|| Analysis {
@@ -350,7 +350,7 @@ mod tests {
     fn a_violated_invariant_is_a_check_and_the_same_seed_gives_the_same_run() {
         let is_invariant = |run: &Run| {
             let checks = &run.summary.checks;
-            checks[0].verdict == Verdict::Invalid && checks[0].checker != workload::PROPERTY
+            checks[0].verdict == Verdict::Invalid && checks[0].checker != workload_adapter::PROPERTY
         };
         let (mut run, page) = (0..200)
             .map(|seed| written("zab", "early-broadcast", None, seed))
