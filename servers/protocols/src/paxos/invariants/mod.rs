@@ -14,7 +14,7 @@
 
 mod acceptance_kept;
 mod agreement;
-mod no_ballot_reuse;
+mod ballots_grow;
 mod observed_acceptances;
 mod only_chosen_learned;
 mod p2b;
@@ -32,7 +32,7 @@ invariants! {
     Paxos:
     agreement::Agreement,
     only_chosen_learned::OnlyChosenLearned,
-    no_ballot_reuse::BallotsGrow,
+    ballots_grow::BallotsGrow,
     promise_kept::PromiseKept,
     acceptance_kept::AcceptanceKept,
     p2b::P2b,
