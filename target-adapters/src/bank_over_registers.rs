@@ -31,6 +31,10 @@ struct BankClient<C: ?Sized> {
 }
 
 impl<C: Client + ?Sized + 'static> Driver for BankClient<C> {
+    fn disable_failover(&mut self) {
+        self.registers.disable_failover();
+    }
+
     async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
         match (request.f, transfer(request.value)) {
             ("read", _) => Ok(self.read(deadline, request).await),

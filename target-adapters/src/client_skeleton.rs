@@ -68,6 +68,9 @@ pub(crate) trait Driver: Send + Sized + 'static {
         deadline: Instant,
     ) -> impl Future<Output = Result<Completion, OpError>> + Send;
 
+    /// See [`Client::disable_failover`].
+    fn disable_failover(&mut self) {}
+
     /// A client that gives each operation this much time.
     fn into_client(self, timeout: Duration) -> Box<dyn Client> {
         Box::new(Skeleton(self, timeout))
@@ -77,6 +80,10 @@ pub(crate) trait Driver: Send + Sized + 'static {
 struct Skeleton<D>(D, Duration);
 
 impl<D: Driver> Client for Skeleton<D> {
+    fn disable_failover(&mut self) {
+        self.0.disable_failover();
+    }
+
     fn perform<'a>(&'a mut self, request: Request<'a>) -> BoxFuture<'a, Completion> {
         let Skeleton(driver, timeout) = self;
         Box::pin(async move {

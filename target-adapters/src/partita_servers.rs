@@ -163,6 +163,7 @@ impl Target for PartitaServer {
             cluster: cluster.to_vec(),
             home: node,
             at: node,
+            fails_over: true,
             options: ClientOptions { object, ..options },
             session: name.to_owned(),
             sequence: 0,
@@ -216,6 +217,8 @@ struct PartitaClient {
     home: usize,
     /// The node to try first: the one that served the last operation.
     at: usize,
+    /// Whether it tries other nodes when one does not serve it.
+    fails_over: bool,
     options: ClientOptions,
     /// The servers deduplicate by session, so an operation that is tried twice is applied once.
     session: String,
@@ -244,6 +247,10 @@ enum Attempt {
 }
 
 impl Driver for PartitaClient {
+    fn disable_failover(&mut self) {
+        self.fails_over = false;
+    }
+
     async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
         // Reads are not deduplicated, so they use no sequence number.
         if !micro_ops::is_read_only(request) {
@@ -251,7 +258,11 @@ impl Driver for PartitaClient {
         }
 
         let local = self.is_local(request);
-        let mut at = if local { self.home } else { self.at };
+        let mut at = if local || !self.fails_over {
+            self.home
+        } else {
+            self.at
+        };
         // Once a try may have been carried out, a later refusal no longer says that nothing happened.
         let mut perhaps: Option<String> = None;
         // The node that did not answer: for a while others will still take it for the leader.
@@ -306,8 +317,11 @@ impl Driver for PartitaClient {
 }
 
 impl PartitaClient {
-    /// The next node in turn, passing over one.
+    /// The next node in turn, passing over one; without failover, its own.
     fn other_than(&self, at: usize, silent: Option<usize>) -> usize {
+        if !self.fails_over {
+            return self.home;
+        }
         let nodes = self.cluster.len();
         (1..=nodes)
             .map(|step| (at + step) % nodes)

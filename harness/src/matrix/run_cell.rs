@@ -117,7 +117,7 @@ fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Atte
         return Ok(None);
     }
     // The nodes' data is large, and useful only to find an unknown bug.
-    if cell.canary.is_some() || outcome.verdict == Verdict::NotExercised {
+    if cell.canary.is_some() {
         // Data that can't be removed does not change the verdict.
         let _ = directory::remove_data(&outcome.run_dir);
     }

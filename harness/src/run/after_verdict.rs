@@ -60,7 +60,7 @@ pub(crate) fn write(
     std::thread::scope(|scope| {
         let tidied = scope.spawn(|| {
             let _lap = times.lap("tidying up");
-            tidy_up(&run.directory, run.summary.verdict, keep_data)
+            tidy_up(&run.directory, keep_data || !is_plain_pass(&run.summary))
         });
         warn(verdict::write_reports(run, || times.lap("packing")).map(drop));
         drop(report);
@@ -68,9 +68,14 @@ pub(crate) fn write(
     });
 }
 
-/// Removes the nodes' data after a valid run unless it is to be kept, and otherwise reduces its size.
-pub(crate) fn tidy_up(run: &Path, verdict: Verdict, keep_data: bool) -> anyhow::Result<()> {
-    if verdict == Verdict::Valid && !keep_data {
+/// Whether nobody will want to look at the nodes' data.
+pub(crate) fn is_plain_pass(summary: &Summary) -> bool {
+    summary.verdict == Verdict::Valid && summary.weakness().is_none()
+}
+
+/// Removes the nodes' data unless it is to be kept, and otherwise reduces its size.
+pub(crate) fn tidy_up(run: &Path, keep_data: bool) -> anyhow::Result<()> {
+    if !keep_data {
         return directory::remove_data(run).context("can't remove the nodes' data");
     }
     free_preallocated_space::punch_holes(&run.join("nodes"))

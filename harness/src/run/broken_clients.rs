@@ -64,7 +64,7 @@ pub(super) fn diagnose(
     }
 
     // A load that was cut short had no time to succeed.
-    let is_cut_short = summary.verdict == Verdict::Invalid && observed.not_recovered.is_none();
+    let is_cut_short = summary.verdict == Verdict::Invalid && observed.not_recovered.is_empty();
     if is_cut_short || observed.ended == EndReason::Interrupted {
         return;
     }

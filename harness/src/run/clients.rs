@@ -96,6 +96,7 @@ async fn worker(
     let (factory, operations) = (&clients.factory, &clients.operations);
     let cluster = &factory.nodes;
     let stays = operations.polls();
+    let tests_its_node = stays && !operations.are_final();
     // Set while the generator has nothing for this worker, which then must not use up the pace of the others.
     let mut pause = None;
     let mut home = number as usize % cluster.len();
@@ -116,6 +117,9 @@ async fn worker(
                 (process, ready.map_or_else(|| factory.create(home, process), Ok)?)
             }
         };
+        if tests_its_node {
+            client.disable_failover();
+        }
         let turn = async {
             client.ready().await;
             match pause.take() {
@@ -155,11 +159,13 @@ async fn worker(
             key: key.as_deref(),
             value: &op.value,
         };
+        let began = Instant::now();
         // `stop` does not cut this short: an operation that was begun is awaited, to its end or its timeout.
         let completion = match op.f {
             object::CRASH => Completion::unknown(request, "the client is replaced on purpose"),
             _ => client.perform(request).await,
         };
+        operations.note_service(turn, &op, &completion, began.elapsed());
         let unknown = completion.outcome == Outcome::Info;
         let answered = is_answer(
             completion.outcome,

@@ -6,6 +6,7 @@ use partita_targets::{MessageStats, Remark};
 
 use super::failed_final_reads::FailedReads;
 use super::gossip_stats::Figures;
+use super::recovery_failure::RecoveryFailure;
 use crate::progress::Counts;
 use crate::verdict::{CheckOutcome, EndReason};
 
@@ -30,7 +31,13 @@ pub(super) struct Observations {
     /// The exits that no fault caused; `None` if the nodes' processes can't be seen.
     pub(super) unexpected_exits: Option<Vec<String>>,
     /// Why the cluster did not recover after all faults were healed.
-    pub(super) not_recovered: Option<String>,
+    pub(super) not_recovered: Vec<RecoveryFailure>,
+    /// What had not recovered when the waiting ended, but might have later.
+    pub(super) recovery_unproven: Vec<RecoveryFailure>,
+    /// The nodes whose clients were served after the last fault.
+    pub(super) served_nodes: Vec<String>,
+    /// Whether the last final read of every key was answered.
+    pub(super) has_read_all: bool,
     /// The final reads that failed, if they are the only sign of that.
     pub(super) failed_reads: Option<FailedReads>,
     /// What was still unread when the final reads were given up, because the run was invalid anyway.

@@ -47,6 +47,11 @@ impl FailedReads {
         }
     }
 
+    /// Whether no key is left whose last read failed.
+    pub(super) fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+
     /// Whether the calls that fail now have never succeeded. The client is then as likely to be at fault as the system: it may
     /// not understand "no such key", for example.
     pub(super) fn never_succeeded(&self, history: &History) -> bool {

@@ -1,4 +1,4 @@
-//! After the load: all faults are healed, the cluster recovers, and everything that was used is read once more.
+//! After the load: all faults are healed, the cluster must serve again, and everything that was used is read once more.
 
 use std::pin::pin;
 use std::time::{Duration, Instant};
@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
+use partita_history::object;
 use partita_nemesis::fault::{self, Capability};
 use partita_nemesis::schedule;
 use tokio::sync::watch;
@@ -13,7 +14,9 @@ use tokio::sync::watch;
 use super::controller_observations::Observations;
 use super::eventual_final_reads::{self, Rounds};
 use super::failed_final_reads::FailedReads;
+use super::lock;
 use super::online_checker::OnlineChecker;
+use super::recovery_failure::RecoveryFailure;
 use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::plan::OnViolation;
@@ -21,7 +24,9 @@ use crate::verdict::EndReason;
 
 /// How often to restart nodes that exited because of what a fault left behind.
 const RESTART_EVERY: Duration = Duration::from_secs(1);
-/// Final reads per second.
+/// How often to look whether the cluster serves again.
+const TICK: Duration = Duration::from_millis(20);
+/// Operations per second after the load.
 const FINAL_RATE: f64 = 200.0;
 /// How long to wait for the cluster once the run is certainly invalid. A broken cluster would use up every time limit; a
 /// working one is done by then, and its reads may explain the violation.
@@ -45,7 +50,17 @@ pub(super) async fn heal_and_read(
             return Ok(());
         }
     }
-    final_reads(run, live, online, next, violated, observed).await
+    let next = resume_load(run, live, online, next, observed).await?;
+    final_reads(run, live, online, next, violated, observed).await?;
+    let operations = &live.clients.operations;
+    observed.served_nodes = lock(&operations.service).served_nodes();
+    observed.has_read_all = operations.failed_reads(FailedReads::is_empty) == Some(true);
+    Ok(())
+}
+
+/// Whether the run is invalid, however the cluster recovers.
+pub(super) fn is_invalid(live: &LiveCluster, online: &OnlineChecker) -> bool {
+    online.is_alarmed() || !live.faults.cluster.unexpected_exits().is_empty()
 }
 
 /// With `--on-violation stop`, completes soon after the run is certainly invalid. A shared cluster must recover regardless.
@@ -79,24 +94,22 @@ async fn recover(
     if run.plan.asked().iter().any(|(name, _)| changes_members(name)) {
         let done = fault::restore_members(&live.faults).await;
         observed.list("members restored", &done);
-    }
-    let restarting = async {
-        loop {
-            tokio::time::sleep(RESTART_EVERY).await;
-            if let Err(error) = cluster.restart_excused() {
-                return error;
-            }
+        if !done.is_empty() {
+            lock(&live.clients.operations.service).disturb(live.recorder.now());
         }
-    };
+    }
     // A node that ended by itself is not started again, so the cluster can't become whole.
     let limit = match cluster.unexpected_exits().is_empty() {
         true => run.target.recovery_limit(),
         false => GRACE,
     };
-    observed.not_recovered = tokio::select! {
+    let not_ready = tokio::select! {
         ready = live.status.ready(limit, || None) => ready.err(),
-        error = restarting => return Err(error.into()),
+        error = keep_restarting(live) => return Err(error),
     };
+    observed
+        .not_recovered
+        .extend(not_ready.map(|why| live.status.not_ready(why)));
     // A node that exited by itself is a finding. Any other leftover is a failure of the harness.
     if let Err(leftovers) = schedule::verify_healed(cluster).await
         && cluster.unexpected_exits().is_empty()
@@ -106,6 +119,72 @@ async fn recover(
     let took = recovering.elapsed().as_millis();
     observed.fact("recovery time", format!("{took} ms"));
     Ok(())
+}
+
+/// Restarts the nodes that exit because of what a fault left behind. Ends only with an error.
+async fn keep_restarting(live: &LiveCluster) -> anyhow::Error {
+    loop {
+        tokio::time::sleep(RESTART_EVERY).await;
+        if let Err(error) = live.faults.cluster.restart_excused() {
+            return error.into();
+        }
+    }
+}
+
+/// Lets the workload go on until the cluster has done again what it did before the faults, or its time is up. Returns the number
+/// of the next process.
+async fn resume_load(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    online: &OnlineChecker,
+    next: u64,
+    observed: &mut Observations,
+) -> anyhow::Result<u64> {
+    let operations = &live.clients.operations;
+    let service = || lock(&operations.service);
+    service().end_load();
+    if service().is_restored() || !observed.not_recovered.is_empty() {
+        return Ok(next);
+    }
+    let _lap = run.times.lap("resumed load");
+    let overwrites =
+        run.workload.object() == object::REGISTER.name && run.workload.functions().contains(&"read");
+    operations.resume(overwrites, Pace::new(run.plan.seed, FINAL_RATE));
+    let (began, limit) = (Instant::now(), run.target.recovery_limit());
+    // Past the limit, clients go on only until they have tried often enough to rule out chance.
+    let has_failed = || began.elapsed() >= limit && !service().open_failures().is_empty();
+    let patience = || match is_invalid(live, online) {
+        true => GRACE,
+        false => limit.saturating_add(live.clients.factory.options.timeout.saturating_mul(SLOW_FACTOR)),
+    };
+    let is_restored = || service().is_restored();
+    let decided = async {
+        while !is_restored() && !has_failed() && began.elapsed() < patience() {
+            tokio::time::sleep(TICK).await;
+        }
+    };
+    let (stop, stopped) = watch::channel(false);
+    let mut work = pin!(live.clients.work(next, &stopped));
+    tokio::select! {
+        // All is shown, or the workload has no more operations.
+        done = &mut work => return done,
+        error = keep_restarting(live) => return Err(error),
+        () = decided => {}
+    }
+    stop.send_replace(true);
+    let next = work.await?;
+    let mut failures = service().open_failures();
+    if has_failed() {
+        observed.not_recovered = failures;
+    } else if !is_restored() {
+        if failures.is_empty() {
+            failures.push(RecoveryFailure::new(
+                "too few operations ended to tell whether it serves again".into(),
+            ));
+        }
+        observed.recovery_unproven = failures;
+    }
+    Ok(next)
 }
 
 fn changes_members(fault: &str) -> bool {
@@ -155,11 +234,7 @@ async fn final_reads(
     operations.finally(generator, Pace::new(run.plan.seed, rate));
     let (stop, stopped) = watch::channel(false);
     let limit = run.target.recovery_limit();
-    let is_certain = || {
-        observed.not_recovered.is_some()
-            || online.is_alarmed()
-            || !live.faults.cluster.unexpected_exits().is_empty()
-    };
+    let is_certain = || !observed.not_recovered.is_empty() || is_invalid(live, online);
     let succeeded = || operations.failed_reads(|unread| unread.succeeded);
     let period = GRACE.max(live.clients.factory.options.timeout);
     let is_stalled = async || {
@@ -203,11 +278,21 @@ async fn final_reads(
         observed.fact("convergence", outcome.description);
         observed.unsettled = outcome.unsettled;
     }
+    let failures = lock(&operations.service).failures_after(began_ms * 1_000_000);
+    let had_recovered = observed.not_recovered.is_empty();
     match unfinished {
+        // The rounds have given up a node.
+        Unfinished::Polled if had_recovered && observed.unsettled.is_some() => {
+            observed.not_recovered = failures
+        }
         Unfinished::Polled => {}
-        Unfinished::Late if observed.not_recovered.is_none() => {
+        Unfinished::Late if had_recovered => {
             let seconds = began.elapsed().as_secs();
-            observed.not_recovered = Some(format!("after {seconds} s {}", unread.describe()));
+            observed.not_recovered = vec![RecoveryFailure {
+                noticed: Some(began_ms * 1_000_000),
+                error: Some(format!("after {seconds} s {}", unread.describe())),
+                ..RecoveryFailure::new("reads have failed".into())
+            }];
             observed.failed_reads = Some(unread);
         }
         Unfinished::Late | Unfinished::Stalled => observed.given_up = Some(unread.describe()),

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use super::checks::protocol_invariants::InvariantChecker;
 use super::controller_observations::Observations;
+use super::lock;
 use super::online_checker::{Alarm, OnlineChecker};
 use super::pacing::FaultDriver;
 use super::setup::RunContext;
@@ -96,10 +97,12 @@ async fn lost_agent(cluster: &Cluster) -> String {
 fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
     let (progress, recorder) = (run.progress.clone(), Arc::clone(&live.recorder));
     let clock = Arc::clone(&live.recorder);
+    let service = Arc::clone(&live.clients.operations.service);
     schedule::Nemesis {
         context: live.faults.clone(),
         sink: Arc::new(move |fault, value| {
             progress.fault(recorder.now(), fault, &value);
+            lock(&service).note_fault(&value, recorder.now());
             recorder.fault(fault, value);
         }),
         clock: Arc::new(move || clock.now()),

@@ -5,8 +5,8 @@
 //! | before anything starts | [`setup`], [`program_fingerprints`], [`directory`] |
 //! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
-//! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`controller_observations`] |
-//! | the cluster recovers | [`heal_and_final_reads`], [`eventual_final_reads`], [`failed_final_reads`], [`teardown`] |
+//! | meanwhile | [`online_checker`], [`node_status`], [`service_record`], [`replica_progress`], [`phase_timings`]; all that is seen goes into [`controller_observations`] |
+//! | the cluster recovers | [`heal_and_final_reads`], [`resumed_load`], [`eventual_final_reads`], [`failed_final_reads`], [`replica_catch_up`], [`teardown`]; if not, [`recovery_failure`] |
 //! | the verdict | [`offline_checker`], [`gossip_stats`] and [`checks`], joined by [`crate::verdict`] |
 //! | after the verdict | [`explanation`], [`broken_clients`], [`node_diagnostics`]; [`after_verdict`], [`message_diagram`], [`free_preallocated_space`] |
 //!
@@ -39,7 +39,12 @@ mod phase_timings;
 pub(crate) mod phases;
 pub(crate) mod program_fingerprints;
 mod recorder;
+mod recovery_failure;
+mod replica_catch_up;
+mod replica_progress;
+mod resumed_load;
 pub(crate) mod retention;
+mod service_record;
 pub(crate) mod setup;
 mod startup;
 mod teardown;

@@ -17,9 +17,11 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::checks::election_safety::Leaders;
-use super::checks::replica_agreement::{self, AppliedBlocks, CATCH_UP_LIMIT};
+use super::checks::replica_agreement::AppliedBlocks;
 use super::lock;
 use super::recorder::Recorder;
+use super::recovery_failure::RecoveryFailure;
+use super::replica_progress::ReplicaProgress;
 use crate::verdict::CheckOutcome;
 
 /// How often nodes are asked: several times within an election timeout.
@@ -47,6 +49,10 @@ struct Seen {
     installed_in_all: Option<u64>,
     leaders: Leaders,
     applied: AppliedBlocks,
+    progress: ReplicaProgress,
+    /// By node: when it last answered and knew a leader, if there is to be one; and when it first did not after that.
+    well_at: BTreeMap<usize, u64>,
+    unwell_since: BTreeMap<usize, u64>,
 }
 
 /// Metrics that are being recorded.
@@ -71,6 +77,7 @@ impl StatusPoller {
     pub(crate) fn new(observer: Box<dyn Observer>, cluster: Arc<Vec<Node>>, target: &dyn Target) -> Self {
         let seen = Seen {
             last: vec![None; cluster.len()],
+            progress: ReplicaProgress::new(cluster.iter().map(|node| &node.name)),
             ..Seen::default()
         };
         StatusPoller {
@@ -179,7 +186,9 @@ impl StatusPoller {
                 _ = stop.wait_for(|&stop| stop) => return Ok(()),
                 _ = ticks.tick() => {}
             }
-            let status = self.observer.status(node).await.ok();
+            let answer = self.observer.status(node).await;
+            self.follow(node, &answer, recorder.now());
+            let status = answer.ok();
             if let Some(status) = &status {
                 self.note(node, status);
                 if let Ok(sums) = self.observer.applied(node).await {
@@ -243,27 +252,45 @@ impl StatusPoller {
             .collect()
     }
 
-    /// Compares all nodes once they are at the same position; `None` if the target has no checksums.
-    pub(crate) async fn compare_replicas(&self, names: &[String]) -> Option<CheckOutcome> {
-        let deadline = tokio::time::Instant::now() + CATCH_UP_LIMIT;
-        loop {
-            let sums = self.checksums().await;
-            if sums.iter().any(|sums| matches!(sums, Ok(None))) {
-                return None;
-            }
-            let known = names
-                .iter()
-                .zip(&sums)
-                .filter_map(|(name, sums)| Some((name.as_str(), sums.as_ref().ok()?.as_ref()?)));
-            let result = self.divergence().map_or_else(
-                || replica_agreement::compare(names.len(), known),
-                CheckOutcome::Invalid,
-            );
-            if !matches!(result, CheckOutcome::Undecided(_)) || tokio::time::Instant::now() >= deadline {
-                return Some(result);
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
+    /// The positions in the statuses so far.
+    pub(super) fn progress(&self) -> ReplicaProgress {
+        lock(&self.seen).progress.clone()
+    }
+
+    /// The failure of a cluster that did not become [ready](Self::ready), for the reason `why`.
+    pub(super) fn not_ready(&self, why: String) -> RecoveryFailure {
+        let seen = lock(&self.seen);
+        let Some((&node, &noticed)) = seen.unwell_since.iter().min_by_key(|(_, time)| **time) else {
+            return RecoveryFailure::new(why);
+        };
+        let name = &self.cluster[node].name;
+        RecoveryFailure {
+            nodes: vec![name.clone()],
+            what: format!("{name} has not been ready"),
+            since: seen.well_at.get(&node).copied(),
+            noticed: Some(noticed),
+            error: Some(why),
         }
+    }
+
+    /// Records when a node was last well, and how far it is.
+    fn follow(&self, node: usize, answer: &Result<Status, String>, now: u64) {
+        let mut seen = lock(&self.seen);
+        if answer
+            .as_ref()
+            .is_ok_and(|status| !self.has_leader || status.leader.is_some())
+        {
+            seen.well_at.insert(node, now);
+            seen.unwell_since.remove(&node);
+        } else {
+            seen.unwell_since.entry(node).or_insert(now);
+        }
+        let leads = answer.as_ref().is_ok_and(|status| status.role == "leader");
+        let position = answer
+            .as_ref()
+            .map(|status| status.applied)
+            .map_err(String::clone);
+        seen.progress.note(node, position, leads, now);
     }
 }
 

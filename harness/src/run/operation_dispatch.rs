@@ -4,6 +4,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_generator::{Client, Generator, Op, Poll, Random, Turn, UntilOk, random};
 use partita_history::{EventType, OpEvent, Outcome};
@@ -13,6 +14,8 @@ use super::failed_final_reads::FailedReads;
 use super::lock;
 use super::online_checker::Tap;
 use super::recorder::Recorder;
+use super::resumed_load::ResumedLoad;
+use super::service_record::{Ended, ServiceRecord};
 use crate::plan::Plan;
 
 /// Hands out operations, and reports their events to the recorder, the generator and the online checker.
@@ -22,6 +25,7 @@ pub(crate) struct Operations {
     recorder: Arc<Recorder>,
     /// If not, all keys of the workload mean the target's only object.
     has_keys: bool,
+    pub(super) service: Arc<Mutex<ServiceRecord>>,
     inner: Mutex<Inner>,
 }
 
@@ -47,7 +51,14 @@ impl Operations {
             failed_reads: None,
             began: 0,
         };
+        let service = ServiceRecord::new(
+            &plan.nodes,
+            plan.concurrency as usize,
+            plan.operation_timeout_ms.saturating_mul(1_000_000),
+            plan.models[0].level() == Some(ObjectLevel::Eventual),
+        );
         Operations {
+            service: Arc::new(Mutex::new(service)),
             recorder,
             has_keys: plan.target.has_keys(plan.workload.object()),
             inner: Mutex::new(inner),
@@ -85,6 +96,20 @@ impl Operations {
         Ok(next)
     }
 
+    /// Records how a worker's node has served an operation that ends now.
+    pub(super) fn note_service(&self, turn: Turn, op: &Op, completion: &Completion, took: Duration) {
+        let ended = self.recorder.now();
+        let began = ended.saturating_sub(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
+        lock(&self.service).note(&Ended {
+            op,
+            completion,
+            worker: turn.worker as usize,
+            home: turn.node,
+            began,
+            ended,
+        });
+    }
+
     /// Records that the operation of `process` ended now.
     pub(super) fn complete(
         &self,
@@ -106,6 +131,14 @@ impl Operations {
             ..OpEvent::new(process, kind, op.f, completion.value)
         };
         lock(&self.inner).record(&self.recorder, completion)
+    }
+
+    /// From now on, gives out the [resumed load](ResumedLoad), at the pace given.
+    pub(super) fn resume(&self, overwrites: bool, pace: Pace) {
+        let mut inner = lock(&self.inner);
+        let workload = std::mem::replace(&mut inner.generator, Box::new(UntilOk::new([], 0)));
+        inner.generator = Box::new(ResumedLoad::new(workload, Arc::clone(&self.service), overwrites));
+        inner.pace = pace;
     }
 
     /// Ends the load, and returns the generator of the workload's final operations.

@@ -21,7 +21,8 @@ use super::online_checker::{self, OnlineChecker, Tap};
 use super::setup::RunContext;
 use super::startup::{self, LiveCluster};
 use super::{
-    actual_message_latency, broken_clients, heal_and_final_reads, load_phase, node_diagnostics, teardown,
+    actual_message_latency, broken_clients, heal_and_final_reads, load_phase, node_diagnostics,
+    replica_catch_up, teardown,
 };
 use crate::verdict::{self, EndReason, Findings};
 
@@ -103,9 +104,16 @@ async fn test(
     announcing.spawn(async move { progress.line(&alarm.await.describe()) });
 
     // 3. and 4. Clients work while the nemesis injects faults. All events go to the history and to the online checker.
-    let next_process = load_phase::apply(run, &live, online, invariants, observed).await?;
+    let mut first_checksums = None;
+    let next_process = tokio::select! {
+        next = load_phase::apply(run, &live, online, invariants, observed) => next?,
+        never = async {
+            first_checksums = replica_catch_up::first_checksums(run, &live).await;
+            std::future::pending().await
+        } => never,
+    };
 
-    // 5. All faults are healed, and everything that was used is read once more.
+    // 5. All faults are healed, the cluster must serve again, and everything that was used is read once more.
     observed.unsettled = Some("the run ended before its final reads were done".into());
     let remarks = || node_diagnostics::of(cluster, &*live.clients.factory.target);
     if observed.ended == EndReason::Violation || node_diagnostics::breach(&remarks()).is_some() {
@@ -122,9 +130,10 @@ async fn test(
     // 6. The history is complete, so it is checked while the nodes are inspected and stopped.
     let tap = live.clients.operations.untap();
     let offline = OfflineChecker::begin(run, observed.unsettled.clone())?;
-    if observed.ended != EndReason::Violation && !run.deployment.is_shared() {
+    if observed.ended != EndReason::Violation {
         let _lap = run.times.lap("comparison of the nodes");
-        observed.replicas = live.status.compare_replicas(&run.plan.nodes).await;
+        let is_invalid = heal_and_final_reads::is_invalid(&live, online);
+        replica_catch_up::inspect(run, &live, first_checksums, is_invalid, observed).await;
     }
     metrics.stop().await?;
     announcing.shutdown().await;

@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 
-use crate::support::{partita, printed, turn, until_fault};
+use crate::support::{is_plain_pass, partita, printed, turn, until_fault};
 
 /// Runs until the verdict is told while a report can't be written, and ends the command there; gives the exit code.
 fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
@@ -46,7 +46,11 @@ fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
     let code = child.wait().unwrap().code();
 
     assert!(!blocked.exists() && !run.join("report.html").exists());
-    assert_eq!(run.join("nodes/n1/data").exists(), code != Some(0), "{verdict}");
+    assert_eq!(
+        run.join("nodes/n1/data").exists(),
+        !is_plain_pass(&run),
+        "{verdict}"
+    );
     let checked = partita(&["check"]).arg(&run).output().unwrap();
     assert_eq!(checked.status.code(), code, "{verdict}: {}", printed(&checked));
     let reported = partita(&["report"]).arg(&run).output().unwrap();
@@ -118,7 +122,8 @@ fn nothing_that_strays_into_a_run_replaces_its_verdict() {
     let text = printed(&output);
     assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(text.contains("warning: can't write the report"), "{text}");
-    assert!(run.join("nodes/token").exists() && !run.join("nodes/n1/data").exists());
+    assert!(run.join("nodes/token").exists());
+    assert_eq!(run.join("nodes/n1/data").exists(), !is_plain_pass(&run));
     std::fs::remove_dir(run.join("junit.xml")).unwrap();
     let again = partita(&["report"]).arg(&run).output().unwrap();
     assert_eq!(again.status.code(), Some(0), "{}", printed(&again));

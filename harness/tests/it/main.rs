@@ -44,6 +44,7 @@ mod new_samples;
 mod nightly;
 mod online_checker;
 mod postgres;
+mod recovery;
 mod run_failures;
 mod runs;
 mod serving;

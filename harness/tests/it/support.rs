@@ -144,6 +144,13 @@ pub(crate) fn assert_survived(output: &Output, faults: &str) -> serde_json::Valu
     told
 }
 
+/// Whether the run in this directory passed, and not weakly. Only then is the nodes' data removed.
+pub(crate) fn is_plain_pass(run: &Path) -> bool {
+    let verdict = std::fs::read(run.join("verdict.json")).unwrap();
+    let verdict: serde_json::Value = serde_json::from_slice(&verdict).unwrap();
+    verdict["verdict"] == "valid" && verdict["tested"]["weakly"] == false
+}
+
 /// What `run --json` printed.
 pub(crate) fn json(output: &Output) -> serde_json::Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", printed(output)))

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::Value as Json;
 
-use crate::support::{assert_run_documented, json, printed, root, run, skip_without, turn};
+use crate::support::{assert_run_documented, is_plain_pass, json, printed, root, run, skip_without, turn};
 
 /// Runs an example node with this schedule, and checks the exit code. Returns what `--json` printed.
 fn expect(code: i32, home: &Path, node: &str, schedule: &str, more: &str) -> Option<Json> {
@@ -119,5 +119,9 @@ settings = { halves = "apart" }
         }
     }
     let twin = home.path().join("latest/nodes/n1/twin");
-    assert!(twin.exists() && !twin.join("data").exists());
+    assert!(twin.exists());
+    assert_eq!(
+        twin.join("data").exists(),
+        !is_plain_pass(&home.path().join("latest"))
+    );
 }

@@ -23,6 +23,10 @@ pub trait Client: Send {
     fn asks_its_own_node(&self) -> bool {
         true
     }
+
+    /// From now on, each operation goes to the client's own node, and to another only if that node names it. The check of
+    /// recovery asks for this, because a client that tries other nodes by itself hides one that no longer serves.
+    fn disable_failover(&mut self) {}
 }
 
 /// The options of a client.

@@ -108,6 +108,8 @@ pub(super) struct HttpClient {
     pub(super) home: usize,
     /// The nodes that served it last: for changes, and for reads.
     pub(super) at: [usize; 2],
+    /// Whether it tries other nodes when one does not serve it.
+    pub(super) fails_over: bool,
 
     pub(super) object: &'static str,
     pub(super) calls: &'static Calls,
@@ -210,6 +212,10 @@ pub(super) enum Attempt {
 }
 
 impl Driver for HttpClient {
+    fn disable_failover(&mut self) {
+        self.fails_over = false;
+    }
+
     async fn execute(&mut self, request: Request<'_>, deadline: Instant) -> Result<Completion, OpError> {
         // Not every system can express null as a value, so many have a separate call for this.
         let f = match request.value.as_pair() {
@@ -220,12 +226,12 @@ impl Driver for HttpClient {
             return Err(OpError::Definite(format!("the definition has no `{f}`")));
         };
 
-        let stays = only_reads(f) && self.reads == Reads::Local;
+        let stays = !self.fails_over || (only_reads(f) && self.reads == Reads::Local);
         let nodes = self.cluster.len();
         let mut at = self.at[usize::from(only_reads(f))];
         let mut asked = 0;
         // After an operation that could not reach some node, the client returns to its home node, as others of its site do.
-        let mut returns = false;
+        let mut returns = !self.fails_over;
         loop {
             while !self.target.serves_clients(at) {
                 at = (at + 1) % nodes;

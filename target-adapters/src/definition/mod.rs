@@ -446,6 +446,7 @@ impl Target for DefinedTarget {
                     cluster: cluster.to_vec(),
                     home: node,
                     at: [node; 2],
+                    fails_over: true,
                     object: options.object,
                     calls: calls.get(options.object).ok_or("there are no such objects")?,
                     name: name.to_owned(),

@@ -103,9 +103,10 @@ impl Output<'_> {
     fn interruption(&self, summary: &Summary) -> OnInterrupt {
         let (verdict, exit_code) = (summary.verdict, self.exit_verdict(summary).exit_code());
         let (directory, quiet) = (self.run.directory.clone(), self.json || self.quiet);
+        let keep_data = !after_verdict::is_plain_pass(summary);
         let at_once = move || {
             // Files that can't be removed stay, as at the end of any run.
-            let _ = after_verdict::tidy_up(&directory, verdict, false);
+            let _ = after_verdict::tidy_up(&directory, keep_data);
             directory::remove_unfinished(&directory);
             if !quiet {
                 let run = quoted(&directory.display().to_string());

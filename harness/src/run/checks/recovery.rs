@@ -1,11 +1,15 @@
 //! Checks that the cluster serves again once all faults are healed.
 
-use partita_history::FaultPhase;
+use partita_history::{FaultPhase, Outcome};
 
 use super::{Evidence, unparsed_read_responses};
+use crate::run::recovery_failure::RecoveryFailure;
 use crate::run::{broken_clients, node_diagnostics};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided, Valid};
 use crate::verdict::EndReason;
+
+/// How many failures are told in full.
+const TOLD_MAX: usize = 3;
 
 pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
     let observed = run.observed;
@@ -19,43 +23,60 @@ pub(super) fn check(run: &Evidence<'_>) -> Option<CheckOutcome> {
             "not checked, because the run ended at its first violation".into(),
         ));
     }
-    Some(match (&observed.not_recovered, &observed.given_up) {
-        (Some(why), given_up) => blame_clients(run, why).map_or_else(
-            || {
-                let mut faults = run.history.faults.iter();
-                let what = match faults.any(|event| event.value.phase == FaultPhase::Healed) {
-                    true => "did not recover after all faults were healed",
-                    false => "stopped serving without any fault, and did not recover",
-                };
-                let unread = given_up
-                    .as_ref()
-                    .map_or(String::new(), |unread| format!("; {unread}"));
-                Invalid(format!("the cluster {what}: {why}{unread}"))
-            },
-            Undecided,
-        ),
-        (None, Some(unread)) => Undecided(format!(
+    let describe = |failures: &[RecoveryFailure]| {
+        let mut told = Vec::from_iter(
+            failures
+                .iter()
+                .take(TOLD_MAX)
+                .map(|it| it.describe(&run.history.faults)),
+        );
+        let others = Vec::from_iter(failures.iter().skip(TOLD_MAX).flat_map(|it| it.nodes.clone()));
+        told.extend((!others.is_empty()).then(|| format!("likewise {}", others.join(", "))));
+        told.extend(observed.given_up.clone());
+        told.join("; ")
+    };
+    Some(if !observed.not_recovered.is_empty() {
+        let why = describe(&observed.not_recovered);
+        let mut faults = run.history.faults.iter();
+        let what = match faults.any(|event| event.value.phase == FaultPhase::Healed) {
+            true => "did not recover after all faults were healed",
+            false => "stopped serving without any fault, and did not recover",
+        };
+        blame_clients(run, &why).map_or_else(|| Invalid(format!("the cluster {what}: {why}")), Undecided)
+    } else if let Some(unread) = &observed.given_up {
+        Undecided(format!(
             "not waited for, because a violation was certain: {unread}"
-        )),
-        (None, None) => {
-            if let Some(why) = &observed.unsettled {
-                return Some(Undecided(format!(
-                    "convergence could not be judged, because {why}"
-                )));
-            }
-            let agreed = if run.plan.target.has_leader() {
-                "all agreed on one leader, "
-            } else {
-                ""
-            };
-            Valid(format!(
-                "after all faults were healed, every node answered, {agreed}and every key could be read"
-            ))
-        }
+        ))
+    } else if let Some(why) = &observed.unsettled {
+        Undecided(format!("convergence could not be judged, because {why}"))
+    } else if !observed.recovery_unproven.is_empty() {
+        let why = describe(&observed.recovery_unproven);
+        Undecided(format!(
+            "the cluster had not recovered yet when the waiting ended: {why}"
+        ))
+    } else {
+        Valid(recovered(run))
     })
 }
 
-/// Why failed final reads say nothing about the system, if the clients are as likely to be at fault. That is so if the same
+/// What was seen to work, and no more.
+fn recovered(&Evidence { plan, observed, .. }: &Evidence<'_>) -> String {
+    let nodes = match &observed.served_nodes[..] {
+        [] => "no node".into(),
+        nodes if nodes.len() == plan.nodes.len() => "every node".into(),
+        nodes => nodes.join(", "),
+    };
+    let mut text = format!("after all faults were healed, the clients of {nodes} were served");
+    if plan.target.has_leader() {
+        text += ", all nodes agreed on one leader";
+    }
+    text + match observed.has_read_all {
+        true => ", and every key could be read",
+        false => ", but not every final read was answered",
+    }
+}
+
+/// Why a failure says nothing about the system, if the clients are as likely to be at fault. That is so if the same
 /// calls never succeeded before. A client that comes from a definition file gets less credit: any sign that it does not
 /// work is enough.
 fn blame_clients(
@@ -67,7 +88,10 @@ fn blame_clients(
     }: &Evidence<'_>,
     why: &str,
 ) -> Option<String> {
-    let failed = observed.failed_reads.as_ref()?;
+    let Some(failed) = &observed.failed_reads else {
+        let has_served = history.operations().any(|it| it.outcome == Outcome::Ok);
+        return (!has_served).then(|| format!("not judged, because no operation ever succeeded: {why}"));
+    };
     if plan.target.definition().is_some()
         && (!broken_clients::never_succeeded(plan, history, observed).is_empty()
             || unparsed_read_responses::without_result(history).next().is_some())

@@ -4,12 +4,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use partita_history::printable;
 use partita_targets::Checksum;
 
 use crate::verdict::CheckOutcome;
 
-/// How long nodes may take to reach the same position after the last operation.
-pub(crate) const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
+/// How long nodes may take to reach the same position once all have caught up.
+pub(crate) const SAME_POSITION_LIMIT: Duration = Duration::from_secs(10);
 
 /// How many blocks of operations are remembered: the newest.
 const REMEMBERED: usize = 10_000;
@@ -45,10 +46,11 @@ impl AppliedBlocks {
 }
 
 /// Compares the checksums of the nodes that answered.
-pub(crate) fn compare<'a>(
-    nodes: usize,
-    known: impl Iterator<Item = (&'a str, &'a Checksum)>,
-) -> CheckOutcome {
+pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>]) -> CheckOutcome {
+    let (nodes, answers) = (names.len(), names.iter().zip(sums));
+    let known = answers
+        .clone()
+        .filter_map(|(name, sum)| Some((name, sum.as_ref().ok()?)));
     let mut positions: BTreeMap<u64, BTreeMap<&str, Vec<&str>>> = BTreeMap::new();
     for (node, Checksum { position, sum }) in known {
         let sums = positions.entry(*position).or_default();
@@ -69,18 +71,13 @@ pub(crate) fn compare<'a>(
             "all {nodes} nodes have the same state at position {position}"
         ));
     }
-    let mut at = Vec::new();
-    for (position, sums) in &positions {
-        at.extend(
-            sums.values()
-                .flatten()
-                .map(|node| format!("{node} at {position}")),
-        );
-    }
+    let at = answers.map(|(node, sum)| match sum {
+        Ok(sum) => format!("{node} at {}", sum.position),
+        Err(error) => format!("{node} gave none: {}", printable(error)),
+    });
     CheckOutcome::Undecided(format!(
-        "the nodes could not be compared, because after {} s without operations they were still at different positions ({})",
-        CATCH_UP_LIMIT.as_secs(),
-        at.join(", ")
+        "the nodes could not be compared, because they gave no checksums of the same position ({})",
+        Vec::from_iter(at).join(", ")
     ))
 }
 
@@ -89,19 +86,15 @@ mod tests {
     use super::*;
 
     fn judged(sums: &[(&str, u64, &str)]) -> CheckOutcome {
-        let sums: Vec<(&str, Checksum)> = sums
-            .iter()
-            .map(|&(node, position, sum)| {
-                (
-                    node,
-                    Checksum {
-                        position,
-                        sum: sum.into(),
-                    },
-                )
+        let names = ["n1", "n2", "n3"];
+        let sums = names.map(|name| {
+            let &(_, position, sum) = sums.iter().find(|it| it.0 == name).ok_or("timed out")?;
+            Ok(Checksum {
+                position,
+                sum: sum.into(),
             })
-            .collect();
-        compare(3, sums.iter().map(|(node, sum)| (*node, sum)))
+        });
+        compare(&names.map(String::from), &sums)
     }
 
     #[test]
@@ -135,11 +128,14 @@ mod tests {
         );
         let behind = judged(&[("n1", 7, "a"), ("n2", 6, "b"), ("n3", 7, "a")]);
         assert!(
-            matches!(&behind, Undecided(why) if why.contains("n2 at 6, n1 at 7")),
+            matches!(&behind, Undecided(why) if why.contains("n1 at 7, n2 at 6")),
             "{behind:?}"
         );
         let silent = judged(&[("n1", 7, "a"), ("n3", 7, "a")]);
-        assert!(matches!(silent, Undecided(_)), "{silent:?}");
+        assert!(
+            matches!(&silent, Undecided(why) if why.contains("n2 gave none: timed out")),
+            "{silent:?}"
+        );
         let apart_though_one_is_silent = judged(&[("n1", 7, "a"), ("n3", 7, "b")]);
         assert!(matches!(apart_though_one_is_silent, Invalid(_)));
     }

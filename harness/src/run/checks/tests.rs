@@ -9,6 +9,7 @@ use partita_history::{Event, FaultEvent, FaultOutcome, FaultPhase, FaultValue};
 use super::*;
 use crate::plan::tests::plan;
 use crate::run::failed_final_reads::FailedReads;
+use crate::run::recovery_failure::RecoveryFailure;
 use crate::verdict::EndReason;
 
 fn rich_history() -> History {
@@ -216,7 +217,7 @@ fn findings_outrank_a_poor_run_and_name_themselves() {
     let expected = "nodes ended by themselves, 2 times: n1: exit 101; and n2: signal 11";
     assert_eq!(why, expected, "none is only counted");
     let stuck = Observations {
-        not_recovered: Some("no leader is known".into()),
+        not_recovered: vec![RecoveryFailure::new("no leader is known".into())],
         ..Observations::default()
     };
     let (judged, why) = verdict(&plan("none"), &rich_history(), &stuck, Verdict::Valid);
@@ -225,6 +226,17 @@ fn findings_outrank_a_poor_run_and_name_themselves() {
         why.starts_with("the cluster stopped serving without any fault"),
         "{why}"
     );
+}
+
+#[test]
+fn a_cluster_that_never_served_has_nothing_to_recover() {
+    let observed = Observations {
+        not_recovered: vec![RecoveryFailure::new("n1 does not answer".into())],
+        ..Observations::default()
+    };
+    let (judged, why) = verdict(&plan("none"), &History::default(), &observed, Verdict::Valid);
+    assert_eq!(judged, Verdict::NotExercised, "{why}");
+    assert!(why.contains("no operation ever succeeded"), "{why}");
 }
 
 #[test]
@@ -241,7 +253,7 @@ fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
             ..OpEvent::new(0, EventType::Info, "read", Value::Null)
         });
         let observed = Observations {
-            not_recovered: Some(unread.describe()),
+            not_recovered: vec![RecoveryFailure::new(unread.describe())],
             failed_reads: Some(unread),
             ..Observations::default()
         };

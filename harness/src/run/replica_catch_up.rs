@@ -1,0 +1,150 @@
+//! After the final reads: waits until every replica has caught up, and compares their states.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::checks::replica_agreement::{self, SAME_POSITION_LIMIT};
+use super::controller_observations::Observations;
+use super::node_status::StatusPoller;
+use super::recorder::Recorder;
+use super::recovery_failure::RecoveryFailure;
+use super::replica_progress::ReplicaProgress;
+use super::setup::RunContext;
+use super::startup::LiveCluster;
+use crate::verdict::CheckOutcome;
+
+const PERIOD: Duration = Duration::from_millis(100);
+/// How often checksums are asked for at the start of the load, at most. Later ones would slow the system.
+const FIRST_TRIES_MAX: u32 = 50;
+/// A replica that still advances gets this many times the recovery limit.
+const ADVANCING_FACTOR: u32 = 3;
+/// The limit once the run is invalid anyway.
+const GRACE: Duration = Duration::from_secs(3);
+
+/// Asks for checksums at the start of the load, until all nodes give one. Only then can one be demanded at the end.
+pub(super) async fn first_checksums(run: &RunContext<'_>, live: &LiveCluster) -> Option<ReplicaProgress> {
+    let mut progress = ReplicaProgress::new(run.plan.nodes.iter());
+    for _ in (0..FIRST_TRIES_MAX).filter(|_| !run.deployment.is_shared()) {
+        sleep(PERIOD).await;
+        note_checksums(&live.status, &live.recorder, &mut progress).await?;
+        if progress.shows_all() {
+            return Some(progress);
+        }
+    }
+    None
+}
+
+/// Returns `None` if the target has no checksums.
+async fn note_checksums(
+    status: &StatusPoller,
+    recorder: &Recorder,
+    progress: &mut ReplicaProgress,
+) -> Option<()> {
+    for (node, sum) in status.checksums().await.into_iter().enumerate() {
+        progress.note(
+            node,
+            sum.transpose()?.map(|sum| sum.position),
+            false,
+            recorder.now(),
+        );
+    }
+    Some(())
+}
+
+/// Records which replicas stay behind, and whether all agree. `is_invalid` says that a violation is certain already.
+pub(super) async fn inspect(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    first: Option<ReplicaProgress>,
+    is_invalid: bool,
+    observed: &mut Observations,
+) {
+    let is_invalid = is_invalid || !observed.not_recovered.is_empty();
+    let limit = if is_invalid {
+        GRACE
+    } else {
+        run.target.recovery_limit()
+    };
+    let (behind, is_stuck) = wait(run, live, first, limit).await;
+    if !run.deployment.is_shared() {
+        let limit = if behind.is_empty() {
+            SAME_POSITION_LIMIT
+        } else {
+            Duration::ZERO
+        };
+        observed.replicas = compare(&live.status, &run.plan.nodes, limit).await;
+    }
+    match is_stuck && !is_invalid {
+        true => observed.not_recovered = behind,
+        false => observed.recovery_unproven.extend(behind),
+    }
+}
+
+/// Returns the replicas that are still behind, and whether they have not moved for as long as `limit`.
+async fn wait(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    first: Option<ReplicaProgress>,
+    limit: Duration,
+) -> (Vec<RecoveryFailure>, bool) {
+    let began = live.recorder.now();
+    let elapsed = |time: u64| Duration::from_nanos(live.recorder.now() - time);
+    let mut by_checksum = first.unwrap_or_else(|| ReplicaProgress::new(run.plan.nodes.iter()));
+    // A definition's position is one in the common log. A built-in target without a leader may give that of a node's own.
+    let are_comparable = run.target.definition().is_some() && !run.target.has_leader();
+    // Goals never rise, because some systems keep writing by themselves. They fall if a new leader counts anew.
+    let mut goals = [u64::MAX; 2];
+    loop {
+        if !run.deployment.is_shared() {
+            note_checksums(&live.status, &live.recorder, &mut by_checksum).await;
+        }
+        let by_status = live.status.progress();
+        for (goal, now) in goals
+            .iter_mut()
+            .zip([by_status.committed(are_comparable), by_checksum.furthest()])
+        {
+            *goal = now.map_or(*goal, |now| now.min(*goal));
+        }
+        let behind = |progress: &ReplicaProgress, goal| {
+            if goal == u64::MAX {
+                Vec::new()
+            } else {
+                progress.behind(goal)
+            }
+        };
+        // The status comes first: it was followed all along, so it knows since when.
+        let mut late = behind(&by_status, goals[0]);
+        if late.is_empty() {
+            late = behind(&by_checksum, goals[1]);
+            for (failure, _) in &mut late {
+                (failure.since, failure.noticed) = (None, Some(began));
+            }
+        }
+        let is_stuck = |(_, moved): &(_, Option<u64>)| elapsed(moved.unwrap_or(0).max(began)) >= limit;
+        let any_is_stuck = late.iter().any(is_stuck);
+        if late.is_empty() || any_is_stuck || elapsed(began) >= limit.saturating_mul(ADVANCING_FACTOR) {
+            return (
+                late.into_iter().map(|(failure, _)| failure).collect(),
+                any_is_stuck,
+            );
+        }
+        sleep(PERIOD).await;
+    }
+}
+
+/// Compares all nodes once they are at the same position; `None` if the target has no checksums.
+async fn compare(status: &StatusPoller, names: &[String], limit: Duration) -> Option<CheckOutcome> {
+    let deadline = Instant::now() + limit;
+    loop {
+        let sums = status.checksums().await.into_iter().map(Result::transpose);
+        let sums: Vec<_> = sums.collect::<Option<_>>()?;
+        let result = status
+            .divergence()
+            .map_or_else(|| replica_agreement::compare(names, &sums), CheckOutcome::Invalid);
+        if !matches!(result, CheckOutcome::Undecided(_)) || Instant::now() >= deadline {
+            return Some(result);
+        }
+        sleep(PERIOD).await;
+    }
+}

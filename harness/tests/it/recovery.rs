@@ -1,0 +1,165 @@
+//! After all faults are healed, a store must do again what it did before. In each run, n2 is restarted once.
+
+use std::process::Command;
+
+use crate::support::{is_plain_pass, json, printed, root, run, skip_without, turn};
+
+const CALLS: &str = r#"
+[register]
+read = { get = "/read/{key}" }
+write = { post = "/write/{key}", body = "{value}" }
+[queue]
+enqueue = { post = "/enqueue/{key}", body = "{value}" }
+dequeue = { post = "/dequeue/{key}" }
+[client]
+fail = 503
+"#;
+const PROGRAM: &str = r#"
+[client]
+command = "python3 failing_store.py client"
+functions = { register = ["read", "write"], list = ["append", "read"] }
+"#;
+const STATUS: &str = "[status]\nget = '/position/'\nposition = '/position'\nleads = '/leads'";
+const CHECKSUM: &str = "[checksum]\nget = '/position/'\nposition = '/position'\nsum = '/position'";
+
+/// Expects this verdict of the check of recovery, with these phrases.
+fn expect(flaw: &str, tables: &[&str], options: &[&str], verdict: &str, phrases: &[&str]) {
+    if skip_without(
+        "python3",
+        Command::new("python3").arg("--version").output().is_ok(),
+    ) {
+        return;
+    }
+    let _turn = turn();
+    let folder = tempfile::tempdir().unwrap();
+    let save = |name: &str, text: &str| {
+        let path = folder.path().join(name);
+        std::fs::write(&path, text).unwrap();
+        path.display().to_string()
+    };
+    let definition = format!(
+        "folder = '{}'\n[node]\ncommand = 'python3 failing_store.py {{name}} {{address}} {{data}} {{shared}} {flaw}'\n\
+         [cluster]\nrecovery_limit = '{}'\n[run]\nnodes = 3\nconcurrency = 3\nrate = 60\ntime_limit = '7s'\n{}",
+        root().join("harness/tests/nodes").display(),
+        if verdict == "valid" { "60s" } else { "5s" },
+        tables.join("\n")
+    );
+    let definition = save("store.toml", &definition);
+    let schedule = save(
+        "kill.toml",
+        "[[schedule]]\nfaults = ['kill:n2']\nat_ms = 3000\nfor_ms = 200",
+    );
+    let arguments = [&[&definition, "--schedule", &schedule][..], options].concat();
+    let output = run(&folder.path().join("runs"), &arguments);
+    let result = json(&output);
+    let mut checks = result["checks"].as_array().into_iter().flatten();
+    let check = checks.find(|check| check["checker"] == "recovery");
+    let check = check.unwrap_or_else(|| panic!("{}", printed(&output)));
+    assert_eq!(check["verdict"], verdict, "{}", printed(&output));
+    assert_eq!(
+        output.status.code() == Some(1),
+        verdict == "invalid",
+        "{}",
+        printed(&output)
+    );
+    let reason = check["reason"].as_str().unwrap();
+    for phrase in phrases {
+        assert!(reason.contains(phrase), "no `{phrase}` in: {reason}");
+    }
+    let run = folder.path().join("runs/latest");
+    assert_eq!(run.join("nodes/n2/data").exists(), !is_plain_pass(&run));
+}
+
+const CAUSE: &str = "after `kill` of n2 at ";
+
+#[test]
+fn a_node_that_turns_read_only_is_found_though_its_clients_move_to_others() {
+    let story = ["n2 has served no `write` since ", CAUSE, "read-only"];
+    expect(
+        "read-only",
+        &[CALLS],
+        &["--workload", "plain-register"],
+        "invalid",
+        &story,
+    );
+}
+
+#[test]
+fn a_queue_that_only_runs_empty_has_not_recovered() {
+    let story = ["n2 has served no `enqueue` since ", CAUSE, "read-only"];
+    expect(
+        "read-only",
+        &[CALLS, STATUS],
+        &["--workload", "queue"],
+        "invalid",
+        &story,
+    );
+}
+
+#[test]
+fn a_node_that_hangs_is_named_though_its_client_names_none() {
+    let options = ["--workload", "list-append", "--consistency", "eventual"];
+    expect(
+        "hangs",
+        &[PROGRAM],
+        &options,
+        "invalid",
+        &["n2 has served no `", CAUSE],
+    );
+}
+
+#[test]
+fn a_replica_must_catch_up_by_its_status() {
+    expect(
+        "lags",
+        &[CALLS, STATUS],
+        &[],
+        "invalid",
+        &["n2 has not caught up since ", CAUSE, "it is at position"],
+    );
+}
+
+#[test]
+fn a_replica_must_catch_up_by_its_checksum() {
+    expect(
+        "lags",
+        &[CALLS, CHECKSUM],
+        &[],
+        "invalid",
+        &["n2 has not caught up since ", CAUSE, "it is at position"],
+    );
+}
+
+#[test]
+fn a_replica_that_no_longer_gives_a_checksum_is_lost() {
+    expect(
+        "no-position",
+        &[CALLS, CHECKSUM],
+        &[],
+        "invalid",
+        &["n2 has not caught up", CAUSE, "500"],
+    );
+}
+
+#[test]
+fn a_former_leader_may_refuse_like_any_follower() {
+    expect(
+        "new-leader",
+        &[PROGRAM],
+        &["--workload", "plain-register"],
+        "valid",
+        &["the clients of n1 were served"],
+    );
+}
+
+#[test]
+fn a_store_without_a_flaw_recovers_and_a_weak_pass_keeps_its_data() {
+    let said = ["the clients of every node were served"];
+    expect(
+        "none",
+        &[CALLS, STATUS, CHECKSUM],
+        &["--rate", "100000"],
+        "valid",
+        &said,
+    );
+}
