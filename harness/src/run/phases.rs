@@ -104,11 +104,11 @@ async fn test(
     announcing.spawn(async move { progress.line(&alarm.await.describe()) });
 
     // 3. and 4. Clients work while the nemesis injects faults. All events go to the history and to the online checker.
-    let mut first_checksums = None;
+    let mut checksums = None;
     let next_process = tokio::select! {
         next = load_phase::apply(run, &live, online, invariants, observed) => next?,
         never = async {
-            first_checksums = replica_catch_up::first_checksums(run, &live).await;
+            replica_catch_up::follow_checksums(run, &live, &mut checksums).await;
             std::future::pending().await
         } => never,
     };
@@ -133,7 +133,7 @@ async fn test(
     if observed.ended != EndReason::Violation {
         let _lap = run.times.lap("comparison of the nodes");
         let is_invalid = heal_and_final_reads::is_invalid(&live, online);
-        replica_catch_up::inspect(run, &live, first_checksums, is_invalid, observed).await;
+        replica_catch_up::inspect(run, &live, checksums, is_invalid, observed).await;
     }
     metrics.stop().await?;
     announcing.shutdown().await;

@@ -15,24 +15,35 @@ use super::startup::LiveCluster;
 use crate::verdict::CheckOutcome;
 
 const PERIOD: Duration = Duration::from_millis(100);
-/// How often checksums are asked for at the start of the load, at most. Later ones would slow the system.
-const FIRST_TRIES_MAX: u32 = 50;
+/// Between checksums during the load, which may be expensive.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// A replica that still advances gets this many times the recovery limit.
 const ADVANCING_FACTOR: u32 = 3;
 /// The limit once the run is invalid anyway.
 const GRACE: Duration = Duration::from_secs(3);
 
-/// Asks for checksums at the start of the load, until all nodes give one. Only then can one be demanded at the end.
-pub(super) async fn first_checksums(run: &RunContext<'_>, live: &LiveCluster) -> Option<ReplicaProgress> {
+/// Asks for checksums during the load. `followed` is set once all nodes give one: only then can one be demanded at the end. The
+/// asking goes on only if nothing else shows since when a replica is behind.
+pub(super) async fn follow_checksums(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    followed: &mut Option<ReplicaProgress>,
+) {
     let mut progress = ReplicaProgress::new(run.plan.nodes.iter());
-    for _ in (0..FIRST_TRIES_MAX).filter(|_| !run.deployment.is_shared()) {
-        sleep(PERIOD).await;
-        note_checksums(&live.status, &live.recorder, &mut progress).await?;
-        if progress.shows_all() {
-            return Some(progress);
+    let mut pause = PERIOD;
+    while !run.deployment.is_shared() && (followed.is_none() || !live.status.progress().shows_followers) {
+        sleep(pause).await;
+        pause = PAUSE_MAX.min(pause * 2);
+        if note_checksums(&live.status, &live.recorder, &mut progress)
+            .await
+            .is_none()
+        {
+            return;
+        }
+        if followed.is_some() || progress.shows_all() {
+            *followed = Some(progress.clone());
         }
     }
-    None
 }
 
 /// Returns `None` if the target has no checksums.
@@ -41,13 +52,9 @@ async fn note_checksums(
     recorder: &Recorder,
     progress: &mut ReplicaProgress,
 ) -> Option<()> {
+    let asked = recorder.now();
     for (node, sum) in status.checksums().await.into_iter().enumerate() {
-        progress.note(
-            node,
-            sum.transpose()?.map(|sum| sum.position),
-            false,
-            recorder.now(),
-        );
+        progress.note(node, sum.transpose()?.map(|sum| sum.position), false, asked);
     }
     Some(())
 }
@@ -56,7 +63,7 @@ async fn note_checksums(
 pub(super) async fn inspect(
     run: &RunContext<'_>,
     live: &LiveCluster,
-    first: Option<ReplicaProgress>,
+    followed: Option<ReplicaProgress>,
     is_invalid: bool,
     observed: &mut Observations,
 ) {
@@ -66,7 +73,7 @@ pub(super) async fn inspect(
     } else {
         run.target.recovery_limit()
     };
-    let (behind, is_stuck) = wait(run, live, first, limit).await;
+    let (behind, is_stuck) = wait(run, live, followed, limit).await;
     if !run.deployment.is_shared() {
         let limit = if behind.is_empty() {
             SAME_POSITION_LIMIT
@@ -75,8 +82,14 @@ pub(super) async fn inspect(
         };
         observed.replicas = compare(&live.status, &run.plan.nodes, limit).await;
     }
-    match is_stuck && !is_invalid {
-        true => observed.not_recovered = behind,
+    // After a short wait, a replica that is behind proves nothing, but may be why the cluster does not serve.
+    match is_stuck && (!is_invalid || !observed.not_recovered.is_empty()) {
+        true => {
+            let named = Vec::from_iter(observed.not_recovered.iter().map(|it| it.nodes.clone()));
+            observed
+                .not_recovered
+                .extend(behind.into_iter().filter(|it| !named.contains(&it.nodes)));
+        }
         false => observed.recovery_unproven.extend(behind),
     }
 }
@@ -85,12 +98,13 @@ pub(super) async fn inspect(
 async fn wait(
     run: &RunContext<'_>,
     live: &LiveCluster,
-    first: Option<ReplicaProgress>,
+    followed: Option<ReplicaProgress>,
     limit: Duration,
 ) -> (Vec<RecoveryFailure>, bool) {
     let began = live.recorder.now();
     let elapsed = |time: u64| Duration::from_nanos(live.recorder.now() - time);
-    let mut by_checksum = first.unwrap_or_else(|| ReplicaProgress::new(run.plan.nodes.iter()));
+    let knows_since = followed.is_some() && !live.status.progress().shows_followers;
+    let mut by_checksum = followed.unwrap_or_else(|| ReplicaProgress::new(run.plan.nodes.iter()));
     // A definition's position is one in the common log. A built-in target without a leader may give that of a node's own.
     let are_comparable = run.target.definition().is_some() && !run.target.has_leader();
     // Goals never rise, because some systems keep writing by themselves. They fall if a new leader counts anew.
@@ -117,7 +131,7 @@ async fn wait(
         let mut late = behind(&by_status, goals[0]);
         if late.is_empty() {
             late = behind(&by_checksum, goals[1]);
-            for (failure, _) in &mut late {
+            for (failure, _) in late.iter_mut().filter(|_| !knows_since) {
                 (failure.since, failure.noticed) = (None, Some(began));
             }
         }

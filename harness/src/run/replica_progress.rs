@@ -7,7 +7,7 @@ use super::recovery_failure::RecoveryFailure;
 pub(super) struct ReplicaProgress {
     nodes: Vec<Replica>,
     /// Whether a node that did not lead was ever past 0. Some systems give a position only at the leader.
-    shows_followers: bool,
+    pub(super) shows_followers: bool,
 }
 
 #[derive(Clone, Debug)]
