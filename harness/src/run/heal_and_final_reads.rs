@@ -142,7 +142,8 @@ async fn resume_load(
 ) -> anyhow::Result<u64> {
     let operations = &live.clients.operations;
     let service = || lock(&operations.service);
-    service().end_load();
+    // A user's own workload may rely on the keys that it chose.
+    service().end_load(partita_workloads::find(run.workload.name()).is_some());
     if service().is_restored() || !observed.not_recovered.is_empty() {
         return Ok(next);
     }

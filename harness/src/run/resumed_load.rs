@@ -69,7 +69,11 @@ impl Generator for ResumedLoad {
         if let Some(write) = worker.deferred.take() {
             return Poll::Op(write);
         }
-        match (self.workload.poll(client, turn, rng), &self.read) {
+        let mut next = self.workload.poll(client, turn, rng);
+        if let Poll::Op(op) = &mut next {
+            op.key = lock(&self.service).key_for(op.f).or(op.key.take());
+        }
+        match (next, &self.read) {
             (Poll::Op(op), Some(read)) if op.f == "write" && !read.contains(&op.key) => Poll::Op(Op {
                 f: "read",
                 key: worker.deferred.insert(op).key.clone(),

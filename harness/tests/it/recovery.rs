@@ -85,6 +85,14 @@ fn a_node_that_turns_read_only_is_found_though_its_clients_move_to_others() {
 }
 
 #[test]
+fn keys_that_turn_read_only_are_found_though_every_node_serves_others() {
+    let story = ["served no `write` of key r", CAUSE, "the shard is read-only"];
+    // No write may time out before the fault.
+    let options = ["--workload", "plain-register", "--operation-timeout", "10s"];
+    expect("lost-shard", &[CALLS], &options, "invalid", &story);
+}
+
+#[test]
 fn a_queue_that_only_runs_empty_has_not_recovered() {
     let story = ["n2 has served no `enqueue` since ", CAUSE, "read-only"];
     expect(

@@ -167,7 +167,10 @@ impl Observer for DefinedObserver {
             };
             match (position, text) {
                 (Some(position), Some(sum)) => Ok(Some(Checksum { position, sum })),
-                _ => Err(format!("an answer without a position and a sum: {answer}")),
+                _ => Err(format!(
+                    "an answer without a position and a sum: {}",
+                    extract_from_response::shown(answer.to_string().as_bytes())
+                )),
             }
         })
     }

@@ -1,13 +1,15 @@
 //! Records how each node serves each function, so that the same can be demanded after all faults are healed.
 //!
-//! Nothing here knows a system's roles. Two rules take their place:
+//! Nothing here knows a system's roles. Three rules take their place:
 //!
 //! - A function that worked must succeed again, at some node.
 //! - Each node must respond at least as well as all nodes did together while no fault was in force. Where all took writes, each
 //!   must again. Where followers refused them, a former leader may refuse too, but may not hang.
+//! - If no write failed before the first fault, each key must take one again: one shard may be down while every node serves.
 //!
 //! An operation counts for the node that its client was made for, so clients need not name nodes.
 
+mod streak;
 #[cfg(test)]
 mod tests;
 
@@ -18,14 +20,11 @@ use partita_history::{FaultOutcome, FaultPhase, FaultValue, Outcome, Value, obje
 use partita_targets::Completion;
 use partita_workloads::OK_MIN;
 
+use self::streak::Streak;
 use super::recovery_failure::RecoveryFailure;
 
 /// How often in a row all nodes must have responded alike. Once could be a leadership that has moved through them all.
 const ROUNDS_MIN: u32 = 3;
-/// So many errors in a row are no coincidence,
-const ERRORS_MIN: u64 = 10;
-/// nor are so many timeouts.
-const TIMEOUTS_MIN: u64 = 2;
 /// A demand lapses once every worker that could test it has done so many other things. A client whose node grants no lock has
 /// none to release. Each worker counts by itself, or quick readers would outrun a writer that hangs.
 const UNTESTED_MAX: u32 = 50;
@@ -90,26 +89,6 @@ struct Demand {
     level: Response,
 }
 
-/// What has happened since a demand was last met.
-#[derive(Clone, Debug, Default)]
-struct Streak {
-    /// When the last operation that met it began.
-    met: Option<u64>,
-    /// When the first operation after that ended.
-    noticed: Option<u64>,
-    /// The failures since then, or since the last fault if that is later.
-    failures: u64,
-    timeouts: u64,
-    /// When the last of them began, and its error.
-    last: Option<(u64, String)>,
-}
-
-impl Streak {
-    fn is_conclusive(&self) -> bool {
-        self.failures >= ERRORS_MIN || self.timeouts >= TIMEOUTS_MIN
-    }
-}
-
 /// Whether all nodes respond to a function at some level, at the same time.
 #[derive(Debug, Default)]
 struct Uniformity {
@@ -124,14 +103,15 @@ struct Uniformity {
 #[derive(Debug, Default)]
 struct Tally {
     successes: u64,
-    /// Successes less other outcomes, before the first fault.
-    initial_balance: i64,
+    /// Before the first fault.
+    initial_successes: u64,
+    initial_failures: u64,
 }
 
 impl Tally {
     /// A few successes among many errors point to a client that is half right, and need not come again.
     fn has_worked(&self) -> bool {
-        self.successes >= OK_MIN || self.initial_balance > 0
+        self.successes >= OK_MIN || self.initial_successes > self.initial_failures
     }
 }
 
@@ -154,6 +134,10 @@ pub(super) struct ServiceRecord {
     tallies: BTreeMap<Function, Tally>,
     uniformity: BTreeMap<(Function, Response), Uniformity>,
     streaks: BTreeMap<Demand, Streak>,
+    /// The keys whose last write failed.
+    keys: BTreeMap<(Function, Value), Streak>,
+    /// When the last fault was injected.
+    injected: u64,
     /// When the last successful operation of each node's clients began.
     served: BTreeMap<usize, u64>,
     /// After the load: the demands that are not met yet, each with its workers' operations since it was last tested.
@@ -179,6 +163,7 @@ impl ServiceRecord {
         self.has_had_faults = true;
         let is_of_links = match fault.phase {
             FaultPhase::Injected if fault.outcome != Some(FaultOutcome::Skipped) => {
+                self.injected = now;
                 Some(*self.faults.entry(fault.id).or_insert(!fault.links.is_empty()))
             }
             FaultPhase::Healed => self.faults.remove(&fault.id),
@@ -186,7 +171,7 @@ impl ServiceRecord {
         };
         let Some(is_of_links) = is_of_links else { return };
         self.uniformity.values_mut().for_each(|it| it.counts.clear());
-        for streak in self.streaks.values_mut() {
+        for streak in self.streaks.values_mut().chain(self.keys.values_mut()) {
             (streak.failures, streak.timeouts) = (0, 0);
         }
         if !(is_of_links && self.tolerates_partitions) {
@@ -222,6 +207,7 @@ impl ServiceRecord {
         if self.open.is_none() {
             self.learn(function, it.home, response, is_ok);
         }
+        self.note_key(function, it, response);
         let demand = |node, level| Demand {
             node,
             function,
@@ -250,7 +236,8 @@ impl ServiceRecord {
         let tally = self.tallies.entry(function).or_default();
         tally.successes += u64::from(is_ok);
         if !self.has_had_faults {
-            tally.initial_balance += if is_ok { 1 } else { -1 };
+            tally.initial_successes += u64::from(is_ok);
+            tally.initial_failures += u64::from(!is_ok);
         }
         for level in LEVELS {
             let uniformity = self.uniformity.entry((function, level)).or_default();
@@ -264,6 +251,27 @@ impl ServiceRecord {
                 // One node alone may just be the leader.
                 uniformity.is_proven = nodes.count() >= self.homes.max(2);
             }
+        }
+    }
+
+    fn note_key(&mut self, function: Function, it: &Ended<'_>, response: Response) {
+        let signature = object::signature(function.name);
+        let stores = signature.takes_item && !signature.has_result;
+        let Some(key) = it.op.key.as_ref().filter(|_| stores) else {
+            return;
+        };
+        let key = (function, key.clone());
+        if it.completion.outcome == Outcome::Ok {
+            self.keys.remove(&key);
+        // After the load no key is added: a follower's refusal would undo the leader's success.
+        } else if self.open.is_none() || self.keys.contains_key(&key) {
+            let streak = self.keys.entry(key).or_default();
+            streak.noticed.get_or_insert(it.ended);
+            streak.add_failure(
+                it.began,
+                it.completion.error.as_deref(),
+                response == Response::Timeout,
+            );
         }
     }
 
@@ -283,10 +291,11 @@ impl ServiceRecord {
         }
         streak.noticed.get_or_insert(it.ended);
         if !is_ok && it.began >= self.disturbed {
-            streak.failures += 1;
-            streak.timeouts += u64::from(response == Response::Timeout);
-            let error = it.completion.error.as_deref().unwrap_or("refused");
-            streak.last = Some((it.began, error.to_owned()));
+            streak.add_failure(
+                it.began,
+                it.completion.error.as_deref(),
+                response == Response::Timeout,
+            );
             if let Some(untested) = self.open.as_mut().and_then(|open| open.get_mut(&demand)) {
                 untested.values_mut().for_each(|count| *count = 0);
             }
@@ -310,8 +319,14 @@ impl ServiceRecord {
         })
     }
 
-    /// Ends the load. What its last operations have not shown is open from now on.
-    pub(super) fn end_load(&mut self) {
+    /// Ends the load. What its last operations have not shown is open from now on. Keys are demanded only if the workload's
+    /// writes can be [aimed](Self::key_for) at them.
+    pub(super) fn end_load(&mut self, can_aim: bool) {
+        self.keys.retain(|(function, _), streak| {
+            let tally = &self.tallies[function];
+            let always_worked = tally.initial_successes > 0 && tally.initial_failures == 0;
+            can_aim && always_worked && streak.has_failed_after(self.injected)
+        });
         // Only a success will do: a client that has moved to another node no longer asks its own.
         let is_shown = |&demand: &Demand| {
             let streak = self.streaks.get(&Demand {
@@ -337,12 +352,18 @@ impl ServiceRecord {
 
     /// Whether all demands were met.
     pub(super) fn is_restored(&self) -> bool {
-        self.open().next().is_none()
+        self.open().next().is_none() && self.keys.is_empty()
+    }
+
+    /// The key that an operation of this function should go to. Keys come last, or a bad one would make every node look bad.
+    pub(super) fn key_for(&self, f: &str) -> Option<Value> {
+        let (_, key) = self.keys.keys().find(|(function, _)| function.name == f)?;
+        self.open().next().is_none().then(|| key.clone())
     }
 
     /// Whether the clients of this node can still meet an open demand.
     pub(super) fn needs_clients_of(&self, node: usize) -> bool {
-        self.open().any(|demand| demand.node.is_none_or(|it| it == node))
+        !self.keys.is_empty() || self.open().any(|demand| demand.node.is_none_or(|it| it == node))
     }
 
     /// The nodes whose clients had a success after the last fault.
@@ -353,7 +374,15 @@ impl ServiceRecord {
 
     /// The open demands that have failed too often for chance.
     pub(super) fn open_failures(&self) -> Vec<RecoveryFailure> {
-        self.failures(self.open(), 0)
+        let mut failures = self.failures(self.open(), 0);
+        if self.open().next().is_none()
+            && let Some(((function, key), streak)) = self.keys.first_key_value()
+            && streak.is_conclusive()
+        {
+            let operation = format!("{} of key {key}", function.describe());
+            failures.push(streak::failure(&self.nodes, &[(operation, streak)]));
+        }
+        failures
     }
 
     /// The same among all demands that were tested after a time.
@@ -365,42 +394,25 @@ impl ServiceRecord {
     fn failures(&self, demands: impl Iterator<Item = Demand>, after: u64) -> Vec<RecoveryFailure> {
         let failed = demands.filter_map(|demand| {
             let streak = self.streaks.get(&demand)?;
-            (streak.is_conclusive() && streak.last.as_ref()?.0 >= after).then_some((demand, streak))
+            (streak.is_conclusive() && streak.has_failed_after(after)).then_some((demand, streak))
         });
         let mut nowhere = BTreeSet::new();
-        let mut by_node: BTreeMap<Option<usize>, Vec<(Function, &Streak)>> = BTreeMap::new();
+        let mut by_node: BTreeMap<Option<usize>, Vec<(String, &Streak)>> = BTreeMap::new();
         for (Demand { node, function, .. }, streak) in BTreeMap::from_iter(failed) {
             if !nowhere.contains(&function) {
-                by_node.entry(node).or_default().push((function, streak));
+                by_node
+                    .entry(node)
+                    .or_default()
+                    .push((function.describe(), streak));
             }
             if node.is_none() {
                 nowhere.insert(function);
             }
         }
+        let nodes = |node: Option<usize>| node.map_or(&self.nodes[..], |node| &self.nodes[node..=node]);
         by_node
             .iter()
-            .map(|(&node, failed)| self.failure(node, failed))
+            .map(|(&node, failed)| streak::failure(nodes(node), failed))
             .collect()
-    }
-
-    fn failure(&self, node: Option<usize>, failed: &[(Function, &Streak)]) -> RecoveryFailure {
-        let nodes = node.map_or(&self.nodes[..], |node| &self.nodes[node..=node]);
-        let functions: Vec<String> = failed.iter().map(|(function, _)| function.describe()).collect();
-        let have = if nodes.len() == 1 { "has" } else { "have" };
-        let streaks = failed.iter().map(|(_, streak)| streak);
-        let failures: u64 = streaks.clone().map(|streak| streak.failures).sum();
-        let since = streaks.clone().filter_map(|streak| streak.met).max();
-        let last = streaks.clone().filter_map(|streak| streak.last.as_ref()).max();
-        RecoveryFailure {
-            nodes: nodes.to_vec(),
-            what: format!("{} {have} served no {}", nodes.join(", "), functions.join(" or ")),
-            since,
-            noticed: streaks
-                .map(|streak| streak.noticed)
-                .filter(|&noticed| noticed > since)
-                .min()
-                .flatten(),
-            error: last.map(|(_, error)| format!("the last of {failures} tries ended with: {error}")),
-        }
     }
 }

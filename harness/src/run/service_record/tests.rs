@@ -96,7 +96,7 @@ fn each_node_must_respond_as_well_as_all_did_before() {
             .split(' ')
             .for_each(|before| cluster.ask(&write, 30, before));
         cluster.fault(&[]);
-        cluster.record.end_load();
+        cluster.record.end_load(true);
         cluster.ask(&write, 30, after);
         assert_eq!(cluster.failures(), expected, "{before} then {after}");
     }
@@ -121,7 +121,7 @@ fn one_function_does_not_stand_in_for_another() {
         cluster.ask(&works, 5, "sss");
         cluster.ask(&fails, 5, "sss");
         cluster.fault(&[]);
-        cluster.record.end_load();
+        cluster.record.end_load(true);
         for _ in 0..200 {
             cluster.ask(&works, 1, "sss");
             cluster.ask(&fails, 1, "rrr");
@@ -138,7 +138,7 @@ fn quick_reads_do_not_excuse_a_write_that_has_not_ended() {
     let mut cluster = Cluster::new(false);
     cluster.ask(&op("write", "1"), 30, "hhs");
     cluster.fault(&[]);
-    cluster.record.end_load();
+    cluster.record.end_load(true);
     cluster.ask(&op("read", "null"), 1_000, "ss");
     assert!(!cluster.record.is_restored());
 }
@@ -150,7 +150,7 @@ fn what_the_state_forbids_or_what_hardly_ever_worked_is_no_failure() {
     cluster.ask(&cas, 2, "sss");
     cluster.ask(&cas, 30, "iii");
     cluster.fault(&[]);
-    cluster.record.end_load();
+    cluster.record.end_load(true);
     cluster.ask(&acquire, 200, "ooo");
     cluster.ask(&cas, 30, "iii");
     assert_eq!(cluster.failures(), "");
@@ -170,7 +170,7 @@ fn the_load_goes_on_only_for_what_its_end_has_not_shown() {
         cluster.ask(&add, 5, "sss");
         cluster.fault(links);
         end.split(' ').for_each(|end| cluster.ask(&add, 1, end));
-        cluster.record.end_load();
+        cluster.record.end_load(true);
         assert_eq!(
             cluster.record.is_restored(),
             is_shown,
