@@ -142,14 +142,15 @@ async fn resume_load(
 ) -> anyhow::Result<u64> {
     let operations = &live.clients.operations;
     let service = || lock(&operations.service);
-    // A user's own workload may rely on the keys that it chose.
-    service().end_load(partita_workloads::find(run.workload.name()).is_some());
+    let overwrites =
+        run.workload.object() == object::REGISTER.name && run.workload.functions().contains(&"read");
+    // A write would mend a register on which replicas disagree, and a user's own workload may rely on the keys that it chose.
+    let would_mend = overwrites && run.plan.models[0].level() == Some(ObjectLevel::Eventual);
+    service().end_load(!would_mend && partita_workloads::find(run.workload.name()).is_some());
     if service().is_restored() || !observed.not_recovered.is_empty() {
         return Ok(next);
     }
     let _lap = run.times.lap("resumed load");
-    let overwrites =
-        run.workload.object() == object::REGISTER.name && run.workload.functions().contains(&"read");
     operations.resume(overwrites, Pace::new(run.plan.seed, FINAL_RATE));
     let (began, limit) = (Instant::now(), run.target.recovery_limit());
     // Past the limit, clients go on only until they have tried often enough to rule out chance.

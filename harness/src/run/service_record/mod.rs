@@ -13,7 +13,7 @@ mod streak;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use partita_generator::Op;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue, Outcome, Value, object};
@@ -28,6 +28,9 @@ const ROUNDS_MIN: u32 = 3;
 /// A demand lapses once every worker that could test it has done so many other things. A client whose node grants no lock has
 /// none to release. Each worker counts by itself, or quick readers would outrun a writer that hangs.
 const UNTESTED_MAX: u32 = 50;
+
+/// The keys of so many writes count as in use.
+const RECENT_MAX: usize = 50;
 
 /// A function. Transactions that only read are one of their own, because a store that takes no writes still serves them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -134,8 +137,10 @@ pub(super) struct ServiceRecord {
     tallies: BTreeMap<Function, Tally>,
     uniformity: BTreeMap<(Function, Response), Uniformity>,
     streaks: BTreeMap<Demand, Streak>,
-    /// The keys whose last write failed.
+    /// The keys whose last write failed; after the load, those that have yet to take one.
     keys: BTreeMap<(Function, Value), Streak>,
+    /// The last successful writes, each with the time at which it began. They show which keys are in use.
+    recent: VecDeque<((Function, Value), u64)>,
     /// When the last fault was injected.
     injected: u64,
     /// When the last successful operation of each node's clients began.
@@ -263,6 +268,8 @@ impl ServiceRecord {
         let key = (function, key.clone());
         if it.completion.outcome == Outcome::Ok {
             self.keys.remove(&key);
+            self.recent.truncate(RECENT_MAX - 1);
+            self.recent.push_front((key, it.began));
         // After the load no key is added: a follower's refusal would undo the leader's success.
         } else if self.open.is_none() || self.keys.contains_key(&key) {
             let streak = self.keys.entry(key).or_default();
@@ -322,10 +329,17 @@ impl ServiceRecord {
     /// Ends the load. What its last operations have not shown is open from now on. Keys are demanded only if the workload's
     /// writes can be [aimed](Self::key_for) at them.
     pub(super) fn end_load(&mut self, can_aim: bool) {
-        self.keys.retain(|(function, _), streak| {
+        self.keys
+            .retain(|_, streak| streak.has_failed_after(self.injected));
+        for (key, began) in BTreeMap::from_iter(self.recent.drain(..).rev()) {
+            if began < self.disturbed {
+                self.keys.entry(key).or_default().met = Some(began);
+            }
+        }
+        self.keys.retain(|(function, _), _| {
             let tally = &self.tallies[function];
             let always_worked = tally.initial_successes > 0 && tally.initial_failures == 0;
-            can_aim && always_worked && streak.has_failed_after(self.injected)
+            can_aim && always_worked
         });
         // Only a success will do: a client that has moved to another node no longer asks its own.
         let is_shown = |&demand: &Demand| {

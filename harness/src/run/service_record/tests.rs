@@ -134,6 +134,21 @@ fn one_function_does_not_stand_in_for_another() {
 }
 
 #[test]
+fn a_key_in_use_must_take_a_write_though_the_load_ended_with_the_fault() {
+    let (mut cluster, good) = (Cluster::new(false), op("write", "1"));
+    let bad = Op::new("write", "bad".into(), Value::Null);
+    cluster.ask(&bad, 2, "sss");
+    cluster.ask(&good, 2, "sss");
+    cluster.fault(&[]);
+    cluster.record.end_load(true);
+    assert_eq!(cluster.record.key_for("write"), None);
+    cluster.ask(&good, 1, "sss");
+    assert_eq!(cluster.record.key_for("write"), bad.key);
+    cluster.ask(&bad, 5, "rrr");
+    assert_eq!(cluster.failures(), "n1, n2, n3 have served no `write` of key bad");
+}
+
+#[test]
 fn quick_reads_do_not_excuse_a_write_that_has_not_ended() {
     let mut cluster = Cluster::new(false);
     cluster.ask(&op("write", "1"), 30, "hhs");
