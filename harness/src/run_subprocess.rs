@@ -49,10 +49,17 @@ pub(crate) struct Outcome {
     pub(crate) command: String,
 }
 
-/// The name of an anomaly.
+/// The name of an anomaly, and its operations.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct Anomaly {
     pub(crate) name: String,
+    #[serde(default)]
+    pub(crate) involved: Vec<Involved>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct Involved {
+    pub(crate) invoked_ns: u64,
 }
 
 /// The object that is printed instead of a result. Only it has this member.

@@ -47,7 +47,7 @@ pub(super) struct Arguments {
     /// How many clusters run at a time [default: one for every two cores; for our own servers, four per core]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
-    /// How long to look for a smaller plan after a violation
+    /// How long to repeat a violation and look for a smaller plan; one repeat is always made
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = units::duration)]
     shrink_time: Duration,
     /// The hunt's directory. If it holds a hunt with the same options, that one is resumed

@@ -18,7 +18,7 @@ use crate::files;
 use crate::own_executable::quoted;
 use crate::plan::Plan;
 use crate::replay::Original;
-use crate::shrink::{Progress, Shrunk, Trials, history, shrink};
+use crate::shrink::{Progress, Shrunk, TimeBudget, Trials, history, shrink};
 use crate::simulate::{Simulation, scenario_file, silence_panics};
 use crate::statistics::confidence;
 
@@ -46,7 +46,7 @@ pub(super) struct Arguments {
     /// For a run: how often to run the final plan, to estimate how often it fails
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     final_runs: u64,
-    /// For a run: how long to search
+    /// For a run: the time for the search and the final runs; one run is always made
     #[arg(long, default_value = "20m", value_parser = units::duration)]
     time_budget: Duration,
     /// For a run: where to create the run directories of the tries
@@ -213,7 +213,8 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
         runs_dir: arguments.runs_dir.clone(),
         tries: arguments.tries,
         final_runs: arguments.final_runs,
-        time_budget: arguments.time_budget,
+        budget: TimeBudget::new(arguments.time_budget),
+        file: out(arguments, "small-plan.toml"),
         is_interrupted: Box::new(|| false),
     };
     let json = arguments.json;
@@ -224,13 +225,11 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
     };
     let Some(shrunk) = shrink(&plan, &trials, &report)? else {
         return Err(usage!(
-            "the failure was not reproduced in {} runs, so it can't be shrunk; try a larger --tries",
+            "the failure was not reproduced in up to {} runs, so it can't be shrunk; try a larger --tries or --time-budget",
             trials.tries
         ));
     };
-    let file = out(arguments, "small-plan.toml");
-    let text = toml::to_string(&shrunk.plan).context("can't write the plan as TOML")?;
-    files::save(&file, text)?;
+    let file = trials.file;
     if arguments.json {
         print_json(&shrunk.json(&plan, &file));
     } else {
@@ -252,9 +251,16 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         faults.join(", ")
     };
     let program = quoted(crate::own_executable::name());
+    let again = match (shrunk.hits, shrunk.runs) {
+        (_, 0) => "it failed the same way once, and was not run again".to_owned(),
+        (hits, runs) => format!(
+            "it fails the same way in {hits} of {runs} runs {}",
+            confidence(hits, runs)
+        ),
+    };
     format!(
         "smaller: {} of {} faults ({faults}), {} of {} nodes, {} of {} clients, {} of {} operations per second, {} of {} s\n  \
-         reproduce: {program} run --plan {}\n  it fails the same way in {} of {} runs {}\n",
+         reproduce: {program} run --plan {}\n  {again}\n",
         shrunk.plan.faults.len(),
         before.faults.len(),
         shrunk.plan.nodes.len(),
@@ -266,9 +272,6 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
         shrunk.plan.time_limit_ms as f64 / 1000.0,
         before.time_limit_ms as f64 / 1000.0,
         quoted(&file.display().to_string()),
-        shrunk.hits,
-        shrunk.runs,
-        confidence(shrunk.hits, shrunk.runs)
     )
 }
 

@@ -3,12 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::Context;
-
 use super::run_episodes::Finding;
-use crate::shrink::{Progress, Shrunk, Trials, repeat, shrink};
+use crate::shrink::{Progress, Shrunk, TimeBudget, Trials, repeat, shrink};
 
-/// How often the schedule is run again.
+/// How often the schedule is run again, if there is time.
 const REPLAYS: u64 = 5;
 /// A smaller plan gets enough tries to fail this often on average. One that fails as often as the original is then missed
 /// about one time in seven.
@@ -25,7 +23,7 @@ pub(crate) struct Reproduction {
     pub(crate) small: Option<(Shrunk, PathBuf)>,
 }
 
-/// Runs the plan of a finding again, and shrinks it for as long as `time`.
+/// Runs the plan of a finding again and shrinks it, both within `time`.
 ///
 /// # Errors
 /// When the result can't be written.
@@ -41,10 +39,18 @@ pub(crate) fn reproduce(
         runs_dir: directory.join("shrinking"),
         tries: EXPECTED_HITS,
         final_runs: REPLAYS,
-        time_budget: time,
+        budget: TimeBudget::new(time),
+        file: directory.join("small-plan.toml"),
         is_interrupted,
     };
-    let (hits, runs) = repeat(&finding.plan, "the same plan", REPLAYS, &trials, on_progress);
+    let (hits, runs) = repeat(
+        &finding.plan,
+        "the same plan",
+        REPLAYS,
+        trials.budget.for_counting(),
+        &trials,
+        on_progress,
+    );
     let shrunk = (hits > 0 && !time.is_zero()).then(|| {
         trials.tries = (EXPECTED_HITS * runs).div_ceil(hits);
         let shrunk = shrink(&finding.plan, &trials, on_progress).unwrap_or_else(|error| {
@@ -60,12 +66,7 @@ pub(crate) fn reproduce(
     });
     // Only the counts of these runs matter. Failing to remove them does not affect the finding.
     let _ = crate::files::remove(&trials.runs_dir);
-    let small = shrunk.map(|shrunk| {
-        let file = directory.join("small-plan.toml");
-        let text = toml::to_string(&shrunk.plan).context("can't write the plan as TOML")?;
-        std::fs::write(&file, text).with_context(|| format!("can't write `{}`", file.display()))?;
-        anyhow::Ok((shrunk, file))
-    });
+    let small = shrunk.map(|shrunk| trials.save(&shrunk.plan).map(|()| (shrunk, trials.file.clone())));
     Ok(Reproduction {
         hits,
         runs,

@@ -5,22 +5,25 @@
 //! it fails.
 //!
 //! - [`fn@shrink`]: the search.
-//! - [`plan_reductions`]: how a plan is made smaller.
+//! - [`plan_reductions`]: how a plan is made smaller. [`time_budget`]: which runs there is time for.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
 
 pub(crate) mod build_subhistory;
 pub(crate) mod history;
 mod plan_reductions;
+mod time_budget;
 mod transactions;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use partita_checker::Verdict;
 
+pub(crate) use self::time_budget::TimeBudget;
 use crate::console::json_result;
+use crate::files;
 use crate::own_executable::command;
 use crate::plan::{OnViolation, Options, Plan};
 use crate::run_subprocess::{self, Outcome};
@@ -37,8 +40,9 @@ pub(crate) struct Trials {
     pub(crate) tries: u64,
     /// How often to run the final plan.
     pub(crate) final_runs: u64,
-    /// How long to search.
-    pub(crate) time_budget: Duration,
+    pub(crate) budget: TimeBudget,
+    /// Where the smallest plan so far is kept, so that it is there however the search ends.
+    pub(crate) file: PathBuf,
     /// Whether to end as soon as possible.
     pub(crate) is_interrupted: Box<dyn Fn() -> bool>,
 }
@@ -111,20 +115,60 @@ impl Shrunk {
     }
 }
 
+/// What came of one run.
+enum Tried {
+    /// In the same way, by what happened in so many milliseconds.
+    Fails(u64),
+    Passes,
+    /// It was not begun, or was cut short.
+    NoTime,
+}
+
 impl Trials {
-    /// Runs the plan once. Returns when its violation was detected, in milliseconds, if it failed the same way.
-    fn fails(&self, plan: &Plan) -> anyhow::Result<Option<u64>> {
-        let outcome = run_subprocess::run(plan, &self.runs_dir, &[], &|| false)?;
-        violated_ms(&outcome, self.seen_by_clients)
+    /// Runs the plan once, if that fits in before `end` of the budget.
+    fn run(&self, plan: &Plan, end: Duration) -> anyhow::Result<Tried> {
+        let (load, began) = (Duration::from_millis(plan.time_limit_ms), Instant::now());
+        if (self.is_interrupted)() || !self.budget.allows(load, end) {
+            return Ok(Tried::NoTime);
+        }
+        let outcome = run_subprocess::run(plan, &self.runs_dir, &[], &|| self.budget.is_overdrawn());
+        if self.budget.is_overdrawn() {
+            return Ok(Tried::NoTime);
+        }
+        self.budget.record(load, began.elapsed());
+        let outcome = outcome?;
+        Ok(match violated_ms(&outcome, self.seen_by_clients)? {
+            Some(detected) => Tried::Fails(caused_ms(&outcome, plan.time_limit_ms).unwrap_or(detected)),
+            None => Tried::Passes,
+        })
     }
+
+    /// Keeps a plan as the smallest so far.
+    pub(crate) fn save(&self, plan: &Plan) -> anyhow::Result<()> {
+        files::save(
+            &self.file,
+            toml::to_string(plan).context("can't write the plan as TOML")?,
+        )
+    }
+}
+
+/// For an anomaly that only the final reads showed: when its last operation in the load began, such as the write that was lost.
+fn caused_ms(outcome: &Outcome, load_ms: u64) -> Option<u64> {
+    let times = outcome
+        .anomalies
+        .first()?
+        .involved
+        .iter()
+        .map(|it| it.invoked_ns / 1_000_000);
+    let is_final = times.clone().any(|time| time >= load_ms);
+    times.filter(|&time| is_final && time < load_ms).max()
 }
 
 struct Search<'a> {
     trials: &'a Trials,
     report: &'a dyn Fn(Progress<'_>),
-    deadline: Option<Instant>,
     best: Plan,
-    /// When the violation of the best plan was detected, in milliseconds.
+    /// How much of its load the best plan needed for its violation, in milliseconds.
     violated_ms: u64,
     /// Whether [`Progress::OutOfTime`] was reported.
     reported_late: bool,
@@ -143,7 +187,6 @@ pub(crate) fn shrink(
     let mut search = Search {
         trials,
         report,
-        deadline: Instant::now().checked_add(trials.time_budget),
         best: plan.clone(),
         violated_ms: plan.time_limit_ms,
         reported_late: false,
@@ -158,7 +201,14 @@ pub(crate) fn shrink(
     if let Err(error) = search.search() {
         report(Progress::Broke(&error));
     }
-    let (hits, runs) = repeat(&search.best, "final plan", trials.final_runs, trials, report);
+    let (hits, runs) = repeat(
+        &search.best,
+        "final plan",
+        trials.final_runs,
+        trials.budget.total,
+        trials,
+        report,
+    );
     Ok(Some(Shrunk {
         plan: search.best,
         hits,
@@ -166,24 +216,25 @@ pub(crate) fn shrink(
     }))
 }
 
-/// Runs a plan so many times, unless a run breaks. Returns how often it failed the same way, and out of how many runs.
+/// Runs a plan so many times, unless a run breaks or would outlast `end` of the budget. Returns how often it failed the same
+/// way, and out of how many runs.
 pub(crate) fn repeat(
     plan: &Plan,
     what: &str,
     times: u64,
+    end: Duration,
     trials: &Trials,
     report: &dyn Fn(Progress<'_>),
 ) -> (u64, u64) {
     let (mut hits, mut runs) = (0, 0);
     for number in 1..=times {
-        if (trials.is_interrupted)() {
-            break;
-        }
-        match trials.fails(plan) {
-            Ok(violated) => {
+        match trials.run(plan, end) {
+            Ok(Tried::NoTime) => break,
+            Ok(tried) => {
+                let fails = matches!(tried, Tried::Fails(_));
                 runs += 1;
-                hits += u64::from(violated.is_some());
-                report(Progress::Again(what, number, times, violated.is_some()));
+                hits += u64::from(fails);
+                report(Progress::Again(what, number, times, fails));
             }
             Err(error) => {
                 report(Progress::Broke(&error));
@@ -245,11 +296,6 @@ impl Search<'_> {
         Ok(())
     }
 
-    fn is_out_of_time(&self) -> bool {
-        let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        is_late || (self.trials.is_interrupted)()
-    }
-
     fn change(&mut self, what: &str, change: impl FnOnce(&mut Options)) -> anyhow::Result<bool> {
         let mut candidate = Options::clone(&self.best);
         change(&mut candidate);
@@ -261,12 +307,6 @@ impl Search<'_> {
         let Ok(candidate) = Plan::of(candidate) else {
             return Ok(false);
         };
-        if self.is_out_of_time() {
-            if !std::mem::replace(&mut self.reported_late, true) {
-                (self.report)(Progress::OutOfTime);
-            }
-            return Ok(false);
-        }
         self.improves(what, candidate)
     }
 
@@ -297,11 +337,21 @@ impl Search<'_> {
     /// Does it fail the same way within the tries? Then it is the best so far.
     fn improves(&mut self, what: &str, candidate: Plan) -> anyhow::Result<bool> {
         for number in 1..=self.trials.tries {
-            if let Some(violated_ms) = self.trials.fails(&candidate)? {
-                (self.report)(Progress::Tried(what, Some(number)));
-                self.best = candidate;
-                self.violated_ms = violated_ms;
-                return Ok(true);
+            let end = self.trials.budget.end_of_search(self.trials.final_runs);
+            match self.trials.run(&candidate, end)? {
+                Tried::Fails(violated_ms) => {
+                    self.trials.save(&candidate)?;
+                    (self.report)(Progress::Tried(what, Some(number)));
+                    (self.best, self.violated_ms) = (candidate, violated_ms);
+                    return Ok(true);
+                }
+                Tried::Passes => {}
+                Tried::NoTime => {
+                    if !std::mem::replace(&mut self.reported_late, true) {
+                        (self.report)(Progress::OutOfTime);
+                    }
+                    return Ok(false);
+                }
             }
         }
         (self.report)(Progress::Tried(what, None));
@@ -322,7 +372,10 @@ mod tests {
             duration_ms: 7,
             anomalies: names
                 .iter()
-                .map(|name| Anomaly { name: (*name).into() })
+                .map(|name| Anomaly {
+                    name: (*name).into(),
+                    ..Anomaly::default()
+                })
                 .collect(),
             ..Outcome::default()
         };
@@ -339,5 +392,15 @@ mod tests {
         assert_eq!(seen(Verdict::Valid, EndReason::TimeLimit, &[]).unwrap(), None);
         assert!(seen(Verdict::HarnessFailure, EndReason::Unknown, &[]).is_err());
         assert!(seen(Verdict::NotExercised, EndReason::Interrupted, &[]).is_err());
+    }
+
+    #[test]
+    fn a_loss_needs_the_load_only_until_the_lost_write() {
+        let outcome = r#"{"anomalies": [{"name": "", "involved": [{"invoked_ns": 3000000}, {"invoked_ns": 31000000}]}]}"#;
+        let outcome = serde_json::from_str(outcome).unwrap();
+        assert_eq!(
+            [20, 40, 2].map(|load| caused_ms(&outcome, load)),
+            [Some(3), None, None]
+        );
     }
 }

@@ -46,6 +46,7 @@ fn a_violation_ends_the_hunt_and_its_plan_fails_again() {
     assert_documented("partita hunt --json", &result);
     let found = &result["found"];
     assert!(found["again"].as_u64() > Some(0), "{found}");
+    assert_eq!(found["runs"], 1, "--shrink-time has room for no more");
     let run = Path::new(found["run_dir"].as_str().unwrap());
     assert!(run.join("plan.toml").is_file() && run.join("report.html").is_file());
     assert!(home.path().join("hunt/small-plan.toml").is_file());
