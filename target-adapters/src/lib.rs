@@ -41,6 +41,9 @@ pub use partita_target::{
     Request, Role, RunDefaults, Start, Status, Target, TwinStatus,
 };
 
+#[doc(hidden)]
+pub use partita_target::CLIENT_NAMES;
+
 pub use definition::shipped::{SHIPPED, Shipped};
 pub use deprecated::*;
 pub use etcd::join_cluster::Joining as EtcdJoining;

@@ -6,6 +6,8 @@
 //! Nodes can also call Maelstrom's [services](services).
 
 mod client;
+mod client_names;
+mod committed_offsets;
 mod diagnostics;
 mod errors;
 mod kafka;
@@ -13,6 +15,7 @@ mod latency;
 mod message;
 mod message_log;
 mod node_process;
+mod read_effects;
 mod router;
 mod router_thread;
 mod services;

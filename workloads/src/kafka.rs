@@ -202,3 +202,18 @@ impl Generator for Operations {
         Box::new(FinalPolls::new(ends.collect()))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Workload;
+
+    /// Messages per operation depend on this. Until Jepsen 0.3.5, and so in Maelstrom 0.2.3, it was one in 8.
+    #[test]
+    fn one_operation_in_64_is_an_assignment() {
+        let (mut generator, mut rng) = (KAFKA.generator(), partita_generator::random(1, "operations"));
+        generator.update(&OpEvent::new(0, EventType::Ok, "assign", Value::Null));
+        let all = (0..32_000).filter_map(|_| generator.next(Client { process: 0, seat: 0 }, &mut rng));
+        assert!((430..570).contains(&all.filter(|op| op.f == "assign").count()));
+    }
+}

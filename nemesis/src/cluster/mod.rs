@@ -490,7 +490,10 @@ impl Cluster {
     fn heal_node(&self, node: usize, done: &mut Vec<String>) -> Result<(), ClusterError> {
         let (healed, not_gone) = self.nodes[node].heal_all();
         done.extend(healed);
+        // Maelstrom's nodes need keep no files. What one lost by a restart that nobody asked for would be our doing.
+        let stays_down = self.relay().is_some() && !self.nodes[node].exits().unexpected.is_empty();
         if let ProcessState::Killed(exit) | ProcessState::Exited(exit) = self.status(node)
+            && !stays_down
             && self.restart(node)?.is_some()
         {
             done.push(format!("restarted {} ({exit})", self.name(node)));

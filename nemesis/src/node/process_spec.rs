@@ -134,7 +134,7 @@ pub struct UnexpectedExit {
     /// When this was noticed.
     #[serde(with = "as_age")]
     pub at: Instant,
-    /// The last lines of its log at that moment. A restart adds others.
+    /// The last lines of its log at that moment, with a stack trace reduced to its error. A restart adds others.
     pub last_words: String,
 }
 

@@ -119,6 +119,8 @@ mod diagnostics;
 mod node_role;
 mod recorded_message;
 mod relay;
+#[doc(hidden)]
+pub mod stack_trace;
 mod status_observer;
 mod target;
 mod upgrade_support;
@@ -135,7 +137,7 @@ pub use deprecated::*;
 pub use diagnostics::Remark;
 pub use node_role::Role;
 pub use partita_history::{Outcome, Value};
-pub use recorded_message::{MESSAGES, RecordedMessage};
+pub use recorded_message::{CLIENT_NAMES, MESSAGES, RecordedMessage};
 pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, TwinStatus};
 pub use status_observer::{Checksum, Observer, Status};
 pub use target::{

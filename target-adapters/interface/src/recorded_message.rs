@@ -5,6 +5,10 @@ use serde::{Deserialize, Serialize};
 /// The file beside a node's data directory that has one [`RecordedMessage`] per line.
 pub const MESSAGES: &str = "messages.jsonl";
 
+/// The file in a run directory that gives each process of the history its name in messages, as one JSON object.
+#[doc(hidden)]
+pub const CLIENT_NAMES: &str = "clients.json";
+
 /// A message that was sent, or that arrived. Both have the same `src`, `dest` and `id`, except that a twin
 /// has a `'` after its name, which as a receiver only the arrival shows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -25,6 +25,18 @@ pub trait Relay: Send + Sync {
     /// Gives all peers and clients back to the first copy, and closes the twin's pipes.
     fn remove_twin(&self);
 
+    /// How many messages servers have sent so far.
+    #[doc(hidden)]
+    fn sent_by_servers(&self) -> u64 {
+        0
+    }
+
+    /// Whether asking a node for its state may bring it closer to the others, so that a repeated read would hide a stale one.
+    #[doc(hidden)]
+    fn reads_have_effects(&self) -> bool {
+        false
+    }
+
     /// Stops carrying messages, and completes their logs. The nodes' pipes stay open.
     ///
     /// # Errors

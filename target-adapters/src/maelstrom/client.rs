@@ -5,15 +5,16 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use partita_history::{Value, object};
+use partita_history::{Outcome, Value, object};
 use tokio::time::{Instant, timeout_at};
 
+use super::client_names;
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, quoted};
 use super::errors;
 use super::message::Message;
 use super::router_thread::{Connection, MaelstromRelay};
 use crate::client_skeleton::{Driver, OpError};
-use crate::{Client, Completion, Node, Request, micro_ops};
+use crate::{Client, Completion, Node, Request, lock, micro_ops};
 
 /// Turns the operations of one workload into requests, and their replies into results. It may keep state, and make several
 /// calls for an operation.
@@ -75,6 +76,8 @@ pub(super) struct Rpc {
     home: usize,
     /// The node that serves it.
     at: usize,
+    object: &'static str,
+    had_unknown_outcome: bool,
     /// Whether it tries the next node while its own is down.
     moves_on: bool,
     /// As in `c12`.
@@ -86,7 +89,7 @@ pub(super) struct Rpc {
     deadline: Instant,
     /// The type of the last request, and its reply.
     last: Option<(&'static str, Message)>,
-    remarks: Arc<Diagnostics>,
+    pub(super) remarks: Arc<Diagnostics>,
 }
 
 impl Rpc {
@@ -94,19 +97,22 @@ impl Rpc {
         cluster: &[Node],
         home: usize,
         name: &str,
-        object: &str,
+        object: &'static str,
         relay: Arc<MaelstromRelay>,
         remarks: Arc<Diagnostics>,
     ) -> Rpc {
-        let number = name.rsplit('-').next().unwrap_or(name);
+        let process = name.rsplit('-').next().and_then(|number| number.parse().ok());
+        let (name, last_id) = lock(&relay.client_names).take(home, process);
         Rpc {
             cluster: cluster.to_vec(),
             home,
             at: home,
             // All nodes must show the same register. Elsewhere, what each one shows is the point.
             moves_on: object == object::REGISTER.name,
-            name: format!("c{number}"),
-            last_id: 0,
+            object,
+            had_unknown_outcome: false,
+            name,
+            last_id,
             connection: None,
             relay,
             deadline: Instant::now(),
@@ -188,9 +194,14 @@ impl Rpc {
         CallError::Malformed(wrong.into())
     }
 
+    /// The name of the node that serves it.
+    pub(super) fn node(&self) -> &str {
+        &self.cluster[self.at].name
+    }
+
     /// Tells the user something about its node.
     pub(super) fn report(&self, kind: DiagnosticKind, text: String) {
-        let node = self.cluster[self.at].name.clone();
+        let node = self.node().to_owned();
         self.remarks.add(Diagnostic { kind, node, text });
     }
 
@@ -227,6 +238,15 @@ impl Rpc {
     }
 }
 
+impl Drop for Rpc {
+    fn drop(&mut self) {
+        if client_names::is_reused(self.object, self.had_unknown_outcome) {
+            let name = std::mem::take(&mut self.name);
+            lock(&self.relay.client_names).give_back(self.home, name, self.last_id);
+        }
+    }
+}
+
 struct Translated<T>(Rpc, T);
 
 impl<T: Translation> Driver for Translated<T> {
@@ -239,6 +259,7 @@ impl<T: Translation> Driver for Translated<T> {
             Err(error @ OpError::Unavailable(_)) => return Err(error),
             Err(error) => error.complete(request),
         };
+        rpc.had_unknown_outcome |= completion.outcome == Outcome::Info;
         completion.node = (rpc.at != rpc.home).then(|| rpc.cluster[rpc.at].name.clone());
         Ok(completion)
     }

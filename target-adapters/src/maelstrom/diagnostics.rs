@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
 
+use super::committed_offsets::CommittedOffsets;
 use super::stack_traces::Logs;
 use crate::Remark;
 use crate::lock;
@@ -27,6 +28,10 @@ pub(super) enum DiagnosticKind {
     ExtraMember,
     /// A transaction read 0 where it should have read null.
     ZeroForNull,
+    /// A read of a set had an element more than once.
+    RepeatedElement,
+    /// A node answered a read with what `seq-kv` had given it from an old state.
+    StaleSeqKv,
     /// A node answered with the error `crash`.
     CrashReply,
     StackTrace,
@@ -54,6 +59,7 @@ pub(super) struct Diagnostics {
     /// The types of requests that have had a reply.
     replies: Mutex<BTreeMap<&'static str, Replies>>,
     logs: Mutex<Logs>,
+    pub(super) commits: Mutex<CommittedOffsets>,
 }
 
 /// What nodes answered to one type of request.
@@ -129,6 +135,8 @@ impl Diagnostics {
                 | DiagnosticKind::StrayOutput
                 | DiagnosticKind::ExtraMember
                 | DiagnosticKind::ZeroForNull
+                | DiagnosticKind::RepeatedElement
+                | DiagnosticKind::StaleSeqKv
                 | DiagnosticKind::CrashReply
                 | DiagnosticKind::StackTrace => Remark::Note(text),
                 DiagnosticKind::Unanswered => Remark::NoStart(text),
@@ -144,6 +152,7 @@ impl Diagnostics {
         let not_supported = never_ok.find_map(|replies| replies.not_supported.clone());
         all.iter()
             .filter_map(remarks)
+            .chain(lock(&self.commits).note().map(Remark::Note))
             .chain(not_supported.map(Remark::Breach))
             .collect()
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use partita_history::Value;
 
 use super::client::{CallError, Rpc, Translation, members};
-use crate::{Completion, Request, kafka_micro_ops, micro_ops};
+use crate::{Completion, Request, kafka_micro_ops, lock, micro_ops};
 
 /// The first offset wanted of each assigned key.
 #[derive(Default)]
@@ -44,7 +44,9 @@ impl Kafka {
             self.0.clear();
         } else {
             let asked = vec![("keys", Value::List(keys.to_vec()))];
+            let knew = lock(&rpc.remarks.commits).knows_any(rpc.node(), keys);
             committed = rpc.call("list_committed_offsets", asked, Some("offsets")).await?;
+            lock(&rpc.remarks.commits).listed(rpc.node(), knew, members(&committed));
         }
         let Some(result) = kafka_micro_ops::with_committed(request.value, &committed) else {
             return Err(rpc.malformed("`offsets` must be an object with an integer for each key"));
@@ -73,6 +75,7 @@ impl Kafka {
             };
             return Ok(Completion { value, ..ended });
         }
+        lock(&rpc.remarks.commits).acknowledged(rpc.node(), &highest);
         for (key, offset) in highest {
             let position = self.0.entry(key).or_default();
             *position = offset.saturating_add(1).max(*position);

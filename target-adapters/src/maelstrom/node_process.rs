@@ -14,8 +14,6 @@ use serde_json::{Value as Json, json};
 use super::diagnostics::{Diagnostic, DiagnosticKind, Diagnostics, quoted};
 use super::message::{Envelope, Message, Party};
 
-/// The client that sends `init`. Other clients are numbered by their processes, which never get this high.
-pub(super) const INIT_CLIENT: &str = "c1000000000";
 /// How long messages of peers wait for a node that has read `init` to be up. It may need them to get there.
 const HOLD_LIMIT: Duration = Duration::from_secs(1);
 /// When to warn about a node that has not answered `init`, and when to give up (as Maelstrom does).
@@ -36,6 +34,8 @@ enum Stage {
 
 pub(super) struct NodeProcess {
     name: String,
+    /// The client that sends it `init`.
+    pub(super) init_client: String,
     /// Where its standard error goes.
     log: PathBuf,
     /// The body of the request that follows `init`.
@@ -58,12 +58,14 @@ pub(super) struct NodeProcess {
 impl NodeProcess {
     pub(super) fn new(
         name: &str,
+        init_client: String,
         folder: &Path,
         setup: Option<Json>,
         remarks: &Arc<Diagnostics>,
     ) -> NodeProcess {
         NodeProcess {
             name: name.to_owned(),
+            init_client,
             log: folder.join("node.log"),
             setup,
             remarks: Arc::clone(remarks),
@@ -82,6 +84,7 @@ impl NodeProcess {
     pub(super) fn twin(&self) -> NodeProcess {
         NodeProcess::new(
             &self.name,
+            self.init_client.clone(),
             &self.log.with_file_name("twin"),
             self.setup.clone(),
             &Arc::default(),
@@ -121,7 +124,7 @@ impl NodeProcess {
         self.stage = Stage::Asked(body["type"].as_str()?.to_owned());
         self.waited = Duration::ZERO;
         body["msg_id"] = id.into();
-        Message::new(INIT_CLIENT, &self.name, &body).ok()
+        Message::new(&self.init_client, &self.name, &body).ok()
     }
 
     /// Takes its answer, of this type, to `init` or the request after it. Returns the next request.

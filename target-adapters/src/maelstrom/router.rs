@@ -12,7 +12,7 @@ use std::io::{self, Read as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::process::{ChildStdin, ChildStdout};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -22,11 +22,13 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use serde_json::Value as Json;
 use tokio::sync::mpsc::UnboundedSender;
 
+use super::client_names::init_client;
 use super::diagnostics::{DiagnosticKind, Diagnostics, quoted};
 use super::latency::Latency;
 use super::message::{BodyHeader, Envelope, Message, Party, is_client};
 use super::message_log::MessageLog;
-use super::node_process::{INIT_CLIENT, NodeProcess};
+use super::node_process::NodeProcess;
+use super::read_effects::ReadEffects;
 use super::services::{self, Services};
 use super::twins::Twins;
 use crate::{ClusterOptions, MessageCounts, MessageNetwork, MessageStats, Node, TwinStatus};
@@ -75,6 +77,9 @@ pub(super) struct Router {
     queue: BTreeMap<(Instant, u64), (Envelope, Duration)>,
     queued_bytes: usize,
     stats: MessageStats,
+    /// One figure of those, for other threads to see.
+    pub(super) sent_by_servers: Arc<AtomicU64>,
+    pub(super) read_effects: ReadEffects,
 }
 
 impl Router {
@@ -88,14 +93,18 @@ impl Router {
     ) -> io::Result<Router> {
         let names: Vec<String> = cluster.iter().map(|node| node.name.clone()).collect();
         let folder = |name: &String| options.directory.join("nodes").join(name);
-        let process = |name: &String| NodeProcess::new(name, &folder(name), setup.cloned(), remarks);
+        let process = |(node, name): (usize, &String)| {
+            NodeProcess::new(name, init_client(node), &folder(name), setup.cloned(), remarks)
+        };
         let logs = names.iter().map(|name| MessageLog::create(&folder(name)));
         Ok(Router {
             by_name: names.iter().cloned().zip(0..).collect(),
-            processes: names.iter().map(process).collect(),
+            processes: names.iter().enumerate().map(process).collect(),
             logs: logs.collect::<io::Result<_>>()?,
             are_up: names.iter().map(|_| AtomicBool::new(false)).collect(),
             twins: Twins::new(names.len(), options.has_twins),
+            read_effects: ReadEffects::new(names.len(), remarks),
+            sent_by_servers: Arc::default(),
             names,
             clients: HashMap::new(),
             services: Services::default(),
@@ -295,7 +304,7 @@ impl Router {
         let to = match self.by_name.get(dest) {
             Some(&peer) if Some(peer) == from.node() => from,
             Some(&peer) => Party::Node(peer),
-            None if dest == INIT_CLIENT => Party::Starter,
+            None if dest == self.processes[process].init_client => Party::Starter,
             // Of any node: a leader may answer what a follower passed on.
             None if is_client(dest) => Party::Client,
             None if services::NAMES.contains(&dest) => Party::Service,
@@ -333,6 +342,7 @@ impl Router {
     fn send(&mut self, from: Party, to: Party, message: Message) {
         let envelope = self.number(from, to, message);
         let mut due = Instant::now();
+        self.read_effects.sent(&envelope, due);
         if !envelope.is_of_clients() {
             due += self.latency.draw((from, to));
         }
@@ -352,6 +362,7 @@ impl Router {
             kind,
         };
         self.counts(&envelope).sent += 1;
+        self.sent_by_servers.store(self.stats.servers.sent, Relaxed);
         self.log(from, to).sent(&envelope);
         envelope
     }
@@ -441,7 +452,11 @@ impl Router {
                 // A twin is another caller, whose answers must find their way back to it.
                 let caller = envelope.from.label(&envelope.message.src);
                 let src = std::mem::replace(&mut envelope.message.src, caller);
-                if let Some(mut answer) = self.services.answer(&envelope.message) {
+                if let Some((mut answer, is_stale)) = self.services.answer(&envelope.message, Instant::now())
+                {
+                    if is_stale && let Party::Node(node) = envelope.from {
+                        self.read_effects.got_stale_value(node);
+                    }
                     let to = match self.by_name.get(&answer.dest) {
                         Some(&node) => Party::Node(node),
                         None if is_client(&answer.dest) => Party::Client,

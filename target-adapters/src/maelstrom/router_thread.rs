@@ -11,11 +11,13 @@ use std::thread::JoinHandle;
 use serde_json::Value as Json;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
+use super::client_names::ClientNames;
 use super::diagnostics::Diagnostics;
 use super::message::Message;
 use super::router::{Command, Router};
 use crate::{
-    BoxFuture, ClusterOptions, MessageNetwork, MessageStats, Node, Observer, Relay, Status, TwinStatus, lock,
+    BoxFuture, CLIENT_NAMES, ClusterOptions, MessageNetwork, MessageStats, Node, Observer, Relay, Status,
+    TwinStatus, lock,
 };
 
 /// What a node that is up is called in reports.
@@ -32,6 +34,10 @@ pub(super) struct MaelstromRelay {
     network: Arc<dyn MessageNetwork>,
     are_up: Arc<[AtomicBool]>,
     heard: Arc<[AtomicU64]>,
+    sent_by_servers: Arc<AtomicU64>,
+    reads_have_effects: Arc<AtomicBool>,
+    pub(super) client_names: Mutex<ClientNames>,
+    client_names_file: PathBuf,
     /// By node: its directory, and whether it was ever started.
     data: Vec<(PathBuf, AtomicBool)>,
 }
@@ -47,6 +53,8 @@ impl MaelstromRelay {
     ) -> io::Result<MaelstromRelay> {
         let router = Router::new(cluster, options, setup, Arc::clone(&network), remarks)?;
         let (are_up, heard_by_nodes) = (Arc::clone(&router.are_up), Arc::clone(&router.twins.heard));
+        let sent_by_servers = Arc::clone(&router.sent_by_servers);
+        let reads_have_effects = Arc::clone(&router.read_effects.are_seen);
         let (commands, received) = mpsc::channel();
         let (bell, heard) = UnixStream::pair()?;
         bell.set_nonblocking(true)?;
@@ -63,6 +71,10 @@ impl MaelstromRelay {
             network,
             are_up,
             heard: heard_by_nodes,
+            sent_by_servers,
+            reads_have_effects,
+            client_names: Mutex::new(ClientNames::new(cluster.len())),
+            client_names_file: options.directory.join(CLIENT_NAMES),
             data: cluster
                 .iter()
                 .map(|node| (data(node), AtomicBool::new(false)))
@@ -139,7 +151,18 @@ impl Relay for MaelstromRelay {
         self.ask(Command::RemoveTwin);
     }
 
+    fn sent_by_servers(&self) -> u64 {
+        self.sent_by_servers.load(Relaxed)
+    }
+
+    fn reads_have_effects(&self) -> bool {
+        self.reads_have_effects.load(Relaxed)
+    }
+
     fn finish(&self) -> Result<MessageStats, String> {
+        // Only diagrams need it, so an error does not stop the test.
+        let names = serde_json::to_vec(&lock(&self.client_names).by_process).unwrap_or_default();
+        let _ = std::fs::write(&self.client_names_file, names);
         self.ask(Command::Finish);
         let thread = lock(&self.thread).take().ok_or("the relay has finished before")?;
         thread.join().map_err(|_| "the relay panicked")?

@@ -5,15 +5,20 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hasher};
+use std::time::{Duration, Instant};
 
 use partita_history::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
 
 use super::errors;
 use super::message::Message;
-use crate::client_skeleton::to_json;
 
 /// How many states a client of `seq-kv` can see, including the newest.
 const STATES: usize = 32;
+/// After so long without a request, as before the final reads, `seq-kv` shows a client the oldest state that it may. Maelstrom
+/// draws that state by chance, and a node that trusts in waiting should not pass by luck.
+const LONG_SILENCE: Duration = Duration::from_secs(10);
 
 /// What nodes call the services.
 pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
@@ -21,87 +26,144 @@ pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
 /// All services of one cluster.
 #[derive(Default)]
 pub(super) struct Services {
-    linearizable: BTreeMap<Value, Value>,
+    linearizable: BTreeMap<Key, Json>,
     sequential: Sequential,
     last_write_wins: LastWriteWins,
     timestamp: i64,
     dice: Dice,
 }
 
+/// Any JSON, as the node wrote it: a typed language can't read `2` where it has written `2.0`.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(transparent)]
+struct Json(Box<RawValue>);
+
+/// What makes two texts the same to Maelstrom: blanks and the order of members don't count, but `1`, `1.0` and `"1"` differ.
+/// The first part has all digits of the numbers, and the second their types.
+type Key = (Option<Value>, String);
+
+impl Json {
+    fn of(value: impl Serialize) -> Json {
+        Json(to_raw_value(&value).unwrap_or_default())
+    }
+
+    fn text(&self) -> &str {
+        self.0.get()
+    }
+
+    fn compact(&self) -> String {
+        let Ok(mut value) = serde_json::from_str::<serde_json::Value>(self.text()) else {
+            return self.text().to_owned();
+        };
+        value.sort_all_objects();
+        value.to_string()
+    }
+
+    fn key(&self) -> Key {
+        (Value::from_json(self.text()).ok(), self.compact())
+    }
+}
+
+impl PartialEq for Json {
+    fn eq(&self, other: &Json) -> bool {
+        self.text() == other.text() || self.key() == other.key()
+    }
+}
+
 /// The members of a reply.
-type Reply = Vec<(&'static str, Value)>;
+type Reply = Vec<(&'static str, Json)>;
 
 impl Services {
-    /// The answer to a message, if it is for a service.
-    pub(super) fn answer(&mut self, message: &Message) -> Option<Message> {
-        let body = Value::from_json(message.body.get());
-        let request = ServiceRequest(body.as_ref().unwrap_or(&Value::Null));
-        let mut reply = match (&body, message.dest.as_str()) {
-            (Err(error), name) if NAMES.contains(&name) => refusal(errors::MALFORMED, &error.to_string()),
+    /// The answer to a message, if it is for a service; and whether `seq-kv` gave it from an outdated value.
+    pub(super) fn answer(&mut self, message: &Message, now: Instant) -> Option<(Message, bool)> {
+        let (members, error) = match serde_json::from_str(message.body.get()) {
+            Ok(members) => (members, None),
+            Err(error) => (BTreeMap::new(), Some(error)),
+        };
+        let (request, mut is_stale) = (
+            ServiceRequest {
+                members,
+                null: Json::default(),
+            },
+            false,
+        );
+        let mut reply = match (error, message.dest.as_str()) {
+            (Some(error), name) if NAMES.contains(&name) => refusal(errors::MALFORMED, &error.to_string()),
             (_, "lin-kv") => {
-                let key = request.get("key");
-                let (reply, written) = request.apply(self.linearizable.get(key), true);
+                let key = request.get("key").key();
+                let (reply, written) = request.apply(self.linearizable.get(&key), true);
                 self.linearizable
-                    .extend(written.map(|value| (key.clone(), value.clone())));
+                    .extend(written.map(|value| (key, value.clone())));
                 reply
             }
-            (_, "seq-kv") => self.sequential.apply(&message.src, request, &mut self.dice),
-            (_, "lww-kv") => self.last_write_wins.apply(request, &mut self.dice),
+            (_, "seq-kv") => {
+                let reply;
+                (reply, is_stale) = self.sequential.apply(&message.src, &request, now, &mut self.dice);
+                reply
+            }
+            (_, "lww-kv") => self.last_write_wins.apply(&request, &mut self.dice),
             (_, "lin-tso") if request.kind() == "ts" => {
                 self.timestamp += 1;
-                vec![("type", "ts_ok".into()), ("ts", Value::Int(self.timestamp - 1))]
+                vec![("type", Json::of("ts_ok")), ("ts", Json::of(self.timestamp - 1))]
             }
             (_, "lin-tso") => request.not_supported(),
             _ => return None,
         };
-        reply.extend(request.0.get("msg_id").map(|id| ("in_reply_to", id.clone())));
-        let reply = Value::map(reply.into_iter().map(|(name, value)| (name.into(), value)));
-        Message::new(&message.dest, &message.src, &reply).ok()
+        reply.extend(
+            request
+                .members
+                .get("msg_id")
+                .map(|id| ("in_reply_to", id.clone())),
+        );
+        let answer = Message::new(&message.dest, &message.src, &BTreeMap::from_iter(reply));
+        Some((answer.ok()?, is_stale))
     }
 }
 
-/// The body of a request. Keys and values are any JSON: `1` and `"1"` differ.
-#[derive(Clone, Copy)]
-struct ServiceRequest<'a>(&'a Value);
+/// The body of a request.
+struct ServiceRequest {
+    members: BTreeMap<String, Json>,
+    /// Stands for each missing member.
+    null: Json,
+}
 
-impl<'a> ServiceRequest<'a> {
-    fn get(self, name: &str) -> &'a Value {
-        self.0.member(name)
+impl ServiceRequest {
+    fn get(&self, name: &str) -> &Json {
+        self.members.get(name).unwrap_or(&self.null)
     }
 
-    fn kind(self) -> &'a str {
-        match self.get("type") {
-            Value::Str(kind) => kind,
-            _ => "",
-        }
+    fn kind(&self) -> String {
+        serde_json::from_str(self.get("type").text()).unwrap_or_default()
     }
 
     /// The reply if the key has the value `found`, and the value that is written. `may_create` is whether a `cas` can ask for
     /// the key to be created.
-    fn apply(self, found: Option<&Value>, may_create: bool) -> (Reply, Option<&'a Value>) {
-        let creates =
-            may_create && !matches!(self.get("create_if_not_exists"), Value::Null | Value::Bool(false));
+    fn apply(&self, found: Option<&Json>, may_create: bool) -> (Reply, Option<&Json>) {
+        let creates = may_create && !matches!(self.get("create_if_not_exists").text(), "null" | "false");
         let no_such_key = || (refusal(errors::NO_SUCH_KEY, "key does not exist"), None);
-        match (self.kind(), found) {
-            ("read", Some(value)) => (vec![("type", "read_ok".into()), ("value", value.clone())], None),
+        match (self.kind().as_str(), found) {
+            ("read", Some(value)) => (
+                vec![("type", Json::of("read_ok")), ("value", value.clone())],
+                None,
+            ),
             ("read", None) => no_such_key(),
-            ("write", _) => (vec![("type", "write_ok".into())], Some(self.get("value"))),
+            ("write", _) => (vec![("type", Json::of("write_ok"))], Some(self.get("value"))),
             ("cas", None) if !creates => no_such_key(),
             // Some nodes look for these words.
             ("cas", Some(value)) if value != self.get("from") => {
                 let text = format!(
                     "current value {} is not {}",
-                    to_json(value),
-                    to_json(self.get("from"))
+                    value.text(),
+                    self.get("from").text()
                 );
                 (refusal(errors::PRECONDITION_FAILED, &text), None)
             }
-            ("cas", _) => (vec![("type", "cas_ok".into())], Some(self.get("to"))),
+            ("cas", _) => (vec![("type", Json::of("cas_ok"))], Some(self.get("to"))),
             _ => (self.not_supported(), None),
         }
     }
 
-    fn not_supported(self) -> Reply {
+    fn not_supported(&self) -> Reply {
         refusal(
             errors::NOT_SUPPORTED,
             &format!("there is no request `{}`", self.kind()),
@@ -111,9 +173,9 @@ impl<'a> ServiceRequest<'a> {
 
 fn refusal(code: i64, text: &str) -> Reply {
     vec![
-        ("type", "error".into()),
-        ("code", code.into()),
-        ("text", text.into()),
+        ("type", Json::of("error")),
+        ("code", Json::of(code)),
+        ("text", Json::of(text)),
     ]
 }
 
@@ -132,29 +194,38 @@ impl Dice {
 /// back.
 #[derive(Default)]
 struct Sequential {
-    newest: BTreeMap<Value, Value>,
+    newest: BTreeMap<Key, Json>,
     /// The number of the newest state.
     last: usize,
     /// The key of each recent change, and its value before. The last one led to the newest state.
-    changes: VecDeque<(Value, Option<Value>)>,
-    /// The number of the state that each client saw last.
-    seen: BTreeMap<String, usize>,
+    changes: VecDeque<(Key, Option<Json>)>,
+    /// The number of the state that each client saw last, and when.
+    seen: BTreeMap<String, (usize, Instant)>,
 }
 
 impl Sequential {
-    fn apply(&mut self, client: &str, request: ServiceRequest<'_>, dice: &mut Dice) -> Reply {
-        let (key, seen) = (
-            request.get("key"),
-            self.seen.entry(client.to_owned()).or_default(),
-        );
-        let behind = dice.below((self.last - *seen).min(self.changes.len()) + 1);
+    /// The reply, and whether it comes from an outdated value.
+    fn apply(
+        &mut self,
+        client: &str,
+        request: &ServiceRequest,
+        now: Instant,
+        dice: &mut Dice,
+    ) -> (Reply, bool) {
+        let key = &request.get("key").key();
+        let (seen, asked) = self.seen.entry(client.to_owned()).or_insert((0, now));
+        let most = (self.last - *seen).min(self.changes.len());
+        let behind = match now - std::mem::replace(asked, now) < LONG_SILENCE {
+            true => dice.below(most + 1),
+            false => most,
+        };
         let mut later = self.changes.range(self.changes.len() - behind..);
         let next_change = later.find(|(changed, _)| changed == key);
         let found = next_change.map_or_else(|| self.newest.get(key), |(_, before)| before.as_ref());
         let (reply, written) = request.apply(found, true);
         if written.is_none() || written == found {
             *seen = self.last - behind;
-            return reply;
+            return (reply, found != self.newest.get(key));
         }
         let (reply, written) = request.apply(self.newest.get(key), true);
         if let Some(value) = written {
@@ -166,7 +237,7 @@ impl Sequential {
             }
         }
         *seen = self.last;
-        reply
+        (reply, false)
     }
 }
 
@@ -175,28 +246,32 @@ impl Sequential {
 struct LastWriteWins([Replica; 2]);
 
 /// A value, after the time of its write and the replica that took it.
-type Stamped = (u64, usize, Value);
+type Stamped = (u64, usize, Json);
 
 #[derive(Default)]
 struct Replica {
     clock: u64,
-    store: BTreeMap<Value, Stamped>,
+    store: BTreeMap<Key, Stamped>,
     /// The writes of the other replica that it has not heard of.
-    unheard: Vec<(Value, Stamped)>,
+    unheard: Vec<(Key, Stamped)>,
 }
 
 impl LastWriteWins {
-    fn apply(&mut self, request: ServiceRequest<'_>, dice: &mut Dice) -> Reply {
+    fn apply(&mut self, request: &ServiceRequest, dice: &mut Dice) -> Reply {
         // With every second request, one of them learns from the other.
         if let Some(replica) = self.0.get_mut(dice.below(4)) {
             for (key, theirs) in replica.unheard.drain(..) {
                 replica.clock = replica.clock.max(theirs.0);
-                if replica.store.get(&key).is_none_or(|ours| *ours < theirs) {
+                if replica
+                    .store
+                    .get(&key)
+                    .is_none_or(|ours| (ours.0, ours.1) < (theirs.0, theirs.1))
+                {
                     replica.store.insert(key, theirs);
                 }
             }
         }
-        let (key, at) = (request.get("key"), dice.below(2));
+        let (key, at) = (&request.get("key").key(), dice.below(2));
         let replica = &mut self.0[at];
         let (reply, written) = request.apply(replica.store.get(key).map(|(.., value)| value), false);
         if let Some(value) = written {
@@ -212,10 +287,13 @@ impl LastWriteWins {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+    use std::sync::LazyLock;
 
     use serde_json::json;
 
     use super::*;
+
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
     fn ask(
         services: &mut Services,
@@ -223,8 +301,8 @@ mod tests {
         service: &str,
         body: serde_json::Value,
     ) -> serde_json::Value {
-        let answer = services
-            .answer(&Message::new(client, service, &body).unwrap())
+        let (answer, _) = services
+            .answer(&Message::new(client, service, &body).unwrap(), *START)
             .unwrap();
         assert_eq!((answer.src.as_str(), answer.dest.as_str()), (service, client));
         let answer: serde_json::Value = serde_json::from_str(answer.body.get()).unwrap();
@@ -264,14 +342,16 @@ mod tests {
         let services = &mut Services::default();
         let mut answer = |body: &str| {
             let line = format!(r#"{{"src": "n1", "dest": "lin-kv", "body": {body}}}"#);
-            let answer = services.answer(&serde_json::from_str(&line).unwrap()).unwrap();
+            let (answer, _) = services
+                .answer(&serde_json::from_str(&line).unwrap(), *START)
+                .unwrap();
             answer.body.get().to_owned()
         };
         answer(r#"{"type": "write", "key": {"a": 1, "b": [2]}, "value": [1234567890123456789012345, 0.5]}"#);
         let read = answer(r#"{"type": "read", "key": {"b": [2], "a": 1}, "create_if_not_exists": null}"#);
         assert_eq!(
             read,
-            r#"{"type":"read_ok","value":[1234567890123456789012345,0.5]}"#
+            r#"{"type":"read_ok","value":[1234567890123456789012345, 0.5]}"#
         );
     }
 
@@ -342,6 +422,43 @@ mod tests {
             errors::NOT_SUPPORTED
         );
         let other = Message::new("n1", "n2", &json!({})).unwrap();
-        assert!(services.answer(&other).is_none());
+        assert!(services.answer(&other, *START).is_none());
+    }
+
+    #[test]
+    fn a_float_stays_a_float_and_is_no_integer() {
+        for service in ["lin-kv", "seq-kv", "lww-kv"] {
+            let (services, value) = (&mut Services::default(), json!({"a": [2.0, 2]}));
+            ask(
+                services,
+                "n1",
+                service,
+                json!({"type": "write", "key": "x", "value": value}),
+            );
+            let seen = [(); 40].map(|()| read(services, "n1", service));
+            assert_eq!(seen[39].to_string(), r#"{"a":[2.0,2]}"#, "{service}");
+            for (from, kind) in [(json!({"a": [2, 2]}), "error"), (value, "cas_ok")] {
+                let cas = json!({"type": "cas", "key": "x", "from": from, "to": 0});
+                assert_eq!(ask(services, "n1", service, cas)["type"], kind, "{service}");
+            }
+        }
+    }
+
+    #[test]
+    fn seq_kv_gets_no_fresher_by_waiting() {
+        let services = &mut Services::default();
+        for value in 1..=20 {
+            write(services, &format!("n{value}"), "seq-kv", value);
+        }
+        for value in 1..=20 {
+            let read = Message::new(
+                &format!("n{value}"),
+                "seq-kv",
+                &json!({"type": "read", "key": "x"}),
+            );
+            let (answer, is_stale) = services.answer(&read.unwrap(), *START + LONG_SILENCE).unwrap();
+            let expected = format!(r#"{{"type":"read_ok","value":{value}}}"#);
+            assert_eq!((answer.body.get(), is_stale), (&*expected, value < 20));
+        }
     }
 }

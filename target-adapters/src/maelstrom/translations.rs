@@ -1,13 +1,13 @@
 //! The requests of Maelstrom's workloads, and what their replies mean.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::{Arc, Mutex};
 
 use partita_history::Value;
 use partita_history::object::OTHER_VALUE;
 
 use super::client::{CallError, Rpc, Translation};
-use super::diagnostics::DiagnosticKind;
+use super::diagnostics::{DiagnosticKind, quoted};
 use super::errors;
 use crate::client_skeleton::to_json;
 use crate::{Completion, Request, lock, micro_ops};
@@ -84,8 +84,17 @@ impl Translation for AddAndRead {
             rpc.call("read", vec![], Some(self.contents)).await?,
             self.is_count,
         ) {
-            (contents @ Value::Int(_), true) | (contents @ Value::List(_), false) => {
-                Ok(Completion::ok(contents))
+            (count @ Value::Int(_), true) => Ok(Completion::ok(count)),
+            (Value::List(mut elements), false) => {
+                if let Some(element) = remove_repeats(&mut elements) {
+                    let text = format!(
+                        "has {} more than once in a `read_ok`. It counts once, as in Maelstrom; does the node keep a \
+                         list where it needs a set?",
+                        quoted(&to_json(&element))
+                    );
+                    rpc.report(DiagnosticKind::RepeatedElement, text);
+                }
+                Ok(Completion::ok(Value::List(elements)))
             }
             // So Go writes a list that has never had an item.
             (Value::Null, false) => Ok(Completion::ok(Value::List(Vec::new()))),
@@ -93,6 +102,19 @@ impl Translation for AddAndRead {
             (_, false) => Err(rpc.malformed(&format!("`{}` must be a list", self.contents))),
         }
     }
+}
+
+/// Maelstrom takes the list in a reply as a set. Returns the first element that was repeated.
+fn remove_repeats(elements: &mut Vec<Value>) -> Option<Value> {
+    let (mut seen, mut repeated) = (HashSet::with_capacity(elements.len()), None);
+    elements.retain(|element| {
+        let is_new = seen.insert(element.clone());
+        if !is_new {
+            repeated.get_or_insert_with(|| element.clone());
+        }
+        is_new
+    });
+    repeated
 }
 
 /// `lin-kv`.

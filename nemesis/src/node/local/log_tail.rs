@@ -7,14 +7,30 @@ use std::path::Path;
 /// No tail is longer than this, in bytes, however long its lines are.
 const LONGEST: u64 = 64 * 1024;
 
-/// The last lines of a file. Bytes that are not UTF-8 are replaced.
-pub(crate) fn tail(path: &Path, lines: usize) -> io::Result<String> {
+/// How far back the beginning of a stack trace is looked for, in bytes. Go may print those of all its goroutines.
+const TRACE_MAX: u64 = 4 << 20;
+
+/// What a log says about the exit of its program: the gist of the stack trace in which it ends, or else its last lines.
+pub(crate) fn last_words(path: &Path, lines: usize) -> io::Result<String> {
+    let trace = partita_target::stack_trace::ending(&last_bytes(path, TRACE_MAX)?);
+    trace
+        .filter(|trace| trace.len() as u64 <= LONGEST)
+        .map_or_else(|| tail(path, lines), Ok)
+}
+
+/// Bytes that are not UTF-8 are replaced.
+fn last_bytes(path: &Path, most: u64) -> io::Result<String> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
-    file.seek(SeekFrom::Start(length.saturating_sub(LONGEST)))?;
+    file.seek(SeekFrom::Start(length.saturating_sub(most)))?;
     let mut bytes = Vec::new();
-    file.take(LONGEST).read_to_end(&mut bytes)?;
-    let text = String::from_utf8_lossy(&bytes);
+    file.take(most).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// The last lines of a file.
+pub(crate) fn tail(path: &Path, lines: usize) -> io::Result<String> {
+    let text = last_bytes(path, LONGEST)?;
     let all: Vec<&str> = text.lines().collect();
     Ok(all[all.len().saturating_sub(lines)..].join("\n"))
 }

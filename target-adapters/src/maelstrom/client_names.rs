@@ -1,0 +1,51 @@
+//! The names under which nodes know their clients. As in Maelstrom they count from `c0`, those that send `init` come first, and
+//! a name outlives a process of the history: nodes may rely on one client's `msg_id` never beginning again.
+
+use std::collections::BTreeMap;
+
+use partita_history::object;
+
+/// The client that sends `init` to this node.
+pub(super) fn init_client(node: usize) -> String {
+    format!("c{node}")
+}
+
+/// Whether a client keeps its name for another process, by Maelstrom's rule for the workloads on this object.
+pub(super) fn is_reused(object: &str, had_unknown_outcome: bool) -> bool {
+    // A new consumer has lost its positions, and a node may keep them by its name.
+    object != object::LOG.name
+        && (!had_unknown_outcome || matches!(object, "register" | "multi-register" | "multi-list" | "ids"))
+}
+
+/// The clients of one cluster.
+pub(super) struct ClientNames {
+    next: usize,
+    /// By node: the names that no process has now, each with its last `msg_id`.
+    free: Vec<Vec<(String, i64)>>,
+    pub(super) by_process: BTreeMap<u64, String>,
+}
+
+impl ClientNames {
+    pub(super) fn new(nodes: usize) -> ClientNames {
+        ClientNames {
+            next: nodes,
+            free: vec![Vec::new(); nodes],
+            by_process: BTreeMap::new(),
+        }
+    }
+
+    /// A name for a client of this node, and the last `msg_id` sent under it.
+    pub(super) fn take(&mut self, node: usize, process: Option<u64>) -> (String, i64) {
+        let (name, last_id) = self.free[node].pop().unwrap_or_else(|| {
+            self.next += 1;
+            (format!("c{}", self.next - 1), 0)
+        });
+        self.by_process
+            .extend(process.map(|process| (process, name.clone())));
+        (name, last_id)
+    }
+
+    pub(super) fn give_back(&mut self, node: usize, name: String, last_id: i64) {
+        self.free[node].push((name, last_id));
+    }
+}
