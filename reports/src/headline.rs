@@ -18,11 +18,12 @@ pub(crate) struct Headline {
 impl Headline {
     pub(crate) fn of(run: &Run) -> Headline {
         let summary = &run.summary;
-        // The verdict's reason is that of the first check that made it.
+        // The check that gave the verdict its reason, or else the first that made it.
         let check = summary
             .checks
             .iter()
-            .find(|check| check.verdict == summary.verdict)
+            .filter(|check| check.verdict == summary.verdict)
+            .min_by_key(|check| check.reason != summary.reason)
             .filter(|check| check.verdict == Verdict::Invalid);
         let extent = check.and_then(extent);
         let text = match check.and_then(|check| check.anomalies.first()) {

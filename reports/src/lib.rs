@@ -47,6 +47,8 @@ mod terminal_summary;
 mod transaction_labels;
 mod view;
 
+#[doc(hidden)]
+pub use anomaly_context::undelivered::undelivered_write;
 pub use availability_figures::{Availability, Leadership, availability, leadership};
 #[expect(deprecated, reason = "their released paths")]
 pub use deprecated::{elected, lines, tested};

@@ -543,7 +543,13 @@ impl<'h, 'o> Set<'h, 'o> {
             let values = others
                 .iter()
                 .map(|other| shown(self.elements[other.place as usize].value));
-            story += &format!(" The same holds for {}.", list_first(values, NAMED_MAX));
+            let named = list_first(values, NAMED_MAX);
+            // Other nodes may lack those.
+            story += &match (*kind == LOST && self.finals.certain.len() > 1, others.len()) {
+                (true, 1) => format!(" 1 more is missing on some node: {named}."),
+                (true, more) => format!(" {more} more are missing on some node: {named}."),
+                (false, _) => format!(" The same holds for {named}."),
+            };
         }
         ops.push(read);
         findings.violation(kind, all.len(), &ops, sentence(&story));

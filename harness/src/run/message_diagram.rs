@@ -1,22 +1,26 @@
 //! Builds the sequence diagram of the messages before a violation, or at the start or end of a run, if the target recorded them.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
-use partita_history::{History, OpId};
+use partita_history::{History, OpId, Operation};
 use partita_reports::run::Summary;
 use partita_reports::sequence::{Arrow, Diagram, Mark, MarkKind};
-use partita_targets::{MESSAGES, RecordedMessage};
+use partita_targets::{CLIENT_NAMES, MESSAGES, RecordedMessage};
 
 use super::directory;
+use crate::files;
 
 /// More arrows than these are hard to read.
 const ARROWS_MAX: usize = 60;
 /// How far back the drawing may begin: longer than it takes to send that many.
 const WINDOW_US: u64 = 2_000_000;
+
+/// How long after its addition the messages with an element are followed, and how long each may take to arrive.
+const SPREAD_US: u64 = 5_000_000;
 
 /// How many sendings and arrivals the diagram of a run's start has. A browser still opens that at once.
 const START_EVENTS: usize = 4_000;
@@ -47,7 +51,8 @@ pub(crate) fn of_the_start(run: &Path, nodes: &[String]) -> io::Result<Option<Di
     )
 }
 
-/// Draws the last messages before the first violation became certain, or before the last operation ended.
+/// Draws the last messages before the first violation became certain, or before the last operation ended. For an
+/// element that never reached a node, it draws those after its addition.
 ///
 /// # Errors
 /// When the records can't be read.
@@ -57,6 +62,37 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
     };
     let anomaly = summary.checks.iter().find_map(|check| check.anomalies.first());
     let last = anomaly.and_then(|anomaly| history.get(anomaly.culprit));
+    let names: BTreeMap<u64, String> = files::read_json(&run.join(CLIENT_NAMES)).unwrap_or_default();
+    let name = |process| {
+        names
+            .get(&process)
+            .cloned()
+            .unwrap_or_else(|| format!("c{process}"))
+    };
+    // The story has the numbers of the history.
+    let with_legend = |mut diagram: Diagram| {
+        let involved = anomaly.iter().flat_map(|anomaly| &anomaly.operations);
+        let processes: BTreeSet<u64> = involved
+            .filter_map(|&id| Some(history.get(id)?.process))
+            .collect();
+        for process in processes {
+            if let Some(name) = names.get(&process).filter(|name| diagram.lanes.contains(name)) {
+                diagram.title += &format!("; client {process} is {name}");
+            }
+        }
+        diagram
+    };
+    let write = anomaly.and_then(|anomaly| partita_reports::undelivered_write(history, anomaly));
+    if let Some((write, lacking)) = write.zip(last.and_then(|read| read.node)) {
+        let start = zero + write.invoked.time / 1_000;
+        // The run's clock and that of the messages were not set at quite the same moment.
+        let window = start.saturating_sub(WINDOW_US)..=start + 2 * SPREAD_US;
+        let records = read_nodes(run, &summary.nodes, &|at| window.contains(&at))?.concat();
+        let client = name(write.process);
+        if let Some(diagram) = draw_spread(records, zero, &summary.nodes, &write, &client, lacking) {
+            return Ok(Some(with_legend(diagram)));
+        }
+    }
     let last = last.or_else(|| history.operations().last());
     let end = zero
         + last.map_or(0, |operation| {
@@ -66,7 +102,7 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
     let window = end.saturating_sub(WINDOW_US)..=end + WINDOW_US;
     let mut records = read_nodes(run, &summary.nodes, &|at| window.contains(&at))?.concat();
     records.retain(|record| record.arrived || record.at_us <= end);
-    let client = |&id: &OpId| Some(format!("c{}", history.get(id)?.process));
+    let client = |&id: &OpId| Some(name(history.get(id)?.process));
     let violation = anomaly.and_then(|anomaly| {
         Some(MarkedViolation {
             name: &anomaly.name,
@@ -74,13 +110,87 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
             others: anomaly.operations.iter().filter_map(client).collect(),
         })
     });
-    Ok(draw(
-        records,
-        zero,
-        &summary.nodes,
-        violation.as_ref(),
-        ARROWS_MAX,
-    ))
+    Ok(draw(records, zero, &summary.nodes, violation.as_ref(), ARROWS_MAX).map(with_legend))
+}
+
+/// Draws how an element spread after `client` had added it, and marks a lost message that kept it from the node `lacking`.
+fn draw_spread(
+    mut records: Vec<RecordedMessage>,
+    zero: u64,
+    nodes: &[String],
+    write: &Operation<'_>,
+    client: &str,
+    lacking: &str,
+) -> Option<Diagram> {
+    records.sort_by_key(|record| record.at_us);
+    let (arrivals, mut sent): (Vec<_>, Vec<_>) = records.into_iter().partition(|record| record.arrived);
+    let element = write.input.to_string();
+    let has_element = |record: &RecordedMessage| mentions(&record.body, &element);
+    sent.drain(
+        ..sent
+            .iter()
+            .position(|record| record.src == client && has_element(record))?,
+    );
+    let (request, end) = (sent[0].id, sent[0].at_us + SPREAD_US);
+    let reply = sent
+        .iter()
+        .find(|record| record.dest == client)
+        .map(|record| record.id);
+    let arrived: BTreeSet<u64> = arrivals.iter().map(|record| record.id).collect();
+    // Only a node that has heard of the element can pass it on; from others, the same number means something else.
+    let mut informed = BTreeSet::from([sent[0].dest.clone()]);
+    sent.retain(|record| {
+        let is_gossip = record.at_us <= end && informed.contains(&record.src) && nodes.contains(&record.dest);
+        // A long body is recorded only in part.
+        let spreads = is_gossip && (has_element(record) || !record.body.ends_with('}'));
+        if spreads && arrived.contains(&record.id) {
+            informed.insert(record.dest.clone());
+        }
+        spreads || record.id == request || Some(record.id) == reply
+    });
+    let lost =
+        (0..sent.len()).filter(|&at| !arrived.contains(&sent[at].id) && nodes.contains(&sent[at].dest));
+    let lost = lost.filter(|&at| sent[at].dest == lacking || !informed.contains(&sent[at].dest));
+    let lost = lost
+        .min_by_key(|&at| sent[at].dest != lacking)
+        .map(|at| sent.remove(at));
+    sent.truncate(ARROWS_MAX - 1);
+    sent.extend(lost.iter().cloned().chain(arrivals));
+    // A page shows the first few lanes.
+    let ends = lost
+        .iter()
+        .flat_map(|lost| [lost.src.as_str(), lost.dest.as_str()]);
+    let mut lanes = vec![client.to_owned()];
+    for name in write
+        .node
+        .into_iter()
+        .chain(ends)
+        .chain([lacking])
+        .chain(nodes.iter().map(String::as_str))
+    {
+        if !lanes.iter().any(|lane| lane == name) {
+            lanes.push(name.to_owned());
+        }
+    }
+    let mark = lost.map(|lost| Mark {
+        lane: lanes.iter().position(|lane| *lane == lost.dest),
+        time_us: lost.at_us.saturating_sub(zero),
+        kind: MarkKind::Violation,
+        text: "dropped".to_owned(),
+    });
+    Some(Diagram {
+        title: format!("how {element} spread, which {lacking} lacks in the end"),
+        marks: mark.into_iter().collect(),
+        ..draw(sent, zero, &lanes, None, ARROWS_MAX)?
+    })
+}
+
+/// Whether a body, which may be cut short, has this word other than as the number of a message.
+fn mentions(body: &str, word: &str) -> bool {
+    let words = body.split(|it: char| !it.is_alphanumeric() && !"_-.".contains(it));
+    let words = words.filter(|word| !word.is_empty());
+    let mut pairs = words.clone().zip(words.skip(1));
+    pairs.any(|(before, it)| it == word && !["msg_id", "in_reply_to"].contains(&before))
 }
 
 /// A violation, with clients by the names under which nodes know them.
@@ -326,5 +436,39 @@ mod tests {
             (mark.lane, mark.time_us, mark.text.as_str()),
             (Some(0), 62, "stale read")
         );
+    }
+
+    #[test]
+    fn an_element_is_followed_to_the_hop_that_lost_it() {
+        let mut records = Vec::new();
+        for (id, (src, dest, body, arrives)) in (0..).zip([
+            ("c4", "n0", r#"{"message":7}"#, true),
+            ("n0", "n3", r#"{"msg_id": 7, "new":[17]}"#, false),
+            ("n2", "n3", r#"{"round":7}"#, false),
+            ("n0", "n1", r#"{"new":[6,7]}"#, true),
+            ("n0", "c4", "{}", true),
+            ("n1", "n2", r#"{"new":[7]}"#, false),
+        ]) {
+            let record = |arrived| RecordedMessage {
+                at_us: id,
+                arrived,
+                src: src.into(),
+                dest: dest.into(),
+                id,
+                word: String::new(),
+                body: body.into(),
+            };
+            records.push(record(false));
+            records.extend(arrives.then(|| record(true)));
+        }
+        let history = History::from_calls([partita_history::Call::new(0, 0..1, "add", 7)]).unwrap();
+        let nodes = ["n0", "n1", "n2", "n3"].map(str::to_owned);
+        let diagram = draw_spread(records, 0, &nodes, &history.operation(0), "c4", "n3").unwrap();
+        assert_eq!(
+            Vec::from_iter(diagram.arrows.iter().map(|arrow| arrow.sent_us)),
+            [0, 3, 4, 5]
+        );
+        let mark = &diagram.marks[0];
+        assert_eq!((&*diagram.lanes[mark.lane.unwrap()], mark.time_us), ("n2", 5));
     }
 }

@@ -6,6 +6,7 @@
 mod lost_values;
 mod partitions;
 mod role_history;
+pub(crate) mod undelivered;
 
 use std::ops::RangeInclusive;
 
@@ -61,13 +62,15 @@ pub(crate) fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
     let other_answered = other.and_then(|other| context.other_answered(other));
     let (hit, hits) = context.hits(&culprit, &others);
     let lost = lost_values::lost(run, &context.labels, anomaly, &culprit);
+    let undelivered = undelivered::evidence(run, anomaly, &culprit);
     let gists = [
         lost.as_ref().and_then(|it| it.gist.clone()),
+        undelivered.as_ref().and_then(|it| it.gist.clone()),
         answered.as_ref().and_then(|it| it.gist.clone()),
         other_answered.as_ref().and_then(|it| it.gist.clone()),
         hit,
     ];
-    let mut sentences: Vec<String> = [lost, answered, other_answered]
+    let mut sentences: Vec<String> = [lost, undelivered, answered, other_answered]
         .into_iter()
         .flatten()
         .flat_map(|it| it.sentences)

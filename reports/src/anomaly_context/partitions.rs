@@ -1,6 +1,7 @@
 //! Works out which nodes a node was cut off from, and when it had no majority.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use partita_history::{DirectedLink, FaultEvent, FaultOutcome, FaultPhase};
 
@@ -46,6 +47,20 @@ fn cuts(faults: &[FaultEvent]) -> Vec<Cut<'_>> {
         .collect();
     cuts.sort_by_key(|cut| cut.from.0);
     cuts
+}
+
+/// When the first cut of a link in this interval began, and when it was healed.
+pub(super) fn link_cut(
+    faults: &[FaultEvent],
+    from: &str,
+    to: &str,
+    times: &RangeInclusive<u64>,
+) -> Option<(u64, Option<u64>)> {
+    let cut = cuts(faults).into_iter().find(|cut| {
+        let has_link = cut.links.iter().any(|link| link.from == from && link.to == to);
+        has_link && (cut.in_force(*times.start()) || times.contains(&cut.from.0))
+    })?;
+    Some((cut.from.0, cut.to.map(|(healed, _)| healed)))
 }
 
 /// A description of how partitions cut a node off.

@@ -260,7 +260,7 @@ fn a_lost_element_has_a_story_and_arrivals() {
     assert_eq!(
         set.check.anomalies[0].story,
         "Client 100 added 7, and n1 acknowledged it at 0.001 s. The final read of n3 at 10.008 s, 10.01 s later, lacks it; \
-         those of n1 and n2 have it. The same holds for 8."
+         those of n1 and n2 have it. 1 more is missing on some node: 8."
     );
     assert_eq!(
         (set.count(Fate::Lost), &set.nodes),
