@@ -2,6 +2,8 @@
 //!
 //! Nodes have converged when they agree and the run's own check finds nothing missing. Counters can agree by accident, and a
 //! write of unknown outcome can still be on its way, so one more round must show the same a little later.
+//!
+//! Where rounds could give another verdict than Maelstrom's, its nodes get [what it does](reads_once): a pause, and one read.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -11,11 +13,13 @@ use std::time::Duration;
 use partita_checker::Verdict;
 use partita_generator::{Client, Generator, Op, Poll, Random, Turn, random};
 use partita_history::{EventType, OpEvent, Value};
+use partita_targets::{Relay, Remark};
 use tokio::time::{Instant, sleep};
 
 use super::lock;
 use super::offline_checker::{read_history, until};
 use super::setup::RunContext;
+use super::startup::LiveCluster;
 use crate::plan::Plan;
 
 /// The least patience with nodes that have not converged: what Maelstrom waits before its final reads.
@@ -30,6 +34,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 const TICK: Duration = Duration::from_millis(20);
 /// More final reads than these are not taken from a workload, whose generator may never end.
 const READS_MAX: usize = 100_000;
+
+/// The share by which Maelstrom's count of messages must exceed ours to be worth a note.
+const UNCOUNTED_SHARE_MIN: f64 = 0.05;
 
 /// The generator of the rounds. Its clones share their state.
 #[derive(Clone)]
@@ -77,6 +84,8 @@ enum End {
     Apart,
     /// They have not, and the last round still brought something new.
     Changing,
+    /// There was to be only one, and the check of the history judges it.
+    ReadOnce,
 }
 
 impl Rounds {
@@ -242,14 +251,55 @@ pub(super) struct Convergence {
     pub(super) unsettled: Option<String>,
     /// Whether all nodes stopped answering.
     pub(super) is_unread: bool,
+    pub(super) note: Option<Remark>,
+}
+
+/// Whether nodes are left alone for all the time that they have, and then read once. Earlier reads could cure a stale node, or
+/// end the run before the messages that count against a limit are sent.
+fn reads_once(relay: &dyn Relay, plan: &Plan, operations: u64) -> bool {
+    let may_hold = |limit| relay.sent_by_servers() as f64 / operations as f64 <= limit;
+    relay.reads_have_effects() || plan.max_msgs_per_op.is_some_and(may_hold)
+}
+
+/// A note if Maelstrom would count clearly more messages than the `sent` ones. Nodes that had converged sent `idle_rate` a
+/// second, and the rounds `took` less time than it waits.
+fn uncounted_messages(sent: u64, idle_rate: f64, took: Duration, operations: u64) -> Option<Remark> {
+    let uncounted = idle_rate * PATIENCE_MIN.saturating_sub(took).as_secs_f64();
+    (uncounted > UNCOUNTED_SHARE_MIN * sent as f64).then(|| {
+        Remark::Note(format!(
+            "The nodes still sent {idle_rate:.0} messages a second after they had converged. Maelstrom waits {} s before its \
+             final reads, so at that rate it would count about {:.1} messages per operation between servers. With \
+             --max-msgs-per-op, Partita waits as long.",
+            PATIENCE_MIN.as_secs(),
+            (sent as f64 + uncounted) / operations as f64
+        ))
+    })
 }
 
 /// Runs the rounds, which the clients must be working on.
-pub(super) async fn wait(run: &RunContext<'_>, rounds: &Rounds) -> Convergence {
+pub(super) async fn wait(run: &RunContext<'_>, live: &LiveCluster, rounds: &Rounds) -> Convergence {
     let patience = run.target.convergence_limit().max(PATIENCE_MIN);
     let patience = patience.max(Duration::from_millis(run.plan.operation_timeout_ms).saturating_mul(2));
     let start = Instant::now();
-    let (count, end) = rounds.repeat(patience, || is_complete(run)).await;
+    let relay = live.faults.cluster.relay();
+    let sent = || relay.map_or(0, Relay::sent_by_servers);
+    let operations = live.recorder.counts().invoked + u64::from(run.plan.concurrency);
+    // When the nodes last came to agree, and how many messages they had sent by then.
+    let mut agreed = (start, sent());
+    let (count, end) = if relay.is_some_and(|relay| reads_once(relay, run.plan, operations)) {
+        run.progress
+            .line(&format!("waiting {} s, as Maelstrom does", patience.as_secs()));
+        sleep(patience).await;
+        rounds.round(patience).await;
+        (1, End::ReadOnce)
+    } else {
+        let is_complete = || {
+            agreed = (Instant::now(), sent());
+            is_complete(run)
+        };
+        rounds.repeat(patience, is_complete).await
+    };
+    let idle_rate = (sent() - agreed.1) as f64 / agreed.0.elapsed().max(PAUSE_MAX).as_secs_f64();
     let seconds = start.elapsed().as_secs();
     let state = lock(&rounds.0);
     let silent = run
@@ -266,6 +316,10 @@ pub(super) async fn wait(run: &RunContext<'_>, rounds: &Rounds) -> Convergence {
                 "seen {} ms after the final reads began; {asked}",
                 time.as_millis()
             ),
+            End::ReadOnce => format!(
+                "judged by one read of each node, after {} s without requests",
+                patience.as_secs()
+            ),
             End::Apart | End::Changing => format!("not seen in {seconds} s; {asked}"),
         },
         unsettled: match silent.is_empty() {
@@ -277,6 +331,7 @@ pub(super) async fn wait(run: &RunContext<'_>, rounds: &Rounds) -> Convergence {
                 patience.as_secs()
             )),
         },
+        note: uncounted_messages(sent(), idle_rate, start.elapsed(), operations),
         is_unread: silent.len() == state.nodes.len(),
     }
 }
@@ -361,5 +416,14 @@ mod tests {
             [End::Apart, End::Changing, End::Apart]
         );
         assert!(lock(&mute.0.0).nodes[1].is_silent);
+    }
+
+    #[test]
+    fn idle_gossip_gets_a_note_with_maelstroms_figure() {
+        let note = |rate, seconds| uncounted_messages(2_000, rate, Duration::from_secs(seconds), 100);
+        assert!(
+            matches!(note(100.0, 2), Some(Remark::Note(text)) if text.contains("about 28.0 messages per"))
+        );
+        assert_eq!([note(0.0, 2), note(5.0, 2), note(100.0, 11)], [None, None, None]);
     }
 }

@@ -171,7 +171,7 @@ async fn final_reads(
     let mut converged = None;
     let time_is_up = async {
         if let Some(rounds) = &rounds {
-            let outcome = converged.insert(eventual_final_reads::wait(run, rounds).await);
+            let outcome = converged.insert(eventual_final_reads::wait(run, live, rounds).await);
             return if outcome.is_unread {
                 Unfinished::Late
             } else {
@@ -200,6 +200,7 @@ async fn final_reads(
     work.await?;
     let unread = operations.failed_reads(FailedReads::clone).unwrap_or_default();
     if let Some(outcome) = converged {
+        observed.remarks.extend(outcome.note);
         observed.fact("convergence", outcome.description);
         observed.unsettled = outcome.unsettled;
     }

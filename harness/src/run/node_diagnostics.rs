@@ -84,6 +84,12 @@ pub(super) fn refusals(cluster: &Cluster) -> Option<String> {
     })
 }
 
+/// Whether recovery and final reads would say nothing: a node broke the protocol, or one of Maelstrom's crashed, which takes
+/// its state with it.
+pub(super) fn ends_the_run(cluster: &Cluster, remarks: &[Remark]) -> bool {
+    breach(remarks).is_some() || cluster.relay().is_some() && !cluster.unexpected_exits().is_empty()
+}
+
 /// How nodes broke the protocol, if they did.
 pub(super) fn breach(remarks: &[Remark]) -> Option<String> {
     joined(remarks, |remark| match remark {

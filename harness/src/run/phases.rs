@@ -108,12 +108,12 @@ async fn test(
     // 5. All faults are healed, and everything that was used is read once more.
     observed.unsettled = Some("the run ended before its final reads were done".into());
     let remarks = || node_diagnostics::of(cluster, &*live.clients.factory.target);
-    if observed.ended == EndReason::Violation || node_diagnostics::breach(&remarks()).is_some() {
+    if observed.ended == EndReason::Violation || node_diagnostics::ends_the_run(cluster, &remarks()) {
         cluster.final_heal()?;
     } else {
         heal_and_final_reads::heal_and_read(run, &live, online, next_process, observed).await?;
     }
-    observed.remarks = remarks();
+    observed.remarks.extend(remarks());
     if let Some(relay) = cluster.relay() {
         observed.messages = Some(relay.finish().map_err(anyhow::Error::msg)?);
         actual_message_latency::record(run.plan.latency_ms, observed);

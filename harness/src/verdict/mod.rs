@@ -111,8 +111,14 @@ pub(crate) fn reason(summary: &Summary) -> String {
         .checks
         .iter()
         .filter(|check| check.verdict == summary.verdict);
-    // Answers that were not understood are why the other checks had too little to judge.
-    if let Some(check) = deciding.min_by_key(|check| CheckKind::of(check) != CheckKind::Answers)
+    let is_cause = |kind| match kind {
+        // Answers that were not understood are why the other checks had too little to judge.
+        CheckKind::Answers => true,
+        // For Maelstrom a crash outweighs all results, and gives the exit code.
+        CheckKind::Processes => summary.target == "maelstrom",
+        _ => false,
+    };
+    if let Some(check) = deciding.min_by_key(|check| !is_cause(CheckKind::of(check)))
         && summary.verdict != Verdict::Valid
         && !was_interrupted
     {

@@ -38,6 +38,7 @@ mod logs;
 mod maelstrom;
 mod maelstrom_command;
 mod maelstrom_network;
+mod maelstrom_verdicts;
 mod maelstrom_workloads;
 mod mariadb;
 mod new_samples;

@@ -97,6 +97,9 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
     if !flags.json && flags.repetition.is_none() {
         notes.iter().for_each(|note| say(note));
     }
+    if flags.repetition.is_none() {
+        flags.warnings().for_each(|warning| say(&warning));
+    }
     if flags.print_command {
         print(&format!("{}\n", plan.command(Path::new("plan.toml"))));
         return Ok(Verdict::Valid);
@@ -123,6 +126,8 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
         Err(Failure::Usage(_)) => return verdict,
     };
     if !flags.json {
+        // Again, because the beginning has scrolled away.
+        flags.warnings().for_each(|warning| say(&warning));
         print(&format!("\n{closing}\n"));
     }
     verdict

@@ -5,6 +5,8 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use partita_nemesis::fault;
+use partita_nemesis::sandbox::NetworkKind;
 use partita_targets::TOPOLOGIES;
 
 use super::consistency_models;
@@ -205,6 +207,16 @@ impl TestFlags {
             words.add_time("nemesis-interval", self.nemesis_interval.clamp(least, most));
         }
 
+        // Maelstrom's nodes are on the machine's network, where they may reach a debugger or a collector of traces. A set of
+        // faults may have some that need namespaces.
+        let needs_no_namespace = |name: &&str| {
+            let fault = name.split(':').next().and_then(fault::find);
+            *name == "none" || fault.is_some_and(|fault| fault.networks().contains(&NetworkKind::Proxy))
+        };
+        if faults.iter().all(needs_no_namespace) {
+            words.add("network", NetworkKind::Proxy);
+        }
+
         // `run` refuses the settings that a workload would ignore.
         for (setting, value) in [
             ("topology", self.topology.clone()),
@@ -245,6 +257,18 @@ impl TestFlags {
         Ok((Options::parse(&words.0)?, notes))
     }
 
+    /// A warning for each of the node's arguments that was probably meant as a flag.
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.arguments.iter().filter_map(|argument| {
+            let odd = u32::from(spoils_flag(argument)?);
+            Some(format!(
+                "warning: `{}` is no flag, because it begins with U+{odd:04X} and not with `-`. It went to the node as an \
+                 argument, and has no effect on the test; type its dashes again",
+                partita_history::printable(argument)
+            ))
+        })
+    }
+
     fn node_names(&self) -> anyhow::Result<Vec<String>> {
         if let Some(count) = self.node_count {
             return Ok((0..count).map(|node| format!("n{node}")).collect());
@@ -272,6 +296,20 @@ impl TestFlags {
             format!("--concurrency {text}: expected a number, such as 10, or 2n for two a node")
         })
     }
+}
+
+/// The first character of a word, if that keeps it from being a flag: a typographic dash, or a blank before the dashes. Both
+/// come from copying a command.
+fn spoils_flag(word: &str) -> Option<char> {
+    let is_blank = |it: char| it.is_whitespace() || matches!(it, '\u{200b}' | '\u{feff}');
+    let is_dash = |it| {
+        matches!(
+            it,
+            '-' | '\u{2010}'..='\u{2015}' | '\u{2212}' | '\u{fe63}' | '\u{ff0d}'
+        )
+    };
+    let first = word.chars().next().filter(|&first| first != '-');
+    first.filter(|_| word.trim_start_matches(is_blank).starts_with(is_dash))
 }
 
 /// A time in milliseconds, from a number of seconds or a time with a unit.
