@@ -16,7 +16,7 @@ use super::message::Message;
 
 /// How many states a client of `seq-kv` can see, including the newest.
 const STATES: usize = 32;
-/// After so long without a request, as before the final reads, `seq-kv` shows a client the oldest state that it may. Maelstrom
+/// After so long without a read, as before the final ones, `seq-kv` shows a reader the oldest state that it may. Maelstrom
 /// draws that state by chance, and a node that trusts in waiting should not pass by luck.
 const LONG_SILENCE: Duration = Duration::from_secs(10);
 
@@ -199,7 +199,7 @@ struct Sequential {
     last: usize,
     /// The key of each recent change, and its value before. The last one led to the newest state.
     changes: VecDeque<(Key, Option<Json>)>,
-    /// The number of the state that each client saw last, and when.
+    /// The number of the state that each client saw last, and when it last read.
     seen: BTreeMap<String, (usize, Instant)>,
 }
 
@@ -213,12 +213,10 @@ impl Sequential {
         dice: &mut Dice,
     ) -> (Reply, bool) {
         let key = &request.get("key").key();
-        let (seen, asked) = self.seen.entry(client.to_owned()).or_insert((0, now));
+        let (seen, read_at) = self.seen.entry(client.to_owned()).or_insert((0, now));
         let most = (self.last - *seen).min(self.changes.len());
-        let behind = match now - std::mem::replace(asked, now) < LONG_SILENCE {
-            true => dice.below(most + 1),
-            false => most,
-        };
+        let has_waited = request.kind() == "read" && now - std::mem::replace(read_at, now) >= LONG_SILENCE;
+        let behind = if has_waited { most } else { dice.below(most + 1) };
         let mut later = self.changes.range(self.changes.len() - behind..);
         let next_change = later.find(|(changed, _)| changed == key);
         let found = next_change.map_or_else(|| self.newest.get(key), |(_, before)| before.as_ref());
