@@ -151,6 +151,10 @@ impl Summary {
     pub fn weakness(&self) -> Option<String> {
         let tested = self.tested.as_ref().filter(|tested| tested.weakly)?;
         (self.verdict == Verdict::Valid).then(|| {
+            // The remedies are options of a run's load, and `check` has none.
+            if tested.asked_ms == 0 {
+                return tested.why.join("; ");
+            }
             let remedy = weak_pass_advice::remedy(self, tested);
             format!("{}. To test more, {remedy}", tested.why.join(", "))
         })

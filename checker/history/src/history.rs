@@ -141,6 +141,9 @@ pub struct History {
     pub faults: Vec<FaultEvent>,
     /// Notes for the user on how the reader interpreted the input.
     pub notes: Vec<String>,
+    /// What of the input is missing or was not understood, and could hide a violation; a clause each. Any of these makes a
+    /// pass weak.
+    pub doubts: Vec<String>,
     pub(crate) dialect: Dialect,
     events: u32,
     /// The time of the last event of a client, and whether one was ever less than that before it.

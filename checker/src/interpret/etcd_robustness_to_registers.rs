@@ -100,5 +100,6 @@ pub(super) fn registers(report: &History) -> Result<History, PairingError> {
     }
     let mut history = History::from_calls(calls)?;
     history.notes = notes;
+    history.doubts.clone_from(&report.doubts);
     Ok(history)
 }

@@ -49,6 +49,8 @@ pub(crate) struct CheckedFile<'a> {
     pub(crate) findings: Vec<Finding>,
     /// How the history was interpreted, and what would make it valid.
     pub(crate) notes: Vec<String>,
+    /// Why a pass is weak, a clause each; empty for a plain pass, and for any other verdict.
+    pub(crate) weaknesses: Vec<String>,
 }
 
 /// Checks and lints the history that was read from `file`. Also returns the linearization of each valid key.
@@ -109,6 +111,10 @@ pub(crate) fn check<'a>(
         }
         other_checks.push(other);
     }
+    let mut weaknesses = history.doubts.clone();
+    if analysis.verdict != Verdict::Valid {
+        notes.append(&mut weaknesses);
+    }
     let checked = CheckedFile {
         file,
         operations: history.len(),
@@ -116,6 +122,7 @@ pub(crate) fn check<'a>(
         other_checks,
         findings,
         notes,
+        weaknesses,
     };
     Ok((checked, witnesses))
 }

@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use partita_checker::linter;
 use partita_checker::{DescribedStep, Finding, Model, Severity, Verdict, Witness};
 use partita_history::{History, printable};
+use partita_reports::run::Tested;
 
-use super::terminal::{BOLD, fitted, painted};
+use super::terminal::{BOLD, WEAK, fitted, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
 use crate::check::input::InputOptions;
 use crate::check::{CheckedFile, Limits, check};
@@ -79,7 +80,19 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     Ok(verdict)
 }
 
+/// A verdict in its color, and for a pass whether it is weak.
+fn headline(verdict: Verdict, is_weak: bool) -> String {
+    match verdict {
+        Verdict::Valid if is_weak => format!("{WEAK}{verdict}, weakly tested{WEAK:#}"),
+        _ => painted(verdict),
+    }
+}
+
 impl CheckedFile<'_> {
+    fn is_weak(&self) -> bool {
+        !self.weaknesses.is_empty()
+    }
+
     /// The verdict and its explanation. Findings about the test are printed in full only `if_alone`.
     fn line(&self, if_alone: bool) -> String {
         let CheckedFile {
@@ -89,6 +102,7 @@ impl CheckedFile<'_> {
             other_checks,
             findings,
             notes,
+            weaknesses,
         } = self;
         let mut counts = units::counted(*operations as u64, "operation");
         // Transactions have their keys inside, and are judged together; so is all that a user's own check sees.
@@ -102,9 +116,12 @@ impl CheckedFile<'_> {
         let mut text = format!(
             "{}: {} ({counts}): {}\n",
             printable(&file.to_string_lossy()),
-            painted(analysis.verdict),
+            headline(analysis.verdict, self.is_weak()),
             printable(&analysis.reason)
         );
+        for why in weaknesses {
+            put(&mut text, &format!("  the pass is weak: {why}"));
+        }
         for (place, check) in [analysis].into_iter().chain(other_checks).enumerate() {
             if place > 0 {
                 put(
@@ -162,6 +179,11 @@ impl CheckedFile<'_> {
             self.notes.iter().cloned().chain(notes).collect(),
         );
         run.summary.checks.extend(self.other_checks.iter().cloned());
+        run.summary.tested = self.is_weak().then(|| Tested {
+            weakly: true,
+            why: self.weaknesses.clone(),
+            ..Tested::default()
+        });
         // The drawing puts each operation at a moment while it ran.
         if self.analysis.verdict == Verdict::Valid
             && !Model::by_name(&self.analysis.model).is_some_and(is_sequential)
@@ -238,7 +260,7 @@ fn total(verdict: Verdict, checked: &[CheckedFile<'_>]) -> String {
         "{} files: {}; together: {}\n",
         checked.len(),
         counts.join(", "),
-        painted(verdict)
+        headline(verdict, checked.iter().any(CheckedFile::is_weak))
     )
 }
 
@@ -260,6 +282,9 @@ fn json(verdict: Verdict, checked: &[CheckedFile<'_>]) -> serde_json::Value {
                 "findings": result.findings,
                 "notes": result.notes,
             });
+            if result.analysis.verdict == Verdict::Valid {
+                file["tested"] = serde_json::json!({"weakly": result.is_weak(), "why": result.weaknesses});
+            }
             if !result.other_checks.is_empty() {
                 file["other_checks"] = serde_json::json!(result.other_checks);
             }
@@ -315,6 +340,7 @@ pub(super) mod tests {
             other_checks: Vec::new(),
             findings: partita_checker::lint(&history, model, &options),
             notes: vec!["judged as `register`".to_owned()],
+            weaknesses: Vec::new(),
         };
         let both = [checked(), checked()];
         let lines: String = both.iter().map(|checked| checked.line(false)).collect();
@@ -323,6 +349,34 @@ pub(super) mod tests {
         let output = json(Verdict::Invalid, &both[..1]);
         assert_documented("partita check --json", &output);
         insta::assert_snapshot!("checked-json", pretty(&output));
+    }
+
+    #[test]
+    fn a_weak_pass_is_named_in_every_output() {
+        for weaknesses in [vec![], vec!["half of the file is missing".to_owned()]] {
+            let is_weak = !weaknesses.is_empty();
+            let mut analysis = stale_read();
+            (analysis.verdict, analysis.anomalies) = (Verdict::Valid, Vec::new());
+            let checked = [CheckedFile {
+                file: Path::new("history.jsonl"),
+                operations: 3,
+                analysis,
+                other_checks: Vec::new(),
+                findings: Vec::new(),
+                notes: Vec::new(),
+                weaknesses,
+            }];
+            for text in [checked[0].line(false), checked[0].page(stale(), "", &[])] {
+                assert_eq!(text.contains("valid, weakly tested"), is_weak);
+                assert_eq!(text.contains("of the file is missing"), is_weak);
+                assert!(!text.contains("To test more"));
+            }
+            assert_eq!(total(Verdict::Valid, &checked).contains("weakly"), is_weak);
+            let output = json(Verdict::Valid, &checked);
+            assert_documented("partita check --json", &output);
+            assert_eq!(output["files"][0]["tested"]["weakly"], is_weak);
+            assert_eq!(output["exit_code"], 0);
+        }
     }
 
     #[test]

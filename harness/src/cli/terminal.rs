@@ -21,6 +21,9 @@ pub(super) const BOLD: Style = Style::new().bold();
 /// What went wrong, or is missing.
 pub(super) const BAD: Style = AnsiColor::Red.on_default().bold();
 
+/// A weak pass.
+pub(super) const WEAK: Style = AnsiColor::Yellow.on_default().bold();
+
 /// A verdict in its color.
 pub(super) fn painted(verdict: Verdict) -> String {
     let color = match verdict {

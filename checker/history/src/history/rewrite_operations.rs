@@ -171,6 +171,7 @@ impl History {
         let mut history = History::from_events(events.into_iter().map(|(_, event)| Event::Op(event)))?;
         history.faults.clone_from(&self.faults);
         history.notes.clone_from(&self.notes);
+        history.doubts.clone_from(&self.doubts);
         history.process_names.clone_from(&self.process_names);
         history.dialect = self.dialect;
         Ok(history)
