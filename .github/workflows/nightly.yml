@@ -29,14 +29,14 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - name: Build
         run: |
           rustup update stable --no-self-update
           cargo +stable build --release --locked
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: partita
           path: target/release/partita
@@ -57,7 +57,7 @@ jobs:
           - { shard: 3, hunted: viewstamped }
           - { shard: 4, hunted: zab }
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - name: Tools that targets and networks need
@@ -66,7 +66,7 @@ jobs:
           sudo apt-get install -y -qq --no-install-recommends etcd-server iproute2 iptables
           sudo systemctl disable --now etcd || true
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: partita
           path: target/release
@@ -82,7 +82,7 @@ jobs:
         run: target/release/partita matrix nightly.toml --dir night --seed "$SEED" --shard "auto/$SHARDS"
       - name: Restore the state of earlier hunts
         id: state
-        uses: actions/cache/restore@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
+        uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: hunt
           key: hunt-${{ matrix.hunted }}-${{ github.run_id }}-${{ github.run_attempt }}
@@ -94,13 +94,13 @@ jobs:
       # A hunt that finds something fails the job, after which actions/cache itself would save nothing.
       - name: Save the state of this hunt
         if: ${{ !cancelled() && hashFiles('hunt/corpus.json') != '' }}
-        uses: actions/cache/save@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
+        uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: hunt
           key: ${{ steps.state.outputs.cache-primary-key }}
       - name: Reports and logs
         if: always()
-        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: shard-${{ matrix.shard }}
           overwrite: true
@@ -116,19 +116,21 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: partita
           path: target/release
       - run: chmod +x target/release/partita
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           pattern: shard-*
+          path: shards
       - name: The whole night
-        run: target/release/partita merge shard-*/night --dir night
+        # An artifact gets a folder of its own only if there are several.
+        run: find shards -maxdepth 2 -name night -print0 | sort -z | xargs -0 target/release/partita merge --dir night
       - name: Reports and logs
         if: always()
-        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: night-${{ github.run_number }}
           overwrite: true
@@ -145,7 +147,7 @@ jobs:
       matrix:
         workload: [watch, kubernetes, revisions]
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - name: etcd, and what networks need
@@ -157,7 +159,7 @@ jobs:
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
           gh release download v3.7.5 --repo etcd-io/etcd --pattern 'etcd-*-linux-amd64.tar.gz' --output etcd.tar.gz
           tar -xzf etcd.tar.gz --strip-components 1 --wildcards '*/etcd'
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: partita
           path: target/release
@@ -168,7 +170,7 @@ jobs:
         run: target/release/partita hunt etcd --workload "$WORKLOAD" --binary ./etcd --dir hunt --time 20m
       - name: Reports and logs
         if: failure()
-        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: etcd-${{ github.run_number }}-${{ matrix.workload }}
           path: hunt
@@ -186,7 +188,7 @@ jobs:
           - { target: kafka, workload: kafka-txn, kill: leader }
           - { target: cassandra, workload: register, kill: one }
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - name: What networks need
@@ -194,7 +196,7 @@ jobs:
           sudo apt-get update -qq
           sudo apt-get install -y -qq --no-install-recommends iproute2 iptables
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: partita
           path: target/release
@@ -207,7 +209,7 @@ jobs:
         run: ci/first-run target/release/partita "$TARGET" --workload "$WORKLOAD" --nemesis "kill:$KILL,pause,partition"
       - name: Reports and logs
         if: failure()
-        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: ${{ matrix.target }}-${{ github.run_number }}-${{ matrix.workload }}
           path: runs/first-run
@@ -223,10 +225,10 @@ jobs:
       matrix:
         protocol: [raft, paxos, multi-paxos, viewstamped, zab]
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: partita
           path: target/release
@@ -247,7 +249,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - name: Judge random histories
@@ -263,10 +265,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: partita
           path: target/release
@@ -275,7 +277,7 @@ jobs:
         run: ci/challenges
       - name: Reports and logs
         if: failure()
-        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: challenges-${{ github.run_number }}
           path: runs/challenges
