@@ -52,13 +52,14 @@ impl Driver for MariaDbClient {
             }
             Err(_) => return Err(transaction.cut_short("timed out", "it took too long")),
         };
+        let refusal = errors::refusal(error.number, transaction.connection.version);
         let is_healthy = matches!(timeout_at(deadline, transaction.roll_back()).await, Ok(Ok(())));
         if is_healthy {
             self.connection = Some(transaction.connection);
         } else if error.number == errors::NOT_READY {
             back_off(deadline).await;
         }
-        Err(match errors::refusal(error.number) {
+        Err(match refusal {
             _ if !transaction.is_committing => OpError::Definite(error.to_string()),
             // A node that has lost the others meanwhile does not know what they decide about the transaction.
             Some(_) if error.number == errors::DEADLOCK && self.has_peers && !is_healthy => {

@@ -66,21 +66,27 @@ pub(super) struct Connection {
     stream: BufReader<Box<dyn Stream>>,
     /// The number of the next packet of this exchange.
     sequence: u8,
+    /// The server's release, once its greeting is read.
+    pub(super) version: super::errors::Version,
 }
 
 impl Connection {
     /// It has yet to [log in](super::login).
     pub(super) fn new(stream: TcpStream) -> Connection {
         let stream = BufReader::new(Box::new(stream) as _);
-        Connection { stream, sequence: 0 }
+        Connection {
+            stream,
+            sequence: 0,
+            version: (0, 0, 0),
+        }
     }
 
     /// Continues with TLS.
     pub(super) async fn encrypt(self, connector: TlsConnector, host: &str) -> io::Result<Connection> {
         let name = host.to_owned().try_into().map_err(io::Error::other)?;
         let stream = connector.connect(name, self.stream.into_inner()).await?;
-        let (stream, sequence) = (BufReader::new(Box::new(stream) as _), self.sequence);
-        Ok(Connection { stream, sequence })
+        let stream = BufReader::new(Box::new(stream) as _);
+        Ok(Connection { stream, ..self })
     }
 
     /// Has the server closed it, as far as is known here?

@@ -16,6 +16,14 @@ const ERROR_DURING_COMMIT: u16 = 1180;
 pub(super) const DEADLOCK: u16 = 1213;
 /// The error for a setting that this release does not have.
 pub(super) const UNKNOWN_VARIABLE: u16 = 1193;
+/// Group Replication's error for a conflict.
+const ROLLBACK_DURING_COMMIT: u16 = 3101;
+/// In MySQL's source of 2018, a member that leaves its group also gives that error to transactions that it has already sent to
+/// the others; in that of 2019 it does not (`group_replication/src/plugin_utils.cc`). This release is of 2020.
+const ONLY_CONFLICTS_SINCE: Version = (8, 0, 20);
+
+/// A server's release.
+pub(super) type Version = (u16, u16, u16);
 
 const INNODB: &str = "storage/innobase/handler/ha_innodb.cc, convert_error_code_to_mysql";
 const TIDB: &str = "TiDB's manual, develop/dev-guide-transaction-troubleshoot.md";
@@ -53,7 +61,7 @@ pub(super) const ERRORS: &[KnownError<u16>] = &[
         "sql/wsrep_thd.h, wsrep_override_error",
     ),
     definite(
-        3101,
+        ROLLBACK_DURING_COMMIT,
         "Group Replication found a conflict, and rolled the transaction back",
         "MySQL's share/messages_to_clients.txt, ER_TRANSACTION_ROLLBACK_DURING_COMMIT",
     ),
@@ -64,8 +72,9 @@ pub(super) const ERRORS: &[KnownError<u16>] = &[
 ];
 
 /// Why this error of a committing statement means that nothing was committed, if it does.
-pub(super) fn refusal(number: u16) -> Option<&'static str> {
-    why_definite(ERRORS, |&code| code == number)
+pub(super) fn refusal(number: u16, version: Version) -> Option<&'static str> {
+    let may_be_sent = number == ROLLBACK_DURING_COMMIT && version < ONLY_CONFLICTS_SINCE;
+    why_definite(ERRORS, |&code| code == number).filter(|_| !may_be_sent)
 }
 
 #[cfg(test)]
@@ -86,11 +95,18 @@ mod tests {
     }
 
     #[test]
+    fn an_old_mysql_may_roll_back_what_its_group_commits() {
+        assert_eq!(refusal(3101, (5, 7, 44)), None);
+        assert_eq!(refusal(3101, (8, 0, 11)), None);
+        assert!(refusal(3101, (8, 4, 0)).is_some());
+    }
+
+    #[test]
     fn what_is_not_listed_may_have_been_committed() {
-        assert!(refusal(DEADLOCK).is_some());
+        assert!(refusal(DEADLOCK, (5, 5, 5)).is_some());
         let (shutdown, disk_full) = (1053, 1021);
         for number in [ERROR_DURING_COMMIT, shutdown, disk_full, 0] {
-            assert_eq!(refusal(number), None, "{number}");
+            assert_eq!(refusal(number, (9, 6, 0)), None, "{number}");
         }
     }
 }

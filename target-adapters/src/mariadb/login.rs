@@ -96,6 +96,7 @@ impl Login {
             greeting.server_version_parsed().unwrap_or((8, 0, 0)),
             None::<&[u8]>,
         );
+        connection.version = version;
         let response = HandshakeResponse::new(
             Some(proof),
             version,

@@ -106,7 +106,11 @@ impl Driver for PostgresClient {
 
 /// What an error says of its transaction. `may_commit` is whether `COMMIT` may have been sent for any writes.
 fn classify(error: &PostgresError, may_commit: bool) -> OpError {
-    match error.code.as_deref().map(errors::refusal) {
+    match error
+        .code
+        .as_deref()
+        .map(|code| errors::refusal(code, &error.why))
+    {
         // How the connection ended does not matter, and would sound as if it did.
         None if !may_commit => {
             OpError::Definite("the server stopped answering before COMMIT was sent".into())

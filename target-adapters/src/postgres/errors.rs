@@ -51,8 +51,14 @@ pub(super) const ERRORS: &[KnownError<&str>] = &[
 ];
 
 /// Why this error of `COMMIT` means that the transaction did not commit, if it does.
-pub(super) fn refusal(code: &str) -> Option<&'static str> {
-    why_definite(ERRORS, |&known| known == code)
+pub(super) fn refusal(code: &str, message: &str) -> Option<&'static str> {
+    why_definite(ERRORS, |&known| known == code).filter(|_| !is_forgotten(message))
+}
+
+/// YugabyteDB says "expired", with 40001, of any transaction that its coordinator no longer knows, also of one that has
+/// committed (`src/yb/tablet/transaction_coordinator.cc`).
+fn is_forgotten(message: &str) -> bool {
+    message.to_ascii_lowercase().contains("expired")
 }
 
 #[cfg(test)]
@@ -62,15 +68,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_expired_transaction_may_have_committed() {
+        assert_eq!(
+            refusal("40001", "Transaction 7 expired or aborted by a conflict"),
+            None
+        );
+        assert!(refusal("40001", "could not serialize access due to concurrent update").is_some());
+    }
+
+    #[test]
     fn only_conflicts_and_earlier_failures_are_certain() {
         let codes: BTreeSet<_> = ERRORS.iter().map(|answer| answer.code).collect();
         assert_eq!(codes.len(), ERRORS.len());
         for answer in ERRORS {
             assert!(answer.code.len() == 5 && !answer.why.is_empty() && !answer.source.is_empty());
-            assert_eq!(refusal(answer.code).is_some(), answer.is_definite);
+            assert_eq!(refusal(answer.code, "").is_some(), answer.is_definite);
         }
         for open in ["XX000", "53100", "58030", "08006", ""] {
-            assert_eq!(refusal(open), None, "{open}");
+            assert_eq!(refusal(open, ""), None, "{open}");
         }
     }
 }

@@ -117,10 +117,14 @@ async fn run(connection: &Connection, statements: &[&str]) {
 /// The code by which `COMMIT` is refused.
 async fn refused(connection: &Connection) -> String {
     let answer = timeout(PATIENCE, connection.run("COMMIT")).await.unwrap();
-    let Err(PostgresError { code: Some(code), .. }) = answer else {
+    let Err(PostgresError {
+        code: Some(code),
+        why,
+    }) = answer
+    else {
         panic!("{answer:?}")
     };
-    assert!(refusal(&code).is_some(), "{code}");
+    assert!(refusal(&code, &why).is_some(), "{code}");
     code
 }
 
