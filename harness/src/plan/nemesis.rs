@@ -15,6 +15,8 @@ use super::{FAULTS_MAX, Options, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, u
 const SPARED: &str = "these nodes need not keep files; if yours do, say --nemesis standard,kill";
 /// Why no set has connection faults for a definition: one that never takes effect would make the run not exercised.
 const BRIEF: &str = "it needs clients that keep their connections; if yours do, name it in --nemesis";
+const UNPROMISED: &str =
+    "this system does not promise to stay consistent under it; to see what happens, name it in --nemesis";
 const TOO_MANY: &str = "that would be too many faults: raise --nemesis-interval, or lower --time-limit";
 
 /// The mean time from one fault to the next in a schedule as it is drawn, in milliseconds.
@@ -140,6 +142,23 @@ impl Constraints<'_> {
         of_all_shapes.or_else(|| (self.obstacle)(fault).filter(|_| !self.has_containers))
     }
 
+    /// The faults that the target takes out of a set: a default run demands only what the system's makers promise.
+    fn unpromised(&self, set: &Set) -> anyhow::Result<&'static [String]> {
+        if set.name != DEFAULT {
+            return Ok(&[]);
+        }
+        let names = self.target.run_defaults().without_faults;
+        let known: Vec<&str> = set.faults().map(|fault| fault.name()).collect();
+        match names.iter().find(|name| !known.contains(&name.as_str())) {
+            Some(name) => bail!(
+                "`without_faults` of `{}` has `{name}`, but can only name the default faults: {}",
+                self.target.name(),
+                known.join(", ")
+            ),
+            None => Ok(names),
+        }
+    }
+
     /// The faults asked for, each once, in the shapes that are possible with these nodes; and what was left out of a
     /// set, with the reason.
     ///
@@ -169,11 +188,14 @@ impl Constraints<'_> {
         for asked in asked {
             let before = before.replace(asked.as_str());
             if let Some(set) = Set::find(asked) {
+                let unpromised = self.unpromised(set)?;
                 for fault in set.faults() {
+                    let is_unpromised = unpromised.iter().any(|name| name == fault.name());
                     let is_spared =
                         set.name == DEFAULT && fault.crash_rank() > 0 && !self.target.is_durable();
                     let may_miss = fault.needs_connections() && self.target.definition().is_some();
                     let spared = is_spared.then_some(SPARED).or(may_miss.then_some(BRIEF));
+                    let spared = spared.or(is_unpromised.then_some(UNPROMISED));
                     match spared.map(str::to_owned).or_else(|| self.lacks(fault, None)) {
                         Some(why) => drop(left_out.insert(fault.name().to_owned(), why)),
                         None => kinds.push(Asked {

@@ -71,6 +71,11 @@ def collection(driver: Driver, name: str) -> Collection[Message]:
     return driver["partita"].get_collection(name, write_concern=WRITE_CONCERN)
 
 
+def change_to(value: Any) -> Message:
+    """An update that changes nothing is not replicated, so even a deposed primary could acknowledge it."""
+    return {"$set": {"value": value}, "$inc": {"updates": 1}}
+
+
 def register(driver: Driver, f: str, key: Any, value: Any) -> Any:
     registers = collection(driver, "registers")
     if f == "read":
@@ -78,10 +83,10 @@ def register(driver: Driver, f: str, key: Any, value: Any) -> Any:
         found = reader.find_one({"_id": key})
         return found and found["value"]
     if f == "write":
-        registers.update_one({"_id": key}, {"$set": {"value": value}}, upsert=True)
+        registers.update_one({"_id": key}, change_to(value), upsert=True)
     elif value[0] is None:
         registers.insert_one({"_id": key, "value": value[1]})
-    elif not registers.update_one({"_id": key, "value": value[0]}, {"$set": {"value": value[1]}}).matched_count:
+    elif not registers.update_one({"_id": key, "value": value[0]}, change_to(value[1])).matched_count:
         raise Refused("it has another value")
     return None
 

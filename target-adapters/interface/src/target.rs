@@ -420,6 +420,8 @@ pub struct RunDefaults {
     pub nemesis_interval: Option<Duration>,
     /// `--consistency`, for the workloads that have this kind of level.
     pub consistency: Option<&'static str>,
+    /// Faults that the default set leaves out, because the system does not promise to stay consistent under them.
+    pub without_faults: &'static [String],
 }
 
 /// How a process is run: its directory, environment and stop signal.

@@ -177,6 +177,8 @@ pub(super) struct Run {
     #[serde(alias = "nemesis-interval")]
     pub(super) nemesis_interval: Option<Text>,
     pub(super) consistency: Option<String>,
+    #[serde(default, alias = "without-faults")]
+    pub(super) without_faults: Vec<String>,
 }
 
 /// What all clients have in common, and their program, if they are one.

@@ -25,6 +25,7 @@ impl Source<'_> {
         defaults.time_limit = time(&table.time_limit)?;
         defaults.nemesis_interval = time(&table.nemesis_interval)?;
         defaults.consistency = table.consistency.clone().map(|level| &*level.leak());
+        defaults.without_faults = table.without_faults.clone().leak();
         Ok(defaults)
     }
 
