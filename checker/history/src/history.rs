@@ -120,6 +120,12 @@ pub struct Dialect {
     pub is_etcd_report: bool,
     /// Clients that are not in it wrote to the same keys.
     pub lacks_clients: bool,
+    /// The only sign of such clients is values that nobody in it wrote, which the system may as well have made up.
+    #[doc(hidden)]
+    pub may_be_whole: bool,
+    /// One of its files could not be read to its end.
+    #[doc(hidden)]
+    pub is_damaged: bool,
 }
 
 /// A process that may still do something.
@@ -144,6 +150,9 @@ pub struct History {
     /// What of the input is missing or was not understood, and could hide a violation; a clause each. Any of these makes a
     /// pass weak.
     pub doubts: Vec<String>,
+    /// The function of each event of another tool's nemesis, after its position as it was read.
+    #[doc(hidden)]
+    pub nemesis: Vec<(u32, String)>,
     pub(crate) dialect: Dialect,
     events: u32,
     /// The time of the last event of a client, and whether one was ever less than that before it.
@@ -423,6 +432,12 @@ impl History {
     /// What its reader knows of the program that wrote it.
     pub fn dialect(&self) -> Dialect {
         self.dialect
+    }
+
+    /// Overrules the reader's guess that clients are missing.
+    #[doc(hidden)]
+    pub fn assume_all_clients(&mut self) {
+        self.dialect.lacks_clients = false;
     }
 
     /// How many events were pushed.

@@ -12,6 +12,7 @@ mod mutating_functions;
 mod outage_tracker;
 mod outages;
 mod roles_from_logs;
+mod success_under_faults;
 mod test_strength;
 
 pub use fault_counts::{FaultEffects, FaultTally, count_faults};
@@ -19,4 +20,6 @@ pub use mutating_functions::Writes;
 pub use outage_tracker::OutageTracker;
 pub use outages::{OUTAGE_NS_MIN, Outages, all_and_write_outages, is_answer, outages};
 pub use roles_from_logs::{RoleChange, is_leader};
+#[doc(hidden)]
+pub use success_under_faults::nothing_succeeded_under_faults;
 pub use test_strength::{Effort, Strength};

@@ -24,6 +24,7 @@ pub(crate) struct Interpretation {
     /// The other checks of the run that recorded it.
     pub(crate) extra_checks: Vec<&'static Model>,
     pub(crate) options: Options,
+    pub(crate) nothing_succeeded_under_faults: bool,
     /// How the history was interpreted, one sentence each.
     pub(crate) notes: Vec<String>,
 }
@@ -93,6 +94,7 @@ impl Interpretation {
             history,
             model,
             extra_checks: Vec::new(),
+            nothing_succeeded_under_faults: false,
             options,
             notes: Vec::new(),
         }

@@ -109,6 +109,7 @@ impl InputOptions {
             stored,
         } = recorded;
         stored.assign_nodes(&mut history)?;
+        let nothing_succeeded = partita_checker::run::nothing_succeeded_under_faults(&history);
         let isolation = self.consistency.and_then(Consistency::isolation);
         if isolation.is_some() {
             // That model stands for the run's level, which this one replaces.
@@ -155,6 +156,7 @@ impl InputOptions {
             let models = level.apply(&models, &format!("the model `{}`", input.model.name))?;
             (input.model, input.extra_checks) = (models[0], models[1..].to_vec());
         }
+        input.nothing_succeeded_under_faults = nothing_succeeded;
         let note = settings.note(input.model, input.options.consistency);
         input.notes.extend(note);
         if model.is_none() && self.consistency.is_none() {
@@ -255,7 +257,7 @@ fn open(file: &Path) -> anyhow::Result<BufReader<File>> {
 /// Reads the files of several clients as one history.
 fn together(files: &[PathBuf], options: &format::Options) -> anyhow::Result<History> {
     let mut together = Together::new(options);
-    let mut notes = Vec::new();
+    let mut doubts = Vec::new();
     for file in files {
         let added = open(file).and_then(|input| {
             together
@@ -263,15 +265,15 @@ fn together(files: &[PathBuf], options: &format::Options) -> anyhow::Result<Hist
                 .with_context(|| format!("`{}`", file.display()))
         });
         match added {
-            // Watches change nothing, so the rest can be judged without some of them.
+            // Watches change nothing, so a violation in the rest stands.
             Err(error) if find_history::name_of(file).contains("watch.") => {
-                notes.push(format!("not checked: the watches from this error on: {error:#}"));
+                doubts.push(format!("not checked: the watches from this error on: {error:#}"));
             }
             added => added?,
         }
     }
     let mut history = together.finish()?;
-    history.notes.extend(notes);
+    history.doubts.extend(doubts);
     history
         .notes
         .insert(0, format!("one history of {} files of clients", files.len()));

@@ -114,6 +114,8 @@ pub(crate) fn check<'a>(
     let mut weaknesses = history.doubts.clone();
     if analysis.verdict != Verdict::Valid {
         notes.append(&mut weaknesses);
+    } else if input.nothing_succeeded_under_faults {
+        weaknesses.push("no operation succeeded while a fault was in force".to_owned());
     }
     let checked = CheckedFile {
         file,

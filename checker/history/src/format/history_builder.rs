@@ -218,6 +218,12 @@ impl Builder {
         self.add(Event::Fault(fault))
     }
 
+    /// Notes that another tool's nemesis did `f` just before the next event.
+    pub(super) fn note_nemesis(&mut self, f: &str) {
+        let f = f.trim_start_matches(':').to_ascii_lowercase();
+        self.history.nemesis.push((self.history.events(), f));
+    }
+
     /// Counts an event that does not affect the verdict.
     ///
     /// # Errors

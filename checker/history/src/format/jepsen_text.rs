@@ -85,6 +85,8 @@ impl Log {
 /// What a line says, if it is an event at all.
 enum Line {
     Op(Box<OpEvent>),
+    /// An event of the nemesis, with its function.
+    Nemesis(String),
     Other,
     /// It belongs to the entry before.
     Continued,
@@ -125,10 +127,25 @@ fn read(mut input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<
         };
         let added = match &event {
             Line::Op(event) => builder.add_op(None, Record::from(&**event)),
+            Line::Nemesis(f) => {
+                builder.note_nemesis(f);
+                builder.add_other()
+            }
             Line::Other => builder.add_other(),
             Line::Continued => Ok(()),
         };
         added.map_err(|message| place.error(message))?;
+    }
+}
+
+/// A line such as `:nemesis :info :start nil`.
+fn of_no_client(line: &[u8]) -> Line {
+    let (process, rest) = word(line);
+    match word(word(rest).1).0 {
+        [b':', f @ ..] if process.starts_with(b":nemesis") => {
+            Line::Nemesis(String::from_utf8_lossy(f).into_owned())
+        }
+        _ => Line::Other,
     }
 }
 
@@ -187,12 +204,12 @@ fn parse(
             .operation
             .filter(|message| number(word(message).0).is_some())
         else {
-            return Ok(Line::Other);
+            return Ok(entry.operation.map_or(Line::Other, of_no_client));
         };
         rest.bytes = message;
         time = log.operation_at(entry.time);
     } else if rest.bytes.starts_with(b":") {
-        return Ok(Line::Other);
+        return Ok(of_no_client(rest.bytes));
     }
     let process = rest.word("the number of a process, or a name such as :nemesis", number)?;
     let kind = rest.word(":invoke, :ok, :fail or :info", |word| {

@@ -37,8 +37,8 @@ pub(super) enum Parsed<'a> {
         index: Option<u64>,
         fault: FaultEvent,
     },
-    /// An event of a process that is not a client.
-    Other,
+    /// An event of a process that is not a client, with its function.
+    Other(Option<&'a str>),
 }
 
 impl Parsed<'_> {
@@ -74,7 +74,10 @@ impl Parsed<'_> {
             }
             Parsed::Remark { name, kind } => builder.add_remark(name, kind),
             Parsed::Fault { index, fault } => builder.add_fault(index, fault),
-            Parsed::Other => builder.add_other(),
+            Parsed::Other(f) => {
+                f.into_iter().for_each(|f| builder.note_nemesis(f));
+                builder.add_other()
+            }
         }
     }
 }
@@ -175,7 +178,9 @@ impl Reader {
                 name: &self.fields.name,
                 kind: &self.fields.odd_kind,
             }),
-            (Process::Nemesis, Kind::Of(_) | Kind::Odd) => Ok(Parsed::Other),
+            (Process::Nemesis, Kind::Of(_) | Kind::Odd) => {
+                Ok(Parsed::Other(seen.f.then_some(self.fields.f.as_str())))
+            }
             (Process::Named | Process::Nemesis, Kind::Fault) => {
                 let line: FaultLine = serde_json::from_slice(text).map_err(mistake)?;
                 Ok(Parsed::Fault {

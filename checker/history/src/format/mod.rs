@@ -189,9 +189,18 @@ impl<'o> Together<'o> {
     /// # Errors
     /// If the input has no such records, or does not parse.
     pub fn add(&mut self, input: impl BufRead) -> Result<(), ReadError> {
+        let added = self.read(input);
+        self.records.etcd.is_damaged |= added.is_err();
+        added
+    }
+
+    fn read(&mut self, input: impl BufRead) -> Result<(), ReadError> {
         let mut text = text_of(decompressed(input).map_err(unreadable)?, None)?;
         match text.detected(self.options).map(|format| format.name) {
-            _ if text.first_bytes.trim_ascii().is_empty() => Ok(()),
+            _ if text.first_bytes.trim_ascii().is_empty() => {
+                self.records.etcd.has_empty_file = true;
+                Ok(())
+            }
             _ if records::etcd_robustness::is_watches(&text.first_bytes) => {
                 self.records.etcd.add_watches(text.input)
             }

@@ -224,10 +224,19 @@ fn event(fields: Fields, begin: Location, builder: &mut Builder) -> Result<(Opti
         Form::Name(name) | Form::Text(name) if !is_nemesis(&name) && fields.kind.is_some() => {
             name.parse().unwrap_or_else(|_| builder.process(&name))
         }
-        Form::Name(_) | Form::Text(_) => {
+        Form::Name(name) | Form::Text(name) => {
             // What is odd about such a line does not affect the verdict.
             let index = fields.index.and_then(|index| natural(index).ok().flatten());
-            return Ok((index, fault(fields.f, fields.value, fields.time, index)));
+            let f = fields
+                .f
+                .as_ref()
+                .filter(|_| is_nemesis(&name))
+                .map(|(_, f)| to_text(f));
+            let event = fault(fields.f, fields.value, fields.time, index);
+            if let (Event::Other, Some(f)) = (&event, f) {
+                builder.note_nemesis(&f);
+            }
+            return Ok((index, event));
         }
         _ => return Err(place.error("expected a number from 0 or a name such as :nemesis")),
     };

@@ -70,7 +70,12 @@ impl Rows {
             ..Options::default()
         };
         let mut builder = Builder::new(&plain);
-        for (_, ends, id) in events {
+        self.nemesis.sort_by_key(|it| moment(it.0));
+        let mut nemesis = self.nemesis.iter().peekable();
+        for (now, ends, id) in events {
+            while let Some((_, f)) = nemesis.next_if(|it| moment(it.0) <= now) {
+                builder.note_nemesis(f);
+            }
             let row = &self.rows[id];
             if !ends {
                 processes[id] = clients.begin(row);

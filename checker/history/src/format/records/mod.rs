@@ -333,6 +333,11 @@ impl<'o> Records<'o> {
         let client = record.text(Column::Process);
         // What was done to the system does not affect the verdict.
         if client.trim_start_matches(':') == "nemesis" {
+            let when = Timestamp {
+                time: self.time(record, Column::Time).ok().flatten().unwrap_or(0),
+                position: self.position,
+            };
+            self.rows.nemesis.push((when, record.text(Column::Function)));
             return Ok(None);
         }
         let when = Timestamp {

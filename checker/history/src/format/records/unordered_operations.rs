@@ -78,6 +78,8 @@ pub(super) struct Rows {
     pub(super) rows: Vec<Row>,
     pub(super) clients: Names,
     pub(super) functions: Names,
+    /// The functions of the events of a nemesis.
+    pub(super) nemesis: Vec<(Timestamp, String)>,
     /// Whether the records are events (calls and returns), which come in order.
     pub(super) are_events: bool,
     /// What numbers count, if that is known. Dates are in nanoseconds.

@@ -8,20 +8,24 @@
 //! A request becomes one operation. A watch becomes a process that opens it, and then polls once for each response.
 
 mod schema;
+mod watch_record;
 
+use std::collections::BTreeSet;
 use std::io::BufRead;
 
 use rustc_hash::FxHashSet;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use self::schema::{
-    Entry, Event, EventKind, Kind, Operation, Range, Response, Step, StepResult, Transaction, Watch,
+    Entry, Event, EventKind, Kind, Operation, Range, Response, Step, StepResult, Transaction, WatchRequest,
+    WatchResponse,
 };
+use self::watch_record::WatchRecord;
 use crate::format::ReadError;
 use crate::format::byte_reader::Location;
 use crate::format::json::mistake;
 use crate::format::json_splitter::first_members;
-use crate::{Call, History, Value};
+use crate::{Call, Dialect, History, Value};
 
 /// Whether this is one of etcd's requests.
 pub(super) fn is_request(element: &[u8]) -> bool {
@@ -52,6 +56,8 @@ pub(in crate::format) fn is_watches(first_bytes: &[u8]) -> bool {
 #[derive(Default)]
 pub(in crate::format) struct Report {
     pub(super) is_any: bool,
+    pub(in crate::format) is_damaged: bool,
+    pub(in crate::format) has_empty_file: bool,
     calls: Vec<Call>,
     /// The operations of each watch, which get their process once the numbers of all clients are known.
     watches: Vec<Vec<Call>>,
@@ -60,11 +66,11 @@ pub(in crate::format) struct Report {
     /// The types of requests that we can't read.
     unknown: Vec<String>,
     /// What tells whether clients are missing: the keys and values that requests put, and those that were found, each with
-    /// its revision; the revisions that writes were answered with, and how many writes had no answer.
+    /// its revision; the revisions that requests are known to have made, and how many others may have made one.
     put: FxHashSet<(String, Value)>,
     found: FxHashSet<(i64, (String, Value))>,
     acknowledged: FxHashSet<i64>,
-    unanswered: i64,
+    possible_writes: i64,
     last_revision: i64,
 }
 
@@ -131,6 +137,7 @@ impl Report {
         self.last_client = self.last_client.max(operation.client_id);
         self.last_revision = self.last_revision.max(response.revision);
         let mut is_write = false;
+        let has_changed = request.txn.as_ref().is_some_and(|it| it.has_changed(&response));
         let lease = |id: i64| object([("lease", id.into())]);
         let (f, input, mut result) = if let Some(range) = &request.range {
             let found = response
@@ -167,10 +174,10 @@ impl Report {
         }
         let error = response.client_error + &response.error;
         let is_answered = error.is_empty() && !response.persisted;
-        if is_write && is_answered {
+        if has_changed && is_answered {
             self.acknowledged.insert(response.revision);
         }
-        self.unanswered += i64::from(is_write && !is_answered);
+        self.possible_writes += i64::from(is_write && !is_answered || f == "revoke");
         result.push(("revision", positive(response.revision)));
         self.calls.push(match refusal(&error) {
             _ if is_answered => call.returned(object(result)),
@@ -269,20 +276,30 @@ impl Report {
     /// apply.
     ///
     /// # Errors
-    /// If it does not parse.
+    /// If it does not parse. The whole responses before that place have been added.
     pub(in crate::format) fn add_watches(&mut self, input: impl BufRead) -> Result<(), ReadError> {
         self.is_any = true;
-        for watch in serde_json::Deserializer::from_reader(input).into_iter() {
-            self.add_watch(watch.map_err(|error| Location { line: 1, column: 1 }.plus(mistake(error)))?);
+        let mut json = serde_json::Deserializer::from_reader(input);
+        let located = |error| Location { line: 1, column: 1 }.plus(mistake(error));
+        while let Err(more) = json.end() {
+            if more.is_io() {
+                return Err(located(more));
+            }
+            let mut record = WatchRecord::default();
+            let read = json.deserialize_map(&mut record);
+            if let Some(request) = record.request {
+                self.add_watch(request, record.responses.0);
+            }
+            read.map_err(located)?;
         }
         Ok(())
     }
 
-    fn add_watch(&mut self, Watch { request, responses }: Watch) {
+    fn add_watch(&mut self, request: WatchRequest, responses: Vec<WatchResponse>) {
         let id = Value::Int(self.watches.len() as i64 + 1);
         // Operations that touch would count as concurrent, so responses that come at once share a poll.
         let mut polls: Vec<(u64, Vec<Value>)> = Vec::new();
-        for response in responses.unwrap_or_default() {
+        for response in responses {
             let header = [("watch", id.clone()), ("revision", positive(response.revision))];
             let events = response.events.unwrap_or_default();
             let mut results = Vec::new();
@@ -338,19 +355,42 @@ impl Report {
         ])
     }
 
-    /// Why the files of some clients must be missing, if they are. A wrong value or revision alone is no such sign.
-    fn missing_clients(&self) -> Option<String> {
-        let foreign = (self.found.iter())
-            .filter(|(revision, pair)| !self.acknowledged.contains(revision) && !self.put.contains(pair));
-        if let Some((revision, _)) = foreign.min() {
-            return Some(format!(
-                "no request here wrote what was found at revision {revision}"
-            ));
-        }
-        // A whole report has a watch on each member.
-        let most = 1 + self.acknowledged.len() as i64 + self.unanswered;
-        (self.watches.is_empty() && self.last_revision > most)
-            .then(|| format!("the writes here are too few for revision {}", self.last_revision))
+    /// What is missing of the report, for the checker and in words.
+    fn missing_parts(&self) -> (Dialect, Vec<String>) {
+        // A wrong value at the revision of a known write is no sign of another client.
+        let foreign: BTreeSet<i64> = (self.found.iter())
+            .filter(|(revision, pair)| !self.acknowledged.contains(revision) && !self.put.contains(pair))
+            .map(|(revision, _)| *revision)
+            .collect();
+        // etcd's tests begin with an empty store, at revision 1.
+        let explained = 1 + (self.acknowledged.len() + foreign.len()) as i64 + self.possible_writes;
+        let has_holes = self.last_revision > explained;
+        // A request that we can't read may have written anything, like a client whose file is missing.
+        let has_unread = !self.unknown.is_empty();
+        // A whole report has a watch on each member, which shows what other clients wrote.
+        let lacks_watches = self.watches.is_empty();
+        let is_partial = lacks_watches || self.has_empty_file || self.is_damaged;
+        let dialect = Dialect {
+            is_etcd_report: true,
+            lacks_clients: has_unread || !foreign.is_empty() || has_holes && is_partial,
+            may_be_whole: !has_unread && !has_holes && !self.has_empty_file,
+            is_damaged: self.is_damaged,
+            ..Dialect::default()
+        };
+        let doubts = [
+            self.unknown.first().map(|kind| format!(
+                "left out, though they may have changed keys: requests that Partita can't read ({}, the first of type {kind:?})",
+                self.unknown.len()
+            )),
+            (has_holes && !has_unread).then(|| format!(
+                "the writes here are too few for revision {}, as when the files of some clients are missing",
+                self.last_revision
+            )),
+            foreign.first().map(|revision| format!("no request here wrote what was found at revision {revision}")),
+            self.has_empty_file.then(|| "a file is empty, though etcd's tests write no empty ones".to_owned()),
+            lacks_watches.then(|| "the report has no watches, though etcd's tests watch every member".to_owned()),
+        ];
+        (dialect, doubts.into_iter().flatten().collect())
     }
 
     /// The history of all requests and watches.
@@ -358,26 +398,16 @@ impl Report {
     /// # Errors
     /// If there are too many operations.
     pub(super) fn finish(self) -> Result<History, ReadError> {
-        // A request that we can't read may have written anything, like a client whose file is missing.
-        let missing = match self.unknown.first() {
-            Some(kind) => Some(format!(
-                "left out, though they may have changed keys: requests that Partita can't read ({}, the first of type {kind:?})",
-                self.unknown.len()
-            )),
-            None => self
-                .missing_clients()
-                .map(|why| format!("the files of some clients are missing: {why}")),
-        };
+        let (dialect, doubts) = self.missing_parts();
         let (first, watches) = (u64::from(self.last_client) + 1, self.watches.len());
         let watching = (self.watches.into_iter().zip(first..))
             .flat_map(|(calls, process)| calls.into_iter().map(move |call| call.by(process)));
         let history = History::from_calls(self.calls.into_iter().chain(watching));
         let mut history = history.map_err(|error| ReadError::at(1, error.to_string()))?;
-        history.dialect.is_etcd_report = true;
-        history.dialect.lacks_clients = missing.is_some();
+        (history.dialect, history.doubts) = (dialect, doubts);
         let notes = [
             Some(match watches {
-                0 => "a report of etcd's robustness tests, without watches".to_owned(),
+                0 => "a report of etcd's robustness tests".to_owned(),
                 _ => format!(
                     "a report of etcd's robustness tests; its watches ({watches}) are numbered in the order of their \
                      files, and watch 1 is client {first}"
@@ -389,7 +419,6 @@ impl Report {
                     self.left_out
                 )
             }),
-            missing,
         ];
         history.notes.extend(notes.into_iter().flatten());
         Ok(history)

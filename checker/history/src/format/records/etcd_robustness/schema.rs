@@ -61,6 +61,16 @@ pub(super) struct Transaction {
 }
 
 impl Transaction {
+    /// Whether the revision of this response is its own, and not that of an earlier write.
+    pub(super) fn has_changed(&self, response: &Response) -> bool {
+        let branch = match &response.txn {
+            Some(txn) if txn.failure => &self.operations_on_failure,
+            _ => &self.operations_on_success,
+        };
+        let mut results = response.txn.iter().flat_map(|txn| &txn.results).flatten();
+        branch.iter().flatten().any(|step| step.kind == Kind::Put) || results.any(|it| it.deleted > 0)
+    }
+
     /// The kinds of the steps of both branches.
     pub(super) fn kinds(&self) -> impl Iterator<Item = Kind> {
         let branches = [&self.operations_on_success, &self.operations_on_failure];
@@ -179,14 +189,6 @@ pub(super) struct Entry {
     pub(super) value: Text,
     pub(super) mod_revision: i64,
     pub(super) version: i64,
-}
-
-/// A record of `watch.json`.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct Watch {
-    pub(super) request: WatchRequest,
-    pub(super) responses: Option<Vec<WatchResponse>>,
 }
 
 #[derive(Deserialize)]
