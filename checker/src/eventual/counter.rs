@@ -202,13 +202,9 @@ fn judge<'h>(
         is_exact: true,
         errors: Vec::new(),
     };
-    // A count that may wrap around, or began anywhere, has no bounds.
-    let initial = match object.initial {
-        Some(Value::Int(initial)) => Some(i128::from(initial)),
-        _ => None,
-    };
-    let fits = |initial: &i128| [down, up].iter().all(|sum| i64::try_from(initial + sum).is_ok());
-    if let Some(initial) = initial.filter(fits) {
+    // A count that began anywhere has no bounds. Sums are exact, so one that wraps around has lost what was added.
+    if let Some(Value::Int(initial)) = object.initial {
+        let initial = i128::from(initial);
         let bounds = |op: &Op<'_>| {
             let before = begun[..begun.partition_point(|it: &Begun| it.position < op.end())].last();
             before.map_or((initial, initial), |it| (initial + it.down, initial + it.up))
@@ -236,12 +232,14 @@ fn judge<'h>(
         // To leave out a negative amount is to add its size to the least sum.
         let least = initial + sum + unknown.iter().map(|amount| *amount.min(&0)).sum::<i128>();
         let (sums, is_exact) = sums(unknown.iter().map(|amount| amount.abs()).collect(), steps);
-        let shifted = sums
+        let acceptable: Vec<_> = sums
             .iter()
-            .map(|(low, high)| ((least + low) as i64, (least + high) as i64));
-        (figures.acceptable, figures.is_exact) = (shifted.collect(), is_exact);
+            .map(|(low, high)| (least + low, least + high))
+            .collect();
+        figures.acceptable = acceptable.iter().filter_map(within_64_bits).collect();
+        figures.is_exact = is_exact;
         let is_wrong = |read: &&Op<'h>| {
-            let (count, acceptable) = (count_of(read), &figures.acceptable);
+            let count = i128::from(count_of(read));
             let above = acceptable.get(acceptable.partition_point(|&(_, high)| high < count));
             above.is_none_or(|&(low, _)| count < low) && figures.errors.binary_search(&read.id).is_err()
         };
@@ -275,7 +273,7 @@ fn judge<'h>(
                 } else {
                     format!("{acknowledged} changes were")
                 },
-                wanted(initial + sum, unknown.len(), &figures.acceptable),
+                wanted(initial + sum, unknown.len(), &acceptable),
                 words.read(read),
                 last.map_or(String::new(), |last| words.later(&last, read)),
                 count_of(read),
@@ -298,8 +296,14 @@ fn judge<'h>(
     Ok(figures)
 }
 
+/// The part of an interval that a read can return.
+fn within_64_bits(&(low, high): &(i128, i128)) -> Option<(i64, i64)> {
+    let (low, high) = (low.max(i64::MIN.into()), high.min(i64::MAX.into()));
+    i64::try_from(low).ok().zip(i64::try_from(high).ok())
+}
+
 /// `7`, or `7 or, with 2 changes of unknown outcome, one of 7 to 8 and 10 to 11`
-fn wanted(sum: i128, unknown: usize, acceptable: &[(i64, i64)]) -> String {
+fn wanted(sum: i128, unknown: usize, acceptable: &[(i128, i128)]) -> String {
     if unknown == 0 {
         return sum.to_string();
     }

@@ -1,5 +1,4 @@
-//! Reduces a report of etcd's robustness tests to one register for each key: for a model of registers, and for a report
-//! that lacks some clients, whose revisions nothing can explain.
+//! Reduces a report of etcd's robustness tests to one register for each key, for a user who names a model of registers.
 //!
 //! A request on several keys becomes one simultaneous operation per key: if the whole is linearizable, so is each key.
 

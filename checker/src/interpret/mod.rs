@@ -5,10 +5,12 @@
 //! [`interpret`] normalises such a history, chooses a model if none was named, and reports what it assumed ([`Note`],
 //! [`History::notes`]). If the verdict is then invalid, [`alternatives`] lists the assumptions that would make it valid.
 
+mod batched_removals;
 mod call_mismatch;
 mod etcd_robustness_to_registers;
 mod model_choice;
 mod model_mismatch;
+mod nested_type_coercion;
 mod non_register_detection;
 mod not_found_results;
 mod transaction_model_choice;
@@ -133,13 +135,12 @@ fn normalise(
     converts_types: bool,
 ) -> Result<Interpreted, ModelMismatch> {
     let mut notes = Vec::new();
-    let dialect = history.dialect();
-    if dialect.is_etcd_report
-        && model.map_or(dialect.lacks_clients, |it| {
-            ![REVISIONS.model.name, WATCH.model.name].contains(&it.name)
-        })
-    {
-        history = etcd_robustness_to_registers::registers(&history)?;
+    match model.filter(|_| history.dialect().is_etcd_report) {
+        Some(it) if [REVISIONS.model.name, WATCH.model.name].contains(&it.name) => {
+            history.assume_all_clients()
+        }
+        Some(_) => history = etcd_robustness_to_registers::registers(&history)?,
+        None => {}
     }
     // Logs have one shape in all tools, and offsets must not be mistaken for keys or values.
     if model.map_or_else(
@@ -147,10 +148,16 @@ fn normalise(
         |model| model.name == kafka_log::NAME,
     ) {
         notes.extend(model.is_none().then_some(Note::Model(kafka_log::NAME)));
+        if converts_types {
+            notes.extend(nested_type_coercion::of_log(&mut history)?);
+        }
         return Ok(interpreted(history, &kafka_log::MODEL, notes));
     }
     if let Some(found) = revisions::model_for(&history, model) {
         notes.extend(model.is_none().then_some(Note::Model(found.name)));
+        if converts_types {
+            notes.extend(nested_type_coercion::of_revisions(&mut history)?);
+        }
         return Ok(interpreted(history, found, notes));
     }
     if keys_in_values.unwrap_or_else(|| history.has_keys_in_values()) {
@@ -171,6 +178,7 @@ fn normalise(
     let functions = specification.functions();
     rename(&mut history, functions, &mut notes)?;
     not_found_results::settle(&mut history, &*specification, options)?;
+    history = batched_removals::split(history, functions)?;
     history = until_empty(history, functions, &mut notes)?;
     if converts_types {
         notes.extend(type_coercion::settle(&mut history, options)?);

@@ -10,7 +10,7 @@ use super::Note;
 use crate::specification::{InitialState, Options};
 
 /// The same as another type.
-fn other(value: &Value) -> Option<Value> {
+pub(super) fn other(value: &Value) -> Option<Value> {
     match value {
         Value::Int(_) | Value::Number(_) | Value::Bool(_) => Some(Value::Str(value.to_string())),
         Value::Str(text) => match text.as_str() {

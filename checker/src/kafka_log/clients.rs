@@ -4,7 +4,7 @@ use partita_history::{OpId, Operation, Outcome};
 use rustc_hash::FxHashMap;
 
 use super::findings::{Findings, Kind};
-use super::index::{Assignment, Index, Key, Record, by_key};
+use super::index::{Assignment, Index, Key, Offset, Record, by_key};
 
 /// What is remembered of a client.
 #[derive(Default)]
@@ -219,7 +219,7 @@ fn committed_offsets(index: &Index<'_>, findings: &mut Findings<'_>) {
     };
     let mut listings: Vec<OpId> = (0..history.len()).filter(is_listing).collect();
     listings.sort_by_key(|&id| history.operation(id).deadline());
-    let mut highest: Vec<Option<i64>> = vec![None; index.keys.len()];
+    let mut highest: Vec<Option<Offset>> = vec![None; index.keys.len()];
     let mut assigned: FxHashMap<u64, &[Key]> = FxHashMap::default();
     let mut operations = history.operations().enumerate().peekable();
     for listing in listings {
@@ -234,12 +234,12 @@ fn committed_offsets(index: &Index<'_>, findings: &mut Findings<'_>) {
             }
             for record in index.polled(id) {
                 let highest = &mut highest[record.key as usize];
-                *highest = record.offset.or(Some(i64::MAX)).max(*highest);
+                *highest = record.offset.or(Some(Offset::MAX)).max(*highest);
             }
             // It may have polled and committed more than it recorded.
             if index.has_poll[id] && operation.outcome == Outcome::Info {
                 for &key in assigned.remove(&operation.process).unwrap_or_default() {
-                    highest[key as usize] = Some(i64::MAX);
+                    highest[key as usize] = Some(Offset::MAX);
                 }
             }
         }

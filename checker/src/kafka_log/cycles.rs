@@ -19,6 +19,8 @@ use crate::verdict::{Edge, EdgeKind};
 type Node = u32;
 /// In place of a component: on no cycle.
 const ALONE: u32 = u32::MAX;
+/// Of a longer cycle, the story tells only the first steps and the last. Its edges have them all.
+const TOLD_MAX: usize = 5;
 
 struct Graph {
     /// Where the edges of each node begin, and where those of the last end.
@@ -239,7 +241,12 @@ fn report(index: &Index<'_>, cycle: &[(OpId, EdgeKind)], findings: &mut Findings
                     words.when(id)
                 )
             };
-            story += &sentence(&format!("{} came before {}: it {why}. ", of(before), of(after)));
+            let (step, last) = (edges.len() + 1, cycle.len());
+            if last <= TOLD_MAX || step < TOLD_MAX - 1 || step == last {
+                story += &sentence(&format!("{} came before {}: it {why}. ", of(before), of(after)));
+            } else if step == TOLD_MAX - 1 {
+                story += &format!("So it goes on for {} more steps. ", last - step);
+            }
             let key = key.map(|key| index.keys[key as usize].clone());
             edges.push(Edge {
                 before,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_history::{OpId, Value};
 
-use super::index::{Index, Key, MessageId};
+use super::index::{Index, Key, MessageId, Offset};
 use crate::prose::{Clock, client_via};
 use crate::specification::items_of;
 use crate::unreadable_results::shown;
@@ -161,7 +161,7 @@ impl Words<'_> {
     }
 
     /// `message 7 at offset 3`.
-    pub(super) fn placed(self, message: MessageId, offset: Option<i64>) -> String {
+    pub(super) fn placed(self, message: MessageId, offset: Option<Offset>) -> String {
         let at = offset.map(|offset| format!(" at offset {offset}"));
         self.message(message) + &at.unwrap_or_default()
     }

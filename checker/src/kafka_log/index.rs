@@ -17,6 +17,20 @@ pub(super) type MessageId = u32;
 /// An index into [`Index::slots`]. Within a key, ranks count the occupied offsets, so gaps between offsets mean nothing.
 pub(super) type Rank = u32;
 
+/// Wide enough for offsets of 64 bits, signed or not.
+pub(super) type Offset = i128;
+
+fn offset_of(value: &Value) -> Result<Option<Offset>, String> {
+    let offset = match value {
+        Value::Null => return Ok(None),
+        Value::Int(offset) => Some(Offset::from(*offset)),
+        Value::Number(number) => number.as_str().parse::<u64>().ok().map(Offset::from),
+        _ => None,
+    };
+    let wrong = || format!("an offset must be an integer of 64 bits, not {}", shown(value));
+    offset.map(Some).ok_or_else(wrong)
+}
+
 /// Whether operations with this function are lists of sends and polls.
 pub(super) fn has_steps(f: &str) -> bool {
     matches!(f, "send" | "poll" | "txn")
@@ -27,7 +41,7 @@ pub(super) fn has_steps(f: &str) -> bool {
 pub(super) struct Record {
     pub(super) key: Key,
     pub(super) message: MessageId,
-    pub(super) offset: Option<i64>,
+    pub(super) offset: Option<Offset>,
     /// That of its offset, if that counts; otherwise the message's first.
     pub(super) rank: Option<Rank>,
 }
@@ -44,14 +58,14 @@ pub(super) struct MessageFacts<'h> {
     /// Its first and last rank; they differ if it is duplicated.
     pub(super) ranks: Option<(Rank, Rank)>,
     /// The offset at which it was met first. Nearly all records repeat it, and need no sorting.
-    usual_offset: Option<i64>,
+    usual_offset: Option<Offset>,
 }
 
 /// A message at an offset, and an operation that says so.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Placement {
     pub(super) key: Key,
-    pub(super) offset: i64,
+    pub(super) offset: Offset,
     pub(super) message: MessageId,
     pub(super) witness: OpId,
 }
@@ -63,7 +77,7 @@ pub(super) struct Assignment {
     pub(super) keys: Vec<Key>,
     pub(super) seeks_to_beginning: bool,
     /// The committed offsets that were returned to the client.
-    pub(super) committed: Vec<(Key, i64)>,
+    pub(super) committed: Vec<(Key, Offset)>,
 }
 
 /// A history of logs, by numbers.
@@ -147,7 +161,7 @@ impl<'h> Index<'h> {
     }
 
     /// The rank of the first occupied offset that is at least this one. It may be of a later key, or beyond all.
-    pub(super) fn rank_from(&self, key: Key, offset: i64) -> Rank {
+    pub(super) fn rank_from(&self, key: Key, offset: Offset) -> Rank {
         let is_before = |slot: &Range<usize>| {
             let it = self.placements[slot.start];
             (it.key, it.offset) < (key, offset)
@@ -156,8 +170,8 @@ impl<'h> Index<'h> {
     }
 
     /// The first message of a key after an offset; none stands for the beginning.
-    pub(super) fn after(&self, key: Key, offset: Option<i64>) -> Option<(Rank, Placement)> {
-        let rank = self.rank_from(key, offset.map_or(Some(i64::MIN), |it| it.checked_add(1))?);
+    pub(super) fn after(&self, key: Key, offset: Option<Offset>) -> Option<(Rank, Placement)> {
+        let rank = self.rank_from(key, offset.map_or(Some(Offset::MIN), |it| it.checked_add(1))?);
         let found = self.placements[self.slots.get(rank as usize)?.start];
         (found.key == key).then_some((rank, found))
     }
@@ -175,16 +189,7 @@ impl<'h> Index<'h> {
     }
 
     fn record(&mut self, key: Key, offset: &Value, value: &'h Value) -> Result<Record, String> {
-        let offset = match offset {
-            Value::Int(offset) => Some(*offset),
-            Value::Null => None,
-            other => {
-                return Err(format!(
-                    "an offset must be an integer of 64 bits, not {}",
-                    shown(other)
-                ));
-            }
-        };
+        let offset = offset_of(offset)?;
         let message = *self.message_numbers.entry((key, value)).or_insert_with(|| {
             self.messages.push(MessageFacts {
                 key,
@@ -327,8 +332,8 @@ impl<'h> Index<'h> {
             (operation.output.get("committed"), operation.outcome)
         {
             for (key, offset) in offsets.entries() {
-                if let Value::Int(offset) = offset {
-                    assignment.committed.push((self.key(key), *offset));
+                if let Ok(Some(offset)) = offset_of(offset) {
+                    assignment.committed.push((self.key(key), offset));
                 }
             }
         }

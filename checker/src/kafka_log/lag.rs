@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_history::{Outcome, Value};
 
-use super::index::{Index, Key, by_key};
+use super::index::{Index, Key, Offset, by_key};
 
 /// How far a poll was behind on a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub struct Lag<'h> {
 #[derive(Default)]
 struct Consumer {
     /// The highest offset that it has polled of each of its keys, and since which poll that is so.
-    positions: BTreeMap<Key, (Option<i64>, usize)>,
+    positions: BTreeMap<Key, (Option<Offset>, usize)>,
     polls: usize,
     last_poll_at: u64,
 }
@@ -32,7 +32,7 @@ struct Consumer {
 pub(super) fn worst<'h>(index: &Index<'h>) -> Option<Lag<'h>> {
     let known = known_from(index);
     let mut worst: Option<Lag<'h>> = None;
-    let mut measure = |process, consumer: &Consumer, key: Key, (offset, since): (Option<i64>, usize)| {
+    let mut measure = |process, consumer: &Consumer, key: Key, (offset, since): (Option<Offset>, usize)| {
         let next = index.after(key, offset).filter(|_| consumer.polls > since);
         let time = consumer.last_poll_at;
         let lag = next.map_or(0, |(rank, _)| time.saturating_sub(known[rank as usize]));

@@ -103,6 +103,12 @@ struct Writers {
     is_old: bool,
 }
 
+impl Writers {
+    fn is_empty(&self) -> bool {
+        self.placed.is_none() && self.failed.is_none() && self.unplaced.is_empty()
+    }
+}
+
 pub(super) struct ChangeLog<'a> {
     index: &'a Index<'a>,
     pub(super) changes: Vec<Change<'a>>,
@@ -157,6 +163,16 @@ impl<'a> ChangeLog<'a> {
 
     pub(super) fn at(&self, key: Key, revision: Revision) -> Option<ChangeId> {
         self.by_place.get(&(key, revision)).copied()
+    }
+
+    /// A new etcd is empty at revision 1.
+    pub(super) fn begins_empty(&self) -> bool {
+        self.base <= 1 && self.changes.iter().all(|it| it.revision > self.base)
+    }
+
+    /// Whether this is a put from before the history whose key may expire.
+    pub(super) fn may_have_old_lease(&self, change: &Change<'_>) -> bool {
+        change.revision <= self.base && !change.is_delete && change.lease != Some(0)
     }
 
     /// Adds a change, unless its key has one at its revision.
@@ -361,8 +377,9 @@ impl<'a> ChangeLog<'a> {
             .filter(|_| writers.seen < writers.unplaced.len());
         let is_in_time = unplaced.is_some_and(|(it, _)| reached.floor(index.requests[it].invoked) < revision);
         if known.is_none() && owner.is_none() {
+            let is_of_missing_writer = index.lacks_writers && writers.is_empty();
             // An old value may equal one of the history, so it places no request.
-            if revision <= self.base || seen.value.is_none() {
+            if revision <= self.base || seen.value.is_none() || is_of_missing_writer {
                 writers.is_old = true;
                 return true;
             }
@@ -475,7 +492,7 @@ impl<'a> ChangeLog<'a> {
     fn fillers(&self, history: &History, reached: &HighWater) -> Vec<Revision> {
         let index = self.index;
         let (mut floors, mut leases) = (Vec::new(), FxHashSet::default());
-        let grants = |lease: Lease<'a>| index.grants.get(&lease).map_or(&[][..], Vec::as_slice);
+        let grants = |lease: Lease<'a>| index.grants_of(lease);
         // A lease that is used before a grant of it is acknowledged may have a life from before the history.
         let is_older =
             |lease: Lease<'a>, used: u32| grants(lease).last().is_none_or(|it| used < it.acknowledged);
@@ -485,9 +502,7 @@ impl<'a> ChangeLog<'a> {
             .filter(|it| is_older(it.1, history.operation(it.0).invoked.position));
         let mut older: FxHashSet<Lease<'a>> = revoked.map(|it| it.1).collect();
         for (request, placed) in index.requests.iter().zip(&self.placed) {
-            let mut may_write = false;
             for step in index.possible_steps(request) {
-                may_write |= !matches!(step, Step::Range(_));
                 if let Step::Put { lease, .. } = *step
                     && lease != 0
                     && leases.insert(lease)
@@ -498,22 +513,21 @@ impl<'a> ChangeLog<'a> {
                     floors.extend(std::iter::repeat_n(reached.floor(request.invoked), lives));
                 }
             }
-            if may_write && placed.is_none() && request.wrote != Some(false) {
+            if placed.is_none() && index.may_write(request) {
                 floors.push(reached.floor(request.invoked));
             }
         }
         floors.extend(std::iter::repeat_n(NEVER, older.len()));
-        let may_expire = |it: &Change<'_>| it.revision <= self.base && !it.is_delete && it.lease != Some(0);
-        let other = self
-            .changes
-            .iter()
-            .filter(|it| it.is_doubtful && !self.owners.contains_key(&it.revision) || may_expire(it));
+        let other = self.changes.iter().filter(|it| {
+            it.is_doubtful && !self.owners.contains_key(&it.revision) || self.may_have_old_lease(it)
+        });
         floors.extend(other.map(|it| it.revision - 1));
         floors
     }
 }
 
-fn differ<T: PartialEq>(a: Option<T>, b: Option<T>) -> bool {
+/// Whether both are known, and not the same.
+pub(super) fn differ<T: PartialEq>(a: Option<T>, b: Option<T>) -> bool {
     a.zip(b).is_some_and(|(a, b)| a != b)
 }
 

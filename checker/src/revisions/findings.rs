@@ -27,6 +27,8 @@ pub(super) enum Kind {
     FromTheFuture,
     StaleRead,
     Gap,
+    UnexplainedRevision,
+    RevokedLease,
     WrongRead,
     WrongDelete,
     WrongBranch,
@@ -62,6 +64,8 @@ impl Kind {
             Kind::FromTheFuture => ("revision from the future", "A response holds what had not happened yet."),
             Kind::StaleRead => ("stale read", "A read was answered at a revision that the store had already passed."),
             Kind::Gap => ("revision gap", "The store has revisions that no operation can have made."),
+            Kind::UnexplainedRevision => ("unexplained revision", "Whichever writes of unknown outcome took effect, and whichever leases ended, a response contradicts it."),
+            Kind::RevokedLease => ("put with revoked lease", "A key was attached to a lease that no longer existed."),
             Kind::WrongRead => ("wrong read", "A read differs from what the store held at its revision."),
             Kind::WrongDelete => ("wrong delete", "A delete counts other keys than the store held."),
             Kind::WrongBranch => ("wrong branch", "A transaction took the branch that its conditions rule out."),
@@ -185,6 +189,10 @@ impl<'a> Findings<'a> {
             fork: None,
             found: BTreeMap::new(),
         }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.found.is_empty()
     }
 
     /// Whether the log of changes is in doubt at this revision.

@@ -1,6 +1,6 @@
 //! The requests, responses and watches of a history in parsed form, with the keys numbered in their order.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use partita_history::{OpId, Outcome, Value};
 use rustc_hash::FxHashMap;
@@ -64,6 +64,22 @@ pub(super) struct Read {
     pub(super) limit: Option<i64>,
     pub(super) entries: Option<Range<usize>>,
     pub(super) count: Option<i64>,
+}
+
+impl Read {
+    /// Whether these entries of its result are all that its selection held: its limit has cut nothing off.
+    pub(super) fn is_complete(&self, entries: &[Entry<'_>]) -> bool {
+        let length = entries.len() as i64;
+        self.limit.is_none_or(|it| length < it) || self.count == Some(length)
+    }
+
+    /// The keys that are absent unless they are among these entries. A limit hides only keys after the last entry.
+    pub(super) fn covered(&self, entries: &[Entry<'_>]) -> Range<Key> {
+        match entries.last().filter(|_| !self.is_complete(entries)) {
+            Some(last) => self.selection.key..last.key.max(self.selection.key),
+            None => self.selection.keys(),
+        }
+    }
 }
 
 pub(super) enum Step<'h> {
@@ -130,6 +146,8 @@ pub(super) struct Grant {
     pub(super) invoked: u32,
     /// The first position at which one was acknowledged; [`u32::MAX`] if none was.
     pub(super) acknowledged: u32,
+    /// The position by which all were acknowledged; [`u32::MAX`] if one never was.
+    pub(super) all_acknowledged: u32,
     /// The highest revision at which one may have happened; [`Revision::MAX`] if that is unknown.
     pub(super) revision: Revision,
 }
@@ -158,6 +176,8 @@ pub(super) struct Index<'h> {
     pub(super) revocations: Vec<(OpId, Lease<'h>, Option<Revision>)>,
     /// Whether others may write to the store, outside the namespaces of the history.
     pub(super) is_shared: bool,
+    /// Whether others may write the history's own keys too: at an open revision, anything may have happened.
+    pub(super) lacks_writers: bool,
 }
 
 impl<'h> Index<'h> {
@@ -170,6 +190,23 @@ impl<'h> Index<'h> {
         request
             .possible()
             .flat_map(move |branch| self.branch(request, branch))
+    }
+
+    /// Whether it may have changed the store.
+    pub(super) fn may_write(&self, request: &Request) -> bool {
+        request.wrote != Some(false)
+            && self
+                .possible_steps(request)
+                .any(|it| !matches!(it, Step::Range(_)))
+    }
+
+    /// The lease that a key has with this id; 0 stands for none.
+    pub(super) fn lease(&self, key: Key, id: i64) -> Option<Lease<'h>> {
+        (id != 0).then(|| (self.keys[key as usize].namespace, id))
+    }
+
+    pub(super) fn grants_of(&self, lease: Lease<'h>) -> &[Grant] {
+        self.grants.get(&lease).map_or(&[], Vec::as_slice)
     }
 
     pub(super) fn number(&mut self, namespace: Option<&'h Value>, text: &'h str, is_end: bool) -> Key {
@@ -278,7 +315,32 @@ pub(super) struct Watch<'h> {
     pub(super) earlier_requests: usize,
 }
 
+/// Whether a watch's filter lets an event of this type through.
+pub(super) fn passes(filter: Option<Source>, is_delete: bool) -> bool {
+    filter.is_none_or(|it| (it == Source::DeleteEvent) != is_delete)
+}
+
 impl Watch<'_> {
+    pub(super) fn wants(&self, key: Key, is_delete: bool) -> bool {
+        self.selection.keys().contains(&key) && passes(self.filter, is_delete)
+    }
+
+    /// It is owed every change up to its last event or progress notification. It need not have caught up beyond.
+    pub(super) fn owed(&self) -> Option<RangeInclusive<Revision>> {
+        Some(self.start()?..=self.arrivals.iter().map(|it| it.revision).max()?)
+    }
+
+    /// The lowest revision that it may get. A watch from now on begins above what its stream had reported, or else above the
+    /// revision of `created`: etcd sends the events of a revision before it counts that as reached. Without `created`, a
+    /// client library may have moved the stream to a member that is further behind.
+    pub(super) fn earliest(&self) -> Revision {
+        let created = self
+            .created
+            .map(|(_, revision)| revision.unwrap_or(Revision::MAX));
+        let present = created.map(|it| it.min(self.stream_revision) + 1);
+        self.revision.or(present).unwrap_or(0)
+    }
+
     /// The first revision that it is owed. etcd reads the revision of `created` after the watch has begun, so a watch from
     /// now on may begin a little earlier.
     pub(super) fn start(&self) -> Option<Revision> {

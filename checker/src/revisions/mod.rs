@@ -1,13 +1,15 @@
 //! Checks stores with one order of revisions, such as etcd, and their watches. `docs/revisions.md` describes the histories.
 //!
-//! The revisions give the order of all writes, so nothing is searched: the changes are put into one log, which is replayed,
-//! and which each watch is compared with.
+//! The revisions give the order of all writes, so the changes are put into one log, which is replayed, and which each watch is
+//! compared with. Only the writes behind revisions that nobody was told are searched for.
 
 mod change_log;
 mod demux_watch_responses;
 mod fields;
 mod findings;
 mod index;
+mod leases;
+mod open_revisions;
 mod parse_requests;
 mod real_time;
 mod replay;
@@ -18,6 +20,7 @@ mod watch_guarantees;
 mod writes_without_revision;
 
 use partita_history::{History, counted};
+use rustc_hash::FxHashSet;
 
 use self::change_log::ChangeLog;
 use self::findings::Findings;
@@ -99,7 +102,23 @@ fn check_store<'a>(history: &'a History, index: &'a Index<'a>, findings: &mut Fi
     writes_without_revision::check_order(history, &log, findings);
     replay::check(history, index, &reached, &mut log, findings);
     log.check_gaps(history, &reached, findings);
+    leases::check_puts(history, index, &log, findings);
     log
+}
+
+/// No pass is given where the input itself may hold a violation that can't be judged.
+fn inconclusive(history: &History) -> Option<CheckResult> {
+    let dialect = history.dialect();
+    let reason = if dialect.lacks_clients && dialect.may_be_whole {
+        "Values were found that no request wrote: either the files of some clients are missing, or the store made them up. \
+         All else agrees. If the report is whole, say `--model revisions`."
+    } else if dialect.is_damaged {
+        "All that could be read agrees, but a file is damaged, and the rest of it could not be judged. Restore the file, or \
+         remove it."
+    } else {
+        return None;
+    };
+    Some(CheckResult::new(Verdict::NotExercised, reason.to_owned()))
 }
 
 impl RevisionsChecker {
@@ -119,9 +138,16 @@ impl RevisionsChecker {
                 counted(events, "event")
             )
         };
+        let revisions = match index.lacks_writers {
+            true => {
+                let seen = log.changes.iter().map(|it| &it.revision);
+                seen.chain(log.owners.keys()).collect::<FxHashSet<_>>().len()
+            }
+            false => log.owners.len(),
+        };
         let agree = format!(
             "All operations agree with one order of {}",
-            counted(log.owners.len() as u64, "revision")
+            counted(revisions as u64, "revision")
         );
         let (verdict, reason) = match events {
             0 if self.only_streams || !index.watches.is_empty() => (
@@ -129,7 +155,7 @@ impl RevisionsChecker {
                 "No watch delivered an event of this history, so watches could not be judged".to_owned(),
             ),
             _ if self.only_streams => (Verdict::Valid, delivered()),
-            _ if log.owners.is_empty() => (
+            _ if revisions == 0 => (
                 Verdict::NotExercised,
                 "No write is known to have a revision, so nothing could be judged".to_owned(),
             ),
@@ -155,12 +181,15 @@ impl HistoryChecker for RevisionsChecker {
         let log = check_store(history, &index, &mut findings);
         let owed = ExpectedEvents::new(&index, &log);
         let checked = watch_guarantees::check(history, &index, &owed, &mut findings, context.stop).len();
+        if findings.is_empty() && !self.only_streams {
+            open_revisions::check(history, &index, &log, &mut findings);
+        }
         let Some(found) = findings.counted() else {
             if checked < index.watches.len() {
                 let reason = format!("Time ran out after {checked} of {} watches.", index.watches.len());
                 return Ok(CheckResult::new(Verdict::Unknown, reason));
             }
-            return Ok(self.pass(&index, &log));
+            return Ok(inconclusive(history).unwrap_or_else(|| self.pass(&index, &log)));
         };
         let fork = findings.fork.map(|it| {
             format!(

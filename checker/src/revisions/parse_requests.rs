@@ -12,6 +12,8 @@ use crate::input_error::InputError;
 impl<'h> Index<'h> {
     pub(super) fn new(history: &'h History, with_reads: bool) -> Result<Index<'h>, InputError> {
         let mut index = Index::default();
+        index.lacks_writers = history.dialect().lacks_clients;
+        index.is_shared = index.lacks_writers;
         let mut streams = Streams::default();
         for (id, op) in history.operations().enumerate() {
             index.is_shared |= op.key.is_some();
@@ -201,9 +203,11 @@ impl<'h> Index<'h> {
                 let (acknowledged, revision) = grants
                     .last()
                     .map_or((u32::MAX, NEVER), |it| (it.acknowledged, it.revision));
+                let end = op.deadline().unwrap_or(u32::MAX);
                 grants.push(Grant {
                     invoked: op.invoked.position,
-                    acknowledged: acknowledged.min(op.deadline().unwrap_or(u32::MAX)),
+                    acknowledged: acknowledged.min(end),
+                    all_acknowledged: grants.last().map_or(end, |it| it.all_acknowledged.max(end)),
                     revision: revision.max(reported.unwrap_or(Revision::MAX)),
                 });
             }

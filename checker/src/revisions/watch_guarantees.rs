@@ -7,7 +7,7 @@ use partita_history::{History, OpId, Operation, counted, printable};
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
 use super::findings::{Findings, Focus, Kind, Words};
 use super::index::{Arrival, Watch};
-use super::index::{Index, Key, NEVER, Revision, Source};
+use super::index::{Index, NEVER, Revision, Source, passes};
 use super::writes_without_revision::{self, Unseen};
 use crate::prose::client_via;
 
@@ -58,7 +58,7 @@ impl<'a> ExpectedEvents<'a> {
         };
         let is_wanted = |it: &&(Revision, ChangeId)| {
             let change = &self.log.changes[it.1];
-            wants(watch, change.key, change.is_delete)
+            watch.wants(change.key, change.is_delete)
         };
         let passed = self.passed.iter().find(|it| it.filter == watch.filter);
         let passed = passed.expect("each watch's filter is listed");
@@ -77,14 +77,6 @@ impl<'a> ExpectedEvents<'a> {
         found.sort();
         found.into_iter().map(|it| it.1).collect()
     }
-}
-
-fn passes(filter: Option<Source>, is_delete: bool) -> bool {
-    filter.is_none_or(|it| (it == Source::DeleteEvent) != is_delete)
-}
-
-fn wants(watch: &Watch<'_>, key: Key, is_delete: bool) -> bool {
-    watch.selection.keys().contains(&key) && passes(watch.filter, is_delete)
 }
 
 /// Where a watch went wrong.
@@ -191,11 +183,7 @@ impl Check<'_, '_> {
     /// All that shows in the order of arrival.
     fn arrivals(&mut self) {
         let watch = self.watch;
-        // Without `created`, a client library may have moved the stream to a member that is further behind.
-        let start = watch
-            .revision
-            .or(watch.created.map(|_| watch.stream_revision + 1))
-            .unwrap_or(0);
+        let start = watch.earliest();
         // The highest of each so far.
         let (mut event, mut progress): (Option<Arrival>, Option<Arrival>) = (None, None);
         for (at, arrival) in watch.arrivals.iter().enumerate() {
@@ -219,7 +207,7 @@ impl Check<'_, '_> {
             let (seen, change) = (&self.index.entries[entry], &self.log.changes[id]);
             let got = |words: Words<'_>| format!("got {} {}", change.describe(words), words.when(poll));
             let (last_watch, first_poll) = std::mem::replace(&mut self.delivered[id], (self.number, poll));
-            if !wants(watch, seen.key, seen.source == Source::DeleteEvent) {
+            if !watch.wants(seen.key, seen.source == Source::DeleteEvent) {
                 self.report(flaw(Kind::UnwantedEvent), |words| {
                     (
                         vec![],
@@ -235,7 +223,7 @@ impl Check<'_, '_> {
             } else if revision < start {
                 self.report(flaw(Kind::BeforeStart), |words| {
                     let why = match (watch.revision, watch.created) {
-                        (None, _) => format!("Its stream had told revision {} before the watch was requested.", start - 1),
+                        (None, _) => format!("Its stream had told revision {} before the watch was requested.", watch.stream_revision),
                         (_, Some((_, Some(created)))) if created < start => format!("That is before its start, which was a future revision: its member was at {created}."),
                         _ => "That is before its start.".to_owned(),
                     };
@@ -329,16 +317,11 @@ impl Check<'_, '_> {
         }
     }
 
-    /// A watch is owed every change up to its last event or progress notification. It need not have caught up beyond.
     fn completeness(&mut self, owed: &ExpectedEvents<'_>) {
-        let watch = self.watch;
-        let Some((start, end)) = watch
-            .start()
-            .zip(watch.arrivals.iter().map(|it| it.revision).max())
-        else {
+        let Some(revisions) = self.watch.owed() else {
             return;
         };
-        let (changes, number) = (owed.to(watch, start..=end), self.number);
+        let (changes, number) = (owed.to(self.watch, revisions), self.number);
         let is_delivered = |id: ChangeId| self.delivered[id].0 == number;
         let holes = changes
             .chunk_by(|&a, &b| is_delivered(a) == is_delivered(b))
@@ -443,8 +426,8 @@ impl Check<'_, '_> {
         };
         let later = unseen[unseen.partition_point(|it| it.request.invoked < begun)..].iter();
         let missing = later.take_while(|it| it.request.invoked < until).find(|it| {
-            wants(watch, it.keys.start, it.is_delete)
-                && wants(watch, it.keys.end - 1, it.is_delete)
+            watch.wants(it.keys.start, it.is_delete)
+                && watch.wants(it.keys.end - 1, it.is_delete)
                 && history
                     .operation(it.request.op)
                     .deadline()

@@ -447,9 +447,15 @@ fn a_report_of_etcds_tests_is_judged_whole() {
         1,
         "key1",
     );
-    for options in ["", "--model cas-register"] {
-        changed(r#", "Time": 24"#, "", options, 0, "watch.json`: line 5");
-        changed(r#""Responses""#, "\"", options, 0, "not checked: the watches");
+    for (options, if_damaged) in [("", 3), ("--model cas-register", 0)] {
+        changed(r#", "Time": 24"#, "", options, if_damaged, "watch.json`: line 5");
+        changed(
+            r#""Responses""#,
+            "\"",
+            options,
+            if_damaged,
+            "not checked: the watches",
+        );
         // Later reads show what these did.
         changed(
             r#""leaseRevoke","LeaseRevoke""#,
@@ -463,7 +469,7 @@ fn a_report_of_etcds_tests_is_judged_whole() {
             r#""new","New""#,
             options,
             0,
-            "each key counts as a register",
+            "the pass is weak: left out",
         );
     }
     // Revisions that other clients made are no gaps, and their values are not from nowhere.

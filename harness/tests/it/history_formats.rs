@@ -47,8 +47,7 @@ fn operations_with_call_and_return_are_judged() {
 fn the_reports_of_etcds_clients_are_one_history() {
     let (code, text) = check(&fixtures().join("etcd"), &[]);
     assert_eq!(code, Some(0), "{text}");
-    // Without its three reads of absent keys, which a client whose file is missing may have deleted.
-    assert!(text.contains("(8 operations, 2 keys)"), "{text}");
+    assert!(text.contains("valid, weakly tested (8 operations)"), "{text}");
     assert!(text.contains("one history of 2 files"), "{text}");
 }
 

@@ -28,6 +28,7 @@ mod history_formats;
 mod hosts;
 mod hunting;
 mod images;
+mod incomplete_evidence;
 mod invariants;
 mod json_output;
 mod known_bugs;

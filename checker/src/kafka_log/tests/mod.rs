@@ -240,3 +240,63 @@ fn jepsens_histories_are_recognised_with_their_extra_fields() {
         );
     }
 }
+
+#[test]
+fn offsets_may_be_unsigned() {
+    let (low, high) = (i64::MAX, u64::MAX);
+    let polled = |pairs: String| {
+        history(&format!(
+            "0 ok send [['send','k',[{low},1]]]
+             0 ok send [['send','k',[{high},2]]]
+             1 ok poll [['poll',{{'k':[{pairs}]}}]]"
+        ))
+    };
+    let verdict = |pairs| analyse(&polled(pairs)).ok().map(|it| it.verdict);
+    assert_eq!(verdict(format!("[{low},1],[{high},2]")), Some(Verdict::Valid));
+    assert_eq!(verdict(format!("[{high},2],[{low},1]")), Some(Verdict::Invalid));
+    assert_eq!(verdict(format!("[{high}0,2]")), None);
+}
+
+#[test]
+fn a_message_may_come_back_as_another_type_unless_both_were_sent() {
+    use crate::interpret::{interpret, interpret_with_exact_types};
+    for (sent, polled, is_exact, verdict) in [
+        (["0", "1"], ["'0'", "'1'"], false, Verdict::Valid),
+        (["'0'", "'1'"], ["0", "1"], false, Verdict::Valid),
+        (["0", "1"], ["'0'", "'1'"], true, Verdict::Invalid),
+        (["1", "'1'"], ["'1'", "1"], false, Verdict::Invalid),
+    ] {
+        let history = history(&format!(
+            "0 ok send [['send','k',[0,{}]]]
+             0 ok send [['send','k',[1,{}]]]
+             1 ok poll [['poll',{{'k':[[0,{}],[1,{}]]}}]]",
+            sent[0], sent[1], polled[0], polled[1]
+        ));
+        let interpret = if is_exact {
+            interpret_with_exact_types
+        } else {
+            interpret
+        };
+        let history = interpret(history, None, None, &crate::Options::default())
+            .unwrap()
+            .history;
+        assert_eq!(analyse(&history).unwrap().verdict, verdict, "{sent:?} {polled:?}");
+    }
+}
+
+#[test]
+fn the_story_of_a_long_cycle_is_short() {
+    let txn = |n| {
+        let before = (n + 49) % 50;
+        format!("{n} ok txn [['poll',{{'k{before}':[[0,1]]}}],['send','k{n}',[0,1]]]\n")
+    };
+    let history = history(&(0..50).map(txn).collect::<String>());
+    let errors = analyse(&history).unwrap().errors;
+    let cycle = &errors.iter().find(|it| it.name == "G1c").unwrap().examples[0];
+    assert_eq!(cycle.cycle.len(), 50);
+    assert!(
+        cycle.story.len() < 800 && cycle.story.contains("46 more steps"),
+        "{}",
+        cycle.story
+    );
+}

@@ -5,14 +5,31 @@ use std::ops::Range;
 use partita_history::{OpId, Outcome, counted};
 
 use super::Replay;
-use crate::revisions::change_log::Content;
+use crate::revisions::change_log::{Content, differ};
 use crate::revisions::findings::{Focus, Kind, Words};
-use crate::revisions::index::{Condition, Key, Read, Request, Selection, Step};
+use crate::revisions::index::{Condition, Entry, Key, Read, Request, Selection, Step};
 
 /// Up to so many keys of a selection are visited though a response does not name them. It keeps the time near-linear.
 const VISITED_MAX: usize = 256;
 
+/// What is wrong with the result of a read, whatever the store held: it is the sorted beginning of its selection, as long as
+/// its count and its limit allow.
+fn malformed(read: &Read, entries: &[Entry<'_>]) -> Option<&'static str> {
+    let length = entries.len() as i64;
+    if !entries.iter().all(|it| read.selection.keys().contains(&it.key)) {
+        Some("a key that it did not ask for")
+    } else if !entries.is_sorted_by(|a, b| a.key < b.key) {
+        Some("keys twice or out of order")
+    } else if read.limit.is_some_and(|it| length > it) {
+        Some("more keys than its limit")
+    } else {
+        let due = read.count.map(|it| it.min(read.limit.unwrap_or(it)));
+        differ(due, Some(length)).then_some("a number of keys that does not agree with its count")
+    }
+}
+
 impl Replay<'_, '_> {
+    /// Whether a condition is true; none if that depends on writes of unknown outcome.
     fn holds(&self, condition: &Condition) -> Option<bool> {
         let Condition {
             key,
@@ -20,16 +37,20 @@ impl Replay<'_, '_> {
             equals,
         } = *condition;
         match (self.certain(key), self.states[key as usize].content) {
+            // Only an absent key has the version and the mod revision 0.
             _ if equals == 0 => self.exists(key).map(|exists| !exists),
             (Some(Content::Absent), _) => Some(false),
             (Some(Content::Put(id)), _) if is_version => self.log.changes[id].version.map(|it| it == equals),
             (Some(Content::Put(id)), _) => Some(self.log.changes[id].revision == equals),
+            // Whatever happened unseen, a mod revision never goes back.
             (_, Content::Put(id)) if !is_version && equals < self.log.changes[id].revision => Some(false),
             _ => None,
         }
     }
 
-    pub(super) fn conditions(&mut self, request: &Request, succeeded: bool) {
+    /// `then` needs all conditions, so one that is certainly false refutes it. `else` needs only one to fail, so all must be
+    /// certainly true to refute that.
+    pub(super) fn branch_follows_conditions(&mut self, request: &Request, succeeded: bool) {
         let conditions = &self.index.conditions[request.conditions.clone()];
         let wrong = match succeeded {
             true => conditions.iter().find(|it| self.holds(it) == Some(false)),
@@ -61,6 +82,7 @@ impl Replay<'_, '_> {
         }
     }
 
+    /// A range of a store that was used before may hold keys that the history never names, so its count has no upper bound.
     fn may_have_unnamed(&self, selection: Selection) -> bool {
         selection.end.is_some() && selection.keys().any(|key| self.states[key as usize].has_unnamed)
     }
@@ -77,8 +99,9 @@ impl Replay<'_, '_> {
         }
     }
 
-    /// Compares a count of keys with those that exist and those that may. Returns whether it is possible.
-    fn count(
+    /// A count includes all keys that certainly exist, and at most those that may; `unsure` is none if those are not known.
+    /// Reports a count that does not.
+    fn count_is_possible(
         &mut self,
         kind: Kind,
         op: OpId,
@@ -121,6 +144,22 @@ impl Replay<'_, '_> {
         false
     }
 
+    /// The keys that a delete certainly found, and those that it may have. An event at its revision shows that a key existed,
+    /// unless this delete found nothing: then the revision is another write's.
+    fn existing_and_unsure(&self, keys: &[Key], deleted: Option<i64>) -> (Vec<Key>, Vec<Key>) {
+        let has_event = |key| {
+            let event = self.log.at(key, self.revision).map(|id| &self.log.changes[id]);
+            deleted != Some(0) && event.is_some_and(|it| it.is_delete && it.before.is_none())
+        };
+        let possible = keys
+            .iter()
+            .copied()
+            .filter(|&key| self.exists(key) != Some(false));
+        possible.partition(|&key| self.exists(key) == Some(true) || has_event(key))
+    }
+
+    /// A delete counts the keys of its selection, and leaves none. Watches are owed an event only for those that it
+    /// certainly found.
     pub(super) fn delete(&mut self, op: OpId, selection: Selection, deleted: Option<i64>) {
         let (mut keys, is_all) = self.visited(selection.keys(), usize::MAX);
         if !is_all {
@@ -132,26 +171,17 @@ impl Replay<'_, '_> {
             let shown = self.delete_events.range(first..end).map(|it| it.1);
             keys.extend(shown.filter(|key| !self.present.contains(key)));
         }
-        let (mut existing, mut unsure) = (Vec::new(), Vec::new());
-        for &key in &keys {
-            let event = || self.log.at(key, self.revision).map(|id| &self.log.changes[id]);
-            let has_event =
-                || deleted != Some(0) && event().is_some_and(|it| it.is_delete && it.before.is_none());
-            match self.exists(key) {
-                Some(false) => {}
-                None if !has_event() => unsure.push(key),
-                _ => existing.push(key),
-            }
-        }
+        let (mut existing, mut unsure) = self.existing_and_unsure(&keys, deleted);
         let unsure_count = (is_all && !self.may_have_unnamed(selection)).then_some(unsure.len());
         if deleted.is_some_and(|count| {
-            !self.count(Kind::WrongDelete, op, selection, count, &existing, unsure_count)
+            !self.count_is_possible(Kind::WrongDelete, op, selection, count, &existing, unsure_count)
         }) {
             return keys
                 .into_iter()
                 .for_each(|key| self.set(key, Content::Unknown, op));
         }
-        if unsure_count.is_some_and(|it| deleted == Some((existing.len() + it) as i64)) {
+        let found_all_possible = unsure_count.is_some_and(|it| deleted == Some((existing.len() + it) as i64));
+        if found_all_possible {
             existing.append(&mut unsure);
         }
         existing.into_iter().for_each(|key| self.remove(key, op));
@@ -173,43 +203,21 @@ impl Replay<'_, '_> {
         }
     }
 
+    /// A read shows its selection as of its revision. Its count needs a check only where its entries are not all.
     pub(super) fn read(&mut self, op: OpId, read: &Read) {
         let (index, revision, selection) = (self.index, self.revision, read.selection);
         let mut is_complete = false;
         if let Some(numbers) = read.entries.clone() {
             let entries = &index.entries[numbers.clone()];
-            let length = entries.len() as i64;
-            let flaw = if !entries.iter().all(|it| selection.keys().contains(&it.key)) {
-                Some("a key that it did not ask for")
-            } else if !entries.is_sorted_by(|a, b| a.key < b.key) {
-                Some("keys twice or out of order")
-            } else if read.limit.is_some_and(|it| length > it) {
-                Some("more keys than its limit")
-            } else {
-                let is_wrong = read
-                    .count
-                    .is_some_and(|it| length != it.min(read.limit.unwrap_or(it)));
-                is_wrong.then_some("a number of keys that does not agree with its count")
-            };
-            if let Some(flaw) = flaw {
+            if let Some(flaw) = malformed(read, entries) {
                 let explain = |words: Words<'_>| (vec![op], format!("{} returned {flaw}.", words.op(op)));
                 self.findings
                     .add(Kind::WrongRead, Focus::on(revision, None), explain);
                 return;
             }
-            is_complete = read.limit.is_none_or(|it| length < it) || read.count == Some(length);
-            let end = entries
-                .last()
-                .filter(|_| !is_complete)
-                .map_or(selection.keys().end, |it| it.key);
-            for key in self.visited(selection.key..end, usize::MAX).0 {
-                match entries.binary_search_by_key(&key, |it| it.key) {
-                    Ok(_) => {}
-                    Err(_) if self.exists(key) == Some(true) => self.misread(op, read, key, "no".to_owned()),
-                    Err(_) => self.set(key, Content::Absent, op),
-                }
-            }
-            numbers.for_each(|number| self.returned(op, read, number));
+            is_complete = read.is_complete(entries);
+            self.omitted_keys_are_absent(op, read, entries);
+            numbers.for_each(|number| self.entry_is_current(op, read, number));
         }
         if is_complete {
             self.has_no_unnamed(selection);
@@ -218,25 +226,37 @@ impl Replay<'_, '_> {
             let unsure = keys.iter().filter(|&&it| self.exists(it).is_none()).count();
             let unsure = (is_all && !self.may_have_unnamed(selection)).then_some(unsure);
             keys.retain(|&it| self.exists(it) == Some(true));
-            self.count(Kind::WrongRead, op, selection, count, &keys, unsure);
+            self.count_is_possible(Kind::WrongRead, op, selection, count, &keys, unsure);
         }
     }
 
-    /// Checks an entry of a read.
-    fn returned(&mut self, op: OpId, read: &Read, number: usize) {
+    /// A key that a read passes over must not certainly exist, and is known to be absent from then on.
+    fn omitted_keys_are_absent(&mut self, op: OpId, read: &Read, entries: &[Entry<'_>]) {
+        for key in self.visited(read.covered(entries), usize::MAX).0 {
+            match entries.binary_search_by_key(&key, |it| it.key) {
+                Ok(_) => {}
+                Err(_) if self.exists(key) == Some(true) => self.misread(op, read, key, "no".to_owned()),
+                Err(_) => self.set(key, Content::Absent, op),
+            }
+        }
+    }
+
+    /// An entry without a mod revision names no change, so only its value is compared, and only with a certain state.
+    fn value_is_current(&mut self, op: OpId, read: &Read, entry: &Entry<'_>) {
+        match self.certain(entry.key) {
+            Some(Content::Put(id)) if !differ(entry.value, self.log.changes[id].value) => {}
+            Some(_) => self.misread(op, read, entry.key, "another value for".to_owned()),
+            None => self.set(entry.key, Content::Unknown, op),
+        }
+    }
+
+    /// An entry shows the last change of its key up to the read's revision. Every change that anybody saw has been replayed,
+    /// so no write of unknown outcome excuses an older one.
+    fn entry_is_current(&mut self, op: OpId, read: &Read, number: usize) {
         let (entry, revision) = (&self.index.entries[number], self.revision);
         let (key, content) = (entry.key, self.states[entry.key as usize].content);
         let Some(id) = self.log.shown_by[number] else {
-            match self.certain(key) {
-                Some(Content::Put(id))
-                    if entry
-                        .value
-                        .zip(self.log.changes[id].value)
-                        .is_none_or(|(a, b)| a == b) => {}
-                Some(_) => self.misread(op, read, key, "another value for".to_owned()),
-                None => self.set(key, Content::Unknown, op),
-            }
-            return;
+            return self.value_is_current(op, read, entry);
         };
         let change = self.log.changes[id];
         if change.is_doubtful || change.is_delete {
@@ -263,6 +283,7 @@ impl Replay<'_, '_> {
         }
     }
 
+    /// It is a lost write if a read of the present contradicts an acknowledged write, and otherwise only a wrong read.
     fn misread(&mut self, op: OpId, read: &Read, key: Key, found: String) {
         let cause = self.states[key as usize]
             .cause

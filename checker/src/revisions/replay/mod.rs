@@ -17,7 +17,7 @@ use super::real_time::HighWater;
 
 /// What happens at a revision, in this order. Each holds a number in the index or the log.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Task {
+pub(super) enum Task {
     Write(usize),
     Seen(ChangeId),
     Revoke(usize),
@@ -65,8 +65,7 @@ pub(super) fn check<'a>(
     log: &mut ChangeLog<'a>,
     findings: &mut Findings<'a>,
 ) {
-    // A new etcd is empty at revision 1.
-    let is_new = log.base <= 1 && log.changes.iter().all(|it| it.revision > log.base);
+    let is_new = log.begins_empty() && !index.lacks_writers;
     let mut replay = Replay {
         history,
         index,
@@ -79,7 +78,11 @@ pub(super) fn check<'a>(
             .filter(|it| it.is_delete)
             .map(|it| (it.revision, it.key))
             .collect(),
-        unknown_until: if is_new { NEVER } else { log.base },
+        unknown_until: match is_new {
+            true => NEVER,
+            false if index.lacks_writers => Revision::MAX,
+            false => log.base,
+        },
         revision: NEVER,
         open: NEVER,
         log,
@@ -135,7 +138,8 @@ fn initial_states(index: &Index<'_>, log: &ChangeLog<'_>, reached: &HighWater, i
     states
 }
 
-fn agenda(index: &Index<'_>, log: &ChangeLog<'_>) -> Vec<(Revision, Task)> {
+/// All that is known to have happened at a revision, in order.
+pub(super) fn agenda(index: &Index<'_>, log: &ChangeLog<'_>) -> Vec<(Revision, Task)> {
     let mut agenda = Vec::new();
     for (number, request) in index.requests.iter().enumerate() {
         match (log.placed[number], request.revision, request.wrote) {
@@ -311,9 +315,8 @@ impl<'a> Replay<'_, 'a> {
         }
         (self.log.changes[id].create, self.log.changes[id].version) =
             (change.create.or(create), change.version.or(version));
-        if let Some(lease) = change.lease.filter(|&it| it != 0) {
-            let namespace = self.index.keys[key as usize].namespace;
-            self.attached.entry((namespace, lease)).or_default().push(id);
+        if let Some(lease) = change.lease.and_then(|it| self.index.lease(key, it)) {
+            self.attached.entry(lease).or_default().push(id);
         }
         self.set(key, Content::Put(id), change.witness());
     }
@@ -376,7 +379,7 @@ impl<'a> Replay<'_, 'a> {
     fn revoke(&mut self, number: usize) {
         let (op, lease, _) = self.index.revocations[number];
         let end = self.history.operation(op).deadline().unwrap_or(u32::MAX);
-        let grants = self.index.grants.get(&lease).map_or(&[][..], Vec::as_slice);
+        let grants = self.index.grants_of(lease);
         let granted = grants[..grants.partition_point(|it| it.invoked < end)]
             .last()
             .map(|it| it.revision);
@@ -415,7 +418,7 @@ impl<'a> Replay<'_, 'a> {
         let Some(branch) = placed.map(|it| it.branch).or(request.taken) else {
             return;
         };
-        self.conditions(request, branch == 0);
+        self.branch_follows_conditions(request, branch == 0);
         for step in index.branch(request, branch) {
             match *step {
                 Step::Put { key, .. } => {

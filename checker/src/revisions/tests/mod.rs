@@ -1,6 +1,8 @@
 //! Small histories at the edges of what is allowed. Each is valid, or has exactly the anomalies named.
 
+mod brute_force;
 mod partial_knowledge;
+mod unknown_outcomes;
 
 use partita_history::{History, jsonl};
 use serde_json::{Value as Json, json};
@@ -404,6 +406,35 @@ fn a_watch_from_now_on_is_owed_all_after_its_creation() {
     got(3, &[at("b", 3), at("a", 4)]).is_valid();
     got(2, &[at("a", 4)]).has(&["missing event"]);
     got(3, &[at("a", 2), at("a", 4)]).has(&["missing event"]);
+}
+
+#[test]
+fn a_watch_from_now_on_may_begin_below_what_its_stream_had_reported() {
+    let second = |response| with(response, json!({"watch": 2}));
+    let got = |revision| {
+        let first = three()
+            .watch(from(4))
+            .poll(&[created(3), with(events(&[at("a", 4)]), from(4))]);
+        let responses = [created(revision), events(&[at("a", 4)])];
+        first.watch(json!({"watch": 2})).poll(&responses.map(second))
+    };
+    got(3).is_valid();
+    got(4).has(&["event before start"]);
+}
+
+#[test]
+fn values_may_come_back_as_text() {
+    for (text, verdict) in [("20", Verdict::Valid), ("020", Verdict::Invalid)] {
+        let script = new()
+            .put("a", 2)
+            .list(2, &[with(at("a", 2), json!({"value": text}))]);
+        let options = Options::default();
+        let it = crate::interpret::interpret(script.history(), None, None, &options).unwrap();
+        assert_eq!(
+            check(&it.history, it.model, &options, &|| false).unwrap().verdict,
+            verdict
+        );
+    }
 }
 
 #[test]

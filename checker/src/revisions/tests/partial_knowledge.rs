@@ -8,11 +8,11 @@ impl Script {
         self.ok("put", write(key, value), Json::Null)
     }
 
-    fn lease(self, f: &str, revision: i64) -> Script {
+    pub(super) fn lease(self, f: &str, revision: i64) -> Script {
         self.ok(f, json!({"lease": 7}), from(revision))
     }
 
-    fn leased(self, key: &str, revision: i64) -> Script {
+    pub(super) fn leased(self, key: &str, revision: i64) -> Script {
         self.ok(
             "put",
             with(write(key, revision * 10), json!({"lease": 7})),

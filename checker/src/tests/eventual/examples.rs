@@ -372,3 +372,45 @@ fn large_histories_are_checked() {
     assert_eq!(counter(&mut (0..N as i64).map(|i| i % 10 - 5)), (1, true));
     assert_eq!(counter(&mut (1..38).map(|power| 3_i64.pow(power))), (1, false));
 }
+
+#[test]
+fn sums_beyond_64_bits_are_exact() {
+    let most = i64::MAX;
+    for (changes, count, verdict) in [
+        (format!("n1 add {most}"), "~2".to_owned(), Verdict::Invalid),
+        ("n1 add 1".to_owned(), most.to_string(), Verdict::Invalid),
+        ("n1 add 1 ?".to_owned(), most.to_string(), Verdict::Valid),
+        (
+            format!("n1 add ~{most}; n1 add 5"),
+            "5".to_owned(),
+            Verdict::Valid,
+        ),
+        (
+            format!("n1 add ~{most}; n1 add 5"),
+            "4".to_owned(),
+            Verdict::Invalid,
+        ),
+    ] {
+        let text = format!("n1 add {most}; {changes}; pause; n1 final-read - {count}");
+        assert_eq!(
+            check("eventual-counter", &history(&text)).verdict,
+            verdict,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_dequeue_may_return_a_batch() {
+    for (rest, verdict) in [
+        ("c1 dequeue - [1,2]; c1 dequeue - [3]", Verdict::Valid),
+        ("c1 dequeue - [1,2]", Verdict::Invalid),
+        ("c1 dequeue - [1,2,3,4]", Verdict::Invalid),
+        ("c1 dequeue - [1]; c2 dequeue - ?", Verdict::NotExercised),
+        ("c1 enqueue [4]; c1 dequeue - [1,2,3,[4]]", Verdict::Invalid),
+    ] {
+        let text = format!("c1 enqueue 1; c1 enqueue 2; c1 enqueue 3; {rest}; pause; c1 dequeue - []");
+        let it = crate::interpret::interpret(history(&text), None, None, &crate::Options::default()).unwrap();
+        assert_eq!(check("eventual-queue", &it.history).verdict, verdict, "{text}");
+    }
+}
