@@ -1,5 +1,4 @@
-//! Reduces a report of etcd's robustness tests to one register for each key: for a model of registers, and for a report
-//! that lacks some clients, whose revisions nothing can explain.
+//! Reduces a report of etcd's robustness tests to one register for each key, for a user who names a model of registers.
 //!
 //! A request on several keys becomes one simultaneous operation per key: if the whole is linearizable, so is each key.
 
@@ -100,5 +99,6 @@ pub(super) fn registers(report: &History) -> Result<History, PairingError> {
     }
     let mut history = History::from_calls(calls)?;
     history.notes = notes;
+    history.doubts.clone_from(&report.doubts);
     Ok(history)
 }
