@@ -176,6 +176,8 @@ fn the_docs_list_everything_that_is_registered() {
         .collect();
     assert!(names.len() >= 20, "{listed}");
     for name in names {
+        // The empty set of faults has two names, and the manual uses one.
+        let name = if name == "calm" { "none" } else { name };
         assert!(
             pages.contains(&format!("\n| `{name}` | ")),
             "no page in docs/ has a row for `{name}`"

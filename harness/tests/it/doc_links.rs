@@ -104,10 +104,12 @@ fn relative_links_lead_to_files_and_headings() {
 }
 
 #[test]
-fn the_readme_links_to_every_page() {
-    let readme = prose(&root().join("README.md"));
-    let linked: Vec<_> = links(&readme).iter().map(|link| root().join(link)).collect();
-    for page in files(&root().join("docs"), &["md"]) {
+fn the_readme_links_to_the_index_and_the_index_to_every_page() {
+    assert!(links(&prose(&root().join("README.md"))).contains(&"docs/README.md"));
+    let docs = root().join("docs");
+    let index = docs.join("README.md");
+    let linked: Vec<_> = links(&prose(&index)).iter().map(|link| docs.join(link)).collect();
+    for page in files(&docs, &["md"]).into_iter().filter(|page| *page != index) {
         assert!(linked.contains(&page), "{}", page.display());
     }
 }

@@ -160,7 +160,7 @@ fn a_server_that_already_runs_is_tested_as_the_environment_says() {
             "--time-limit",
             "4s",
         ]);
-        // Not what is tested here, and PostgreSQL's SERIALIZABLE has a rare bug (docs/findings.md).
+        // SERIALIZABLE is not what is tested here, and PostgreSQL 15.18 has shown an unexplained G2-item at that level.
         command.args([
             "--isolation",
             "repeatable-read",
