@@ -1,6 +1,6 @@
 //! Reads an image from a tar file, as `docker save` writes it or in the OCI image layout, and unpacks its layers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek};
 use std::ops::Range;
@@ -13,9 +13,10 @@ use serde_json::Value;
 /// A file of this name hides what lower layers have in its directory. After the prefix, any other name is of a deleted file.
 const OPAQUE: &str = ".wh..wh..opq";
 const WHITEOUT: &str = ".wh.";
-/// The most that is read of a manifest, and the longest chain of them.
+/// The most that is read of a manifest, and how many of them are read.
 const JSON_BYTES_MAX: u64 = 16 << 20;
-const DEPTH_MAX: usize = 8;
+const MANIFESTS_MAX: usize = 256;
+const NOT_ONE_IMAGE: &str = "it must hold exactly one image: save it by its name and tag";
 
 #[derive(Debug)]
 pub(super) struct Archive {
@@ -42,17 +43,15 @@ fn architecture() -> &'static str {
     }
 }
 
+/// Whether an image for this platform runs here. What it does not say is taken to fit.
+fn fits(platform: &Value) -> bool {
+    let is = |member: &str, ours: &str| platform[member].as_str().is_none_or(|its| its == ours);
+    is("os", "linux") && is("architecture", architecture())
+}
+
 impl Archive {
     pub(super) fn read(file: File) -> io::Result<Archive> {
-        let plain = match decompress(&file, 0..file.metadata()?.len())? {
-            (true, mut unpacked) => {
-                let mut plain = super::in_memory()?;
-                io::copy(&mut unpacked, &mut plain)?;
-                Some(plain)
-            }
-            (false, _) => None,
-        };
-        let file = plain.unwrap_or(file);
+        let file = plain(file)?;
         let files = index(&file)
             .map_err(|_| io::Error::other("it is no whole tar file; write it with `docker save`"))?;
         let find = |name: &str| {
@@ -63,7 +62,7 @@ impl Archive {
         };
         let json = |name: &str| -> io::Result<Value> {
             Ok(serde_json::from_reader(
-                decompress(&file, find(name)?)?.1.take(JSON_BYTES_MAX),
+                decompress(&file, find(name)?)?.take(JSON_BYTES_MAX),
             )?)
         };
         let (config, layers) =
@@ -73,12 +72,11 @@ impl Archive {
             };
         let layers = layers.iter().map(|name| find(name)).collect::<io::Result<_>>()?;
         let described = json(&config)?;
-        if let Some(other) = described["architecture"]
-            .as_str()
-            .filter(|its| *its != architecture())
-        {
+        if !fits(&described) {
             return Err(io::Error::other(format!(
-                "it is for {other}, and this machine is {}",
+                "it is for {}/{}, and this machine is linux/{}",
+                described["os"].as_str().unwrap_or("linux"),
+                described["architecture"].as_str().unwrap_or(architecture()),
                 architecture()
             )));
         }
@@ -101,7 +99,7 @@ impl Archive {
     /// Unpacks all layers into `/`. Call it only in a thread that has a root of its own.
     pub(super) fn unpack(&self) -> io::Result<()> {
         for layer in &self.layers {
-            let open = || io::Result::Ok(tar::Archive::new(decompress(&self.file, layer.clone())?.1));
+            let open = || decompress(&self.file, layer.clone()).map(tar::Archive::new);
             // Whiteouts are for lower layers, wherever in this one they stand.
             for entry in open()?.entries()? {
                 hide(&normal(&entry?.path()?))?;
@@ -122,6 +120,8 @@ impl Archive {
                 }
                 entry.unpack_in("/")?;
             }
+            // The checksum comes after the last file.
+            io::copy(&mut files.into_inner(), &mut io::sink())?;
         }
         Ok(())
     }
@@ -138,9 +138,7 @@ fn of_docker(manifest: &Value) -> io::Result<Parts> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     match manifest.as_array().map(Vec::as_slice) {
         Some([image]) => Ok((text(&image["Config"]), texts(&image["Layers"], text))),
-        _ => Err(io::Error::other(
-            "it must hold exactly one image: save it by its name and tag",
-        )),
+        _ => Err(io::Error::other(NOT_ONE_IMAGE)),
     }
 }
 
@@ -154,25 +152,48 @@ fn of_oci_layout(json: impl Fn(&str) -> io::Result<Value>) -> io::Result<Parts> 
                 .replace(':', "/")
         )
     };
-    let mut manifest = json("index.json")?;
-    for _ in 0..DEPTH_MAX {
-        let Some(choices) = manifest["manifests"].as_array() else {
-            return Ok((blob(&manifest["config"]), texts(&manifest["layers"], blob)));
-        };
-        let fits = |choice: &&Value| {
-            choice["platform"]["architecture"]
-                .as_str()
-                .is_none_or(|its| its == architecture())
-        };
-        let Some(choice) = choices.iter().find(fits) else {
-            break;
-        };
-        manifest = json(&blob(choice))?;
+    let (mut unread, mut images) = (vec!["index.json".to_owned()], BTreeSet::new());
+    for _ in 0..MANIFESTS_MAX {
+        let Some(name) = unread.pop() else { break };
+        let manifest = json(&name)?;
+        let config = blob(&manifest["config"]);
+        match manifest["manifests"].as_array() {
+            Some(entries) => unread.extend(for_this_machine(entries).into_iter().map(blob)),
+            None if fits(&json(&config)?) => drop(images.insert((config, texts(&manifest["layers"], blob)))),
+            None => {}
+        }
     }
-    Err(io::Error::other(format!(
-        "it has no image for {}",
-        architecture()
-    )))
+    // One image may be there under several tags, or with its layers in several compressions.
+    let first = images.pop_first();
+    let first =
+        first.ok_or_else(|| io::Error::other(format!("it has no image for linux/{}", architecture())))?;
+    match unread.is_empty() && images.iter().all(|other| other.0 == first.0) {
+        true => Ok(first),
+        false => Err(io::Error::other(NOT_ONE_IMAGE)),
+    }
+}
+
+/// The entries of an index that may run here. Of the builds of one name for variants of the processor, that for the oldest does.
+fn for_this_machine(entries: &[Value]) -> Vec<&Value> {
+    fn name_and_variant(entry: &Value) -> [Option<&str>; 2] {
+        [
+            &entry["annotations"]["org.opencontainers.image.ref.name"],
+            &entry["platform"]["variant"],
+        ]
+        .map(Value::as_str)
+    }
+    let mut fitting = Vec::from_iter(
+        entries
+            .iter()
+            .filter(|it| fits(&it["platform"]) && it["artifactType"].is_null()),
+    );
+    let mut oldest = BTreeMap::new();
+    fitting.sort_by_key(|&entry| name_and_variant(entry));
+    fitting.retain(|&entry| {
+        let [name, variant] = name_and_variant(entry);
+        *oldest.entry(name).or_insert(variant) == variant
+    });
+    fitting
 }
 
 /// Where each file is. Docker writes a layer that it has written before as a link.
@@ -240,17 +261,21 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// A part of a file, and whether it was compressed.
-fn decompress(file: &File, range: Range<u64>) -> io::Result<(bool, Box<dyn Read + '_>)> {
-    let mut part = BufReader::with_capacity(1 << 16, Part(file, range));
-    Ok(match part.fill_buf()? {
-        [0x1f, 0x8b, ..] => (true, Box::new(flate2::bufread::MultiGzDecoder::new(part))),
-        [0x28, 0xb5, 0x2f, 0xfd, ..] => (
-            true,
-            Box::new(ruzstd::decoding::StreamingDecoder::new(part).map_err(io::Error::other)?),
-        ),
-        _ => (false, Box::new(part)),
-    })
+/// The file itself, or a decompressed copy.
+fn plain(file: File) -> io::Result<File> {
+    let mut contents = decompress(&file, 0..file.metadata()?.len())?;
+    let (start, mut stored) = (contents.fill_buf()?, Vec::new());
+    Part(&file, 0..start.len() as u64).read_to_end(&mut stored)?;
+    if start == stored {
+        return file.try_clone();
+    }
+    let mut plain = super::in_memory()?;
+    io::copy(&mut contents, &mut plain).map(|_| plain)
+}
+
+/// A part of a file, decompressed if need be.
+fn decompress(file: &File, range: Range<u64>) -> io::Result<Box<dyn BufRead + '_>> {
+    partita_history::format::decompressed(BufReader::with_capacity(1 << 16, Part(file, range)))
 }
 
 struct Part<'f>(&'f File, Range<u64>);
@@ -262,5 +287,68 @@ impl Read for Part<'_> {
         let length = file.read_at(&mut bytes[..most], left.start)?;
         left.start += length as u64;
         Ok(length)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn all_frames_of_zstd_are_read() {
+        let frame = |text: &str| zstd::encode_all(text.as_bytes(), 1).unwrap();
+        let skippable = |kind: u8| vec![kind, 0x2a, 0x4d, 0x18, 2, 0, 0, 0, 7, 7];
+        let read = |bytes: &[u8]| {
+            let file = tempfile::tempfile().unwrap();
+            file.write_all_at(bytes, 0).unwrap();
+            decompress(&file, 0..bytes.len() as u64).and_then(io::read_to_string)
+        };
+        for frames in [
+            vec![frame("one two")],
+            vec![frame("one"), frame(""), frame(" two")],
+            vec![skippable(0x50), frame("one"), skippable(0x50), frame(" two")],
+            vec![skippable(0x5f), frame("one two"), skippable(0x51)],
+        ] {
+            let bytes = frames.concat();
+            assert_eq!(read(&bytes).unwrap(), "one two");
+            assert!(read(&bytes[..bytes.len() - 1]).is_err());
+        }
+    }
+
+    #[test]
+    fn an_index_must_have_one_image_for_this_machine() {
+        let plain = |name: &str| json!({"digest": name});
+        let on = |name: &str, os: &str, variant: Option<&str>| json!({"digest": name, "platform": {"os": os, "architecture": architecture(), "variant": variant}});
+        for (entries, expected) in [
+            (
+                [on("a", "windows", None), on("b", "linux", None)],
+                "blobs/b.config",
+            ),
+            (
+                [on("a", "linux", Some("v3")), on("b", "linux", None)],
+                "blobs/b.config",
+            ),
+            ([plain("vax"), plain("b")], "blobs/b.config"),
+            ([plain("a"), plain("list")], "blobs/a.config"),
+            ([plain("b"), plain("list")], NOT_ONE_IMAGE),
+            ([on("a", "linux", None), on("b", "linux", None)], NOT_ONE_IMAGE),
+            (
+                [plain("vax"), on("a", "windows", None)],
+                "it has no image for linux/",
+            ),
+        ] {
+            let chosen = of_oci_layout(|name| {
+                Ok(match name.trim_start_matches("blobs/") {
+                    "index.json" => json!({"manifests": entries}),
+                    "list" => json!({"manifests": [plain("a")]}),
+                    "vax.config" => json!({"architecture": "vax"}),
+                    name => json!({"config": {"digest": format!("{name}.config")}}),
+                })
+            });
+            let chosen = chosen.map_or_else(|error| error.to_string(), |(config, _)| config);
+            assert!(chosen.starts_with(expected), "{entries:?}: {chosen}");
+        }
     }
 }

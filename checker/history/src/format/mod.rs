@@ -146,7 +146,8 @@ pub fn decompressed<'a>(input: impl BufRead + 'a) -> std::io::Result<Box<dyn Buf
     let (magic, input) = peek(input, ZSTD_MAGIC.len())?;
     let decoder: Box<dyn Read + 'a> = if magic.starts_with(&GZIP_MAGIC) {
         Box::new(MultiGzDecoder::new(input))
-    } else if magic == ZSTD_MAGIC {
+    } else if magic == ZSTD_MAGIC || matches!(magic[..], [0x50..=0x5f, 0x2a, 0x4d, 0x18]) {
+        // The second is a skippable frame, which `pzstd` writes first.
         Box::new(zstd::Decoder::new(input))
     } else {
         return Ok(Box::new(input));
