@@ -51,9 +51,13 @@ impl Cli {
         (printed.trim().lines().count() == 1).then(|| printed.trim().to_owned())
     }
 
+    pub(super) fn is_podman(&self) -> bool {
+        self.program == "podman"
+    }
+
     /// The address of the engine, if the environment gives it.
     pub(super) fn host(&self) -> Option<String> {
-        let variable = if self.program == "podman" {
+        let variable = if self.is_podman() {
             "CONTAINER_HOST"
         } else {
             "DOCKER_HOST"

@@ -25,6 +25,8 @@ use crate::node::{self, Exit, Node, OsError, ProcessState, Request, Response};
 /// Kubernetes waits for up to five minutes before it restarts a container.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(360);
 const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long after an agent its engine may notice that a container has ended.
+const ENGINE_LAG: Duration = Duration::from_secs(5);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(200);
 
@@ -62,7 +64,7 @@ struct State {
     addresses: Option<Addresses>,
     disturbance: Option<String>,
     /// How it has ended, if that was not our doing.
-    own_exit: Option<i32>,
+    own_exit: Option<String>,
 }
 
 impl ContainerNode {
@@ -302,7 +304,7 @@ impl ContainerNode {
             .ok()?;
         let mut state = self.state.lock();
         if state.process.pid() == Some(pid) {
-            state.process = ProcessState::Killed(Exit::of_code(status.exit_code));
+            state.process = ProcessState::Killed(Exit::of_code(status.exit_code.unwrap_or(0)));
             state.last_exit = Some(state.process);
         }
         state.last_exit
@@ -327,8 +329,13 @@ impl ContainerNode {
         } else {
             EXIT_TIMEOUT
         };
-        let status = self.wait_for(timeout, |status| status.is_running && status.start != before)?;
-        self.join(status, true).map(|()| self.state.lock().process.pid())
+        let joined = self
+            .wait_for(timeout, |status| status.is_running && status.start != before)
+            .and_then(|status| self.join(status, true));
+        joined.map(|()| self.state.lock().process.pid()).map_err(|why| {
+            let crashed = self.wait_for(ENGINE_LAG, |status| !status.is_running && status.start != before);
+            crashed.map_or(why, |status| own_exit(status.exit_code))
+        })
     }
 
     fn heal_all(&self) -> (Vec<String>, Option<OsError>) {
@@ -344,13 +351,21 @@ impl ContainerNode {
     }
 
     /// Asks the engine whether it has ended without us. An agent that outlives it does not show that.
-    fn look_for_own_exit(&self) {
-        let Ok(status) = self.container.engine.status() else {
+    fn look_for_own_exit(&self, patience: Duration) {
+        let state = self.state.lock();
+        if state.is_ending || state.own_exit.is_some() {
+            return;
+        }
+        let before = state.status.clone();
+        drop(state);
+        let Ok(now) = self.wait_for(patience, |now| !now.is_running || now.start != before.start) else {
             return;
         };
+        let code = self.container.engine.exit_code(&before, &now);
         let mut state = self.state.lock();
-        if !state.is_ending && (!status.is_running || status.start != state.status.start) {
-            state.own_exit.get_or_insert(status.exit_code);
+        // A fault may have ended it meanwhile.
+        if !state.is_ending && state.status.start == before.start {
+            state.own_exit = Some(own_exit(code));
         }
     }
 
@@ -368,6 +383,11 @@ impl ContainerNode {
             .chain(stopped.map(|probe| probe.to_string()))
             .collect()
     }
+}
+
+fn own_exit(code: Option<i32>) -> String {
+    let code = code.map_or("an unknown exit code".into(), |code| code.to_string());
+    format!("the container ended with {code}, and not because of Partita; see its log")
 }
 
 /// Makes them start the container, and waits for that. One that takes too long goes on alone.
@@ -417,10 +437,8 @@ impl Node for ContainerNode {
     fn why_lost(&self) -> Option<String> {
         let agents = self.state.lock().agents();
         let why = agents.iter().find_map(|agent| agent.why_lost());
-        why.as_ref().inspect(|_| self.look_for_own_exit());
-        let own_exit = self.state.lock().own_exit;
-        let exit = own_exit
-            .map(|code| format!("the container ended with {code}, and not because of Partita; see its log"));
+        why.as_ref().inspect(|_| self.look_for_own_exit(ENGINE_LAG));
+        let exit = self.state.lock().own_exit.clone();
         Some(format!("in {}: {}", self.container.name, exit.or(why)?))
     }
 
@@ -431,7 +449,7 @@ impl Node for ContainerNode {
     }
 
     fn dismiss(&self) {
-        self.look_for_own_exit();
+        self.look_for_own_exit(Duration::ZERO);
         let mut state = self.state.lock();
         let (agents, janitors, follower) = (
             state.agents(),

@@ -104,14 +104,47 @@ fn judge(container: &Value, cli: Cli, name: &str) -> Result<Inspected, String> {
     })
 }
 
+/// From the events of Docker or Podman, one on each line.
+fn first_exit_code(events: &str) -> Option<i32> {
+    let mut events = events
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let exit = events.find(|event| event["Action"] == "die" || event["Status"] == "died")?;
+    let of_docker = text(&exit["Actor"]["Attributes"]["exitCode"]).parse().ok();
+    of_docker.or(exit["ContainerExitCode"].as_i64().map(|code| code as i32))
+}
+
 impl Engine for Docker {
     fn status(&self) -> Result<Status, String> {
         let state = &describe(&self.cli, &self.id)?["State"];
+        let is_running = ["running", "stopping", "paused"].contains(&text(&state["Status"]));
         Ok(Status {
             start: text(&state["StartedAt"]).into(),
-            is_running: ["running", "stopping", "paused"].contains(&text(&state["Status"])),
-            exit_code: state["ExitCode"].as_i64().unwrap_or(0) as i32,
+            is_running,
+            exit_code: state["ExitCode"]
+                .as_i64()
+                .filter(|_| !is_running)
+                .map(|code| code as i32),
         })
+    }
+
+    fn exit_code(&self, ended: &Status, now: &Status) -> Option<i32> {
+        if now.start == ended.start {
+            return now.exit_code;
+        }
+        // A restart policy has started it again, which sets the code in its state to 0.
+        let container = format!("--filter=container={}", self.id);
+        let mut arguments = vec![
+            "events",
+            "--format={{json .}}",
+            &container,
+            "--since",
+            &ended.start,
+            "--until",
+            &now.start,
+        ];
+        arguments.extend(self.cli.is_podman().then_some("--stream=false"));
+        first_exit_code(&self.cli.output(&arguments, "").ok()?)
     }
 
     fn agent(&self, image: &str, capabilities: &[&str], is_inner: bool) -> Result<Command, String> {
@@ -190,6 +223,20 @@ mod tests {
         assert_eq!(
             judge(&container, Cli::new("podman", None), "db").unwrap().ports,
             [2379, 2380]
+        );
+    }
+
+    #[test]
+    fn the_exit_code_is_that_of_the_first_crash_and_not_of_a_health_check() {
+        let event = |(action, code)| {
+            json!({"Action": action, "Actor": {"Attributes": {"exitCode": code}}}).to_string()
+        };
+        let events = [("exec_die", "0"), ("die", "42"), ("die", "1")].map(event);
+        assert_eq!(first_exit_code(&events.join("\n")), Some(42));
+        assert_eq!(first_exit_code(&events[0]), None);
+        assert_eq!(
+            first_exit_code(r#"{"Status": "died", "ContainerExitCode": 3}"#),
+            Some(3)
         );
     }
 }

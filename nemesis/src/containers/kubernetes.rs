@@ -114,7 +114,7 @@ impl Pod {
         Status {
             start: text(&own["containerID"]).into(),
             is_running: own["state"].get("running").is_some(),
-            exit_code: ended["exitCode"].as_i64().unwrap_or(0) as i32,
+            exit_code: ended["exitCode"].as_i64().map(|code| code as i32),
         }
     }
 

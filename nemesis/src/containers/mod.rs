@@ -156,6 +156,11 @@ impl fmt::Display for Name {
 trait Engine: fmt::Debug + Send + Sync {
     fn status(&self) -> Result<Status, String>;
 
+    /// The code with which the start `ended` has ended, if the engine still knows it.
+    fn exit_code(&self, _ended: &Status, now: &Status) -> Option<i32> {
+        now.exit_code
+    }
+
     /// The command of an agent from this image, with these capabilities, in the container's network namespace. If it `is_inner`, it
     /// is in its PID namespace too, and ends with the container.
     fn agent(&self, image: &str, capabilities: &[&str], is_inner: bool) -> Result<Command, String>;
@@ -176,8 +181,8 @@ struct Status {
     /// It tells one start of the container from another.
     start: String,
     is_running: bool,
-    /// That of its last exit.
-    exit_code: i32,
+    /// That of its last exit, if the engine tells it.
+    exit_code: Option<i32>,
 }
 
 /// What an engine says about a container before a run.
@@ -199,6 +204,7 @@ struct Inspected {
 pub struct Container {
     name: Name,
     port: u16,
+    declared_ports: Vec<u16>,
     engine: Arc<dyn Engine>,
     id: String,
     description: String,
@@ -231,10 +237,26 @@ impl Container {
         Ok(Container {
             name: name.clone(),
             port,
+            declared_ports: found.ports,
             engine: found.engine,
             id: found.id,
             description,
         })
+    }
+
+    /// What to tell the user if its port takes no connection.
+    #[doc(hidden)]
+    pub fn wrong_port(&self) -> String {
+        let (Name { kind, name, .. }, port) = (&self.name, self.port);
+        let others = self.declared_ports.iter().filter(|&&other| other != port);
+        let others = match Vec::from_iter(others.map(u16::to_string)).join(", ") {
+            none if none.is_empty() => none,
+            others => format!(" (it declares {others})"),
+        };
+        format!(
+            "{kind}:{name} takes no connection on port {port}: end the value of --attach with the :PORT of its clients{others}. \
+             The server must listen on the container's address, and not only on loopback"
+        )
     }
 
     /// Whether both are one, whatever their names.
