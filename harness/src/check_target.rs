@@ -26,6 +26,20 @@ pub(crate) struct System {
     /// How many nodes [default: 3, or the usual number if nodes have roles]
     #[arg(long)]
     nodes: Option<usize>,
+    /// Try a cluster that already runs: its addresses or containers, as for `run`
+    #[arg(
+        long,
+        value_name = "NODE=ADDRESS",
+        value_delimiter = ',',
+        conflicts_with = "nodes"
+    )]
+    attach: Vec<String>,
+    /// The image of Partita from which agents join those containers [default: partita; for pods, none]
+    #[arg(long, value_name = "IMAGE")]
+    agent_image: Option<String>,
+    /// The context of docker or kubectl that they are in [default: the current one]
+    #[arg(long, value_name = "NAME")]
+    context: Option<String>,
     /// Another program for the target's nodes
     #[arg(long)]
     binary: Option<PathBuf>,
@@ -56,7 +70,18 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     let binary = system.binary.as_ref().map(|path| path.display().to_string());
     let plan = |nemesis: &str| {
         let mut words = vec!["run", &system.target, "--network", &system.network];
-        words.extend(["--nodes", &nodes, "--nemesis", nemesis]);
+        words.extend(["--nemesis", nemesis]);
+        if system.attach.is_empty() {
+            words.extend(["--nodes", &nodes]);
+        }
+        words.extend(system.attach.iter().flat_map(|node| ["--attach", node]));
+        words.extend(
+            system
+                .agent_image
+                .iter()
+                .flat_map(|image| ["--agent-image", image]),
+        );
+        words.extend(system.context.iter().flat_map(|name| ["--context", name]));
         words.extend(binary.iter().flat_map(|path| ["--binary", path]));
         plan::Options::parse(words)
             .and_then(Plan::new)
@@ -65,7 +90,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     let calm = plan("none")?;
     let own: Vec<_> = target.faults().iter().map(|fault| fault.name).collect();
     // Asked first, as it reports what is wrong before anything starts.
-    let built_in = (!deployment::of(&calm).is_shared()).then_some("all");
+    let built_in = (calm.has_containers() || !deployment::of(&calm).is_shared()).then_some("all");
     let faults: Vec<_> = built_in.into_iter().chain(own).collect();
     let possible = if faults.is_empty() {
         plan("none")?

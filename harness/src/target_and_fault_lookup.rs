@@ -114,6 +114,16 @@ pub(crate) fn target(named: &str) -> anyhow::Result<&'static dyn Target> {
     }
 }
 
+/// The key `folder` in the text of a definition. A target's own copy always has it.
+#[cfg(target_os = "linux")]
+pub(crate) fn folder_of_definition(text: &str) -> Option<toml::Spanned<String>> {
+    #[derive(serde::Deserialize)]
+    struct Head {
+        folder: toml::Spanned<String>,
+    }
+    toml::from_str(text).ok().map(|head: Head| head.folder)
+}
+
 /// Checks the settings of a fault.
 ///
 /// # Errors

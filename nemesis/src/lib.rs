@@ -24,7 +24,7 @@
 //! | `node` | the one interface to a node, with a started and an attached implementation |
 //! | `disk`, `clock`, `cgroup` | the mechanisms behind faults of nodes |
 //! | `namespaces`, `mark`, `channel` | making and trying namespaces; recognising a run's processes; messages to and from an agent |
-//! | `procfs`, `tcp_table`, `netlink`, `fd_limit`, `fault_evidence` | interfaces of the kernel; results of probes |
+//! | `procfs`, `tcp_table`, `netlink`, `fd_limit`, `fault_evidence`, `ssh` | interfaces of the kernel; results of probes; the command that reaches a host |
 //!
 //! The call sequence:
 //!
@@ -105,6 +105,8 @@ mod procfs;
 pub mod sandbox;
 pub mod schedule;
 mod shape;
+#[doc(hidden)]
+pub mod ssh;
 mod tcp_table;
 
 pub use cluster::{Cluster, ClusterError, check_names};

@@ -80,11 +80,35 @@ pub fn find(name: &str) -> Option<&'static dyn Target> {
 /// # Errors
 /// When something is wrong with the file: what, and in which line.
 pub fn read(definition: &Path) -> Result<&'static dyn Target, String> {
+    Ok(defined(definition)?)
+}
+
+/// Checks that the target of this name can run without `--attach`.
+///
+/// # Errors
+/// When it is a definition that says neither how nodes are started nor where they are.
+#[doc(hidden)]
+pub fn check_has_nodes(named: &str) -> Result<(), String> {
+    if !is_definition(named) {
+        return Ok(());
+    }
+    defined(Path::new(named))?
+        .check_has_nodes()
+        .map_err(|why| format!("{named}:1: {why}"))
+}
+
+/// The command with which a definition asks for its system's version, if it has one.
+#[doc(hidden)]
+pub fn version_command(definition: &Path) -> Option<(Vec<String>, ProcessEnv)> {
+    defined(definition).ok()?.version_command()
+}
+
+fn defined(definition: &Path) -> Result<&'static definition::DefinedTarget, String> {
     let with_variant = definition.to_str().and_then(path_and_variant);
     let (path, variant) = with_variant.map_or((definition, None), |(path, variant)| {
         (Path::new(path), Some(variant))
     });
-    Ok(definition::target(path, variant)?)
+    definition::target(path, variant)
 }
 
 /// Whether this is the path of a definition file, perhaps with a variant, and not the name of a target.

@@ -34,6 +34,9 @@ pub(crate) fn check(
     if are_remote && (deployment.is_shared() || deployment.has_agents()) {
         bail!("each shard needs clusters of its own: leave out --attach and --hosts");
     }
+    if are_remote {
+        partita_targets::check_has_nodes(&options.target).map_err(anyhow::Error::msg)?;
+    }
     Ok(plan)
 }
 

@@ -194,6 +194,9 @@ fn of_runs(
         let options = Options::parse(["run", &named].into_iter().chain(runs.options.split_whitespace()));
         let is_started =
             options.is_ok_and(|options| options.attach.is_empty()) && found.attached().is_empty();
+        if is_started {
+            partita_targets::check_has_nodes(&named).map_err(|why| source.error(target.span(), &why))?;
+        }
         for (workload, at) in workloads(source, found, !is_started, &runs.workloads)? {
             for faults in &runs.faults {
                 let set = faults.get_ref();

@@ -3,7 +3,7 @@
 //! | step | modules |
 //! |---|---|
 //! | before anything starts | [`setup`], [`program_fingerprints`], [`directory`] |
-//! | the cluster comes up | [`startup`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
+//! | the cluster comes up | [`startup`], [`host_versions`]; [`deployment`]: started or attached; [`cluster_operator`]: starts and reconfigures nodes |
 //! | clients work under faults | [`load_phase`], [`clients`], [`operation_dispatch`], [`recorder`]; [`pacing`]: when faults come |
 //! | meanwhile | [`online_checker`], [`node_status`], [`phase_timings`]; all that is seen goes into [`controller_observations`] |
 //! | the cluster recovers | [`heal_and_final_reads`], [`eventual_final_reads`], [`failed_final_reads`], [`teardown`] |
@@ -27,6 +27,7 @@ mod failed_final_reads;
 mod free_preallocated_space;
 pub(crate) mod gossip_stats;
 mod heal_and_final_reads;
+mod host_versions;
 mod load_phase;
 pub(crate) mod message_diagram;
 pub(crate) mod node_diagnostics;

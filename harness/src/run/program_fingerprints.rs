@@ -26,7 +26,7 @@ pub(crate) struct Programs {
 impl Programs {
     /// The facts that identify the programs in a report.
     pub(super) fn facts(&self) -> Vec<(&'static str, String)> {
-        let mut facts = vec![("target version", self.first.version.clone())];
+        let mut facts = vec![(crate::files::TARGET_VERSION, self.first.version.clone())];
         // The version is enough for a program that the target found by itself.
         if self.options.binary.is_some() || self.other.is_some() {
             facts.push(("program", identify(&self.first)));

@@ -48,6 +48,7 @@ pub(super) async fn prepare_hosts(
         .deployment
         .connect(plan, &run.programs, &run.sandbox, &run.directory)
         .await?;
+    super::host_versions::record(run, &cluster, observed);
     let for_healing = Arc::downgrade(&cluster);
     run.progress.before_exit(move || {
         if let Some(cluster) = for_healing.upgrade() {

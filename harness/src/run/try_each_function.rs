@@ -44,7 +44,9 @@ pub(crate) async fn attempt(run: &RunContext<'_>) -> anyhow::Result<SmokeTest> {
         .await?;
     let seen = with_cluster(run, &cluster).await;
     cluster.stop_all(teardown::STOP_LIMIT).await;
-    seen
+    cluster
+        .lost_agent()
+        .map_or(seen, |lost| Err(anyhow::Error::msg(lost)))
 }
 
 async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -> anyhow::Result<SmokeTest> {

@@ -225,3 +225,27 @@ fn a_run_that_is_ended_at_once_heals_the_cluster() {
     let output = running.wait_with_output().unwrap();
     assert_eq!(etcd.stopped(), 0, "{}", printed(&output));
 }
+
+#[test]
+fn a_definition_with_calls_alone_is_tried_on_the_nodes_of_the_command_line() {
+    let _turn = turn();
+    let Some(etcd) = Etcd::start() else { return };
+    let path = etcd.definition(PROBE);
+    let text = fs::read_to_string(&path).unwrap();
+    fs::write(&path, &text[text.find("[register.read]").unwrap()..]).unwrap();
+    let tried = partita(&["check-target", "--attach", &etcd.addresses(",", "")])
+        .arg(&path)
+        .output()
+        .unwrap();
+    assert!(
+        tried.status.success() && printed(&tried).contains("at db-1: ok"),
+        "{}",
+        printed(&tried)
+    );
+    let refused = run(etcd.home.path(), &[path.to_str().unwrap()]);
+    assert!(
+        refused.status.code() == Some(254) && printed(&refused).contains("with --attach"),
+        "{}",
+        printed(&refused)
+    );
+}

@@ -1,5 +1,7 @@
 //! Our faults on containers and pods that already run, in the beds with Docker and Kubernetes.
 
+use std::fs;
+
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -114,5 +116,63 @@ fn etcd_in_a_stateful_set_gets_our_faults_and_keeps_none() {
     assert!(
         bed.shell("cat runs/latest/plan.toml")
             .contains("context = \"bed\"")
+    );
+}
+
+#[test]
+#[ignore = "second tier"]
+fn calls_alone_attach_to_containers_and_a_wrong_port_or_a_crash_is_told() {
+    let _turn = turn();
+    let Some(bed) = Bed::start(DOCKER) else { return };
+    with_etcd(&bed, "etcd-in-docker.sh", "");
+    let gateway = fs::read_to_string(root().join("target-adapters/definitions/etcd-gateway.toml")).unwrap();
+    let calls = &gateway[gateway.find("[register.read]").unwrap()..];
+    fs::write(bed.path().join("calls.toml"), calls).unwrap();
+    let hasty = "cluster.start_limit = '2s'\nregister = { read.get = '/{key}', write = { put = '/{key}', body = '{value}' } }";
+    fs::write(bed.path().join("hasty.toml"), hasty).unwrap();
+    let image = "--agent-image localhost/partita:bed";
+    bed.shell("docker run --detach --name idle localhost/etcd:bed");
+    for (line, code, expected) in [
+        ("check-target calls.toml --attach compose:db", 0, "no   power-cut"),
+        (
+            "run hasty.toml --attach compose:db:9999",
+            255,
+            "docker:etcd1 takes no connection on port 9999",
+        ),
+        (
+            "run hasty.toml --attach n1=docker:idle",
+            255,
+            "docker:idle takes no connection on port 2379",
+        ),
+    ] {
+        let output = bed.partita(&format!("{line} {image}")).output().unwrap();
+        assert!(
+            output.status.code() == Some(code) && printed(&output).contains(expected),
+            "{}",
+            printed(&output)
+        );
+    }
+
+    // The engine starts it again at once, and forgets the code.
+    bed.shell(
+        "docker run --detach --name crashes --restart always localhost/etcd:bed sh -c 'cd /tmp
+         etcd --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://127.0.0.1:2379 &
+         until busybox rm crash 2>/dev/null; do sleep 1; done; exit 42'",
+    );
+    let controller = bed.begin_faults(
+        &format!("run calls.toml --attach n1=docker:crashes {image}"),
+        &["delay:all-clients"],
+    );
+    let pid = Pid::from_raw(controller.id().cast_signed());
+    kill(pid, Signal::SIGSTOP).unwrap();
+    bed.shell("docker exec --detach crashes busybox touch /tmp/crash");
+    until("it runs again", || {
+        bed.shell("docker inspect --format '{{.RestartCount}} {{.State.Status}}' crashes") == "1 running\n"
+    });
+    kill(pid, Signal::SIGCONT).unwrap();
+    let said = printed(&controller.wait_with_output().unwrap());
+    assert!(
+        said.contains("ended with 42, and not because of Partita"),
+        "{said}"
     );
 }

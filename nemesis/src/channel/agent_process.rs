@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 use super::{Channel, LEASE, Topic, decode, encode};
 
 const GREETING: &str = "partita agent ";
-/// Raise the number after the slash whenever a message changes.
+/// Raise the number after the slash whenever a message for containers changes. A host's agent is a copy of the controller.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "/1");
 /// How much a login script may print before the greeting, and how much of standard error is quoted, in bytes.
 const NOISE_BYTES_MAX: u64 = 1 << 20;
@@ -33,6 +33,8 @@ pub(crate) struct Agent {
     /// In a sandbox that was entered later, the pid of the child is that of another process.
     pid_namespace: Option<u64>,
     errors: File,
+    /// Picks from those what can say why it ended.
+    complaint: fn(&str) -> &str,
     is_dismissed: AtomicBool,
 }
 
@@ -59,6 +61,11 @@ impl Agent {
                 child,
                 pid_namespace: pid_namespace(),
                 errors,
+                complaint: if topic == Topic::Host {
+                    crate::ssh::complaint
+                } else {
+                    str::trim
+                },
                 is_dismissed: AtomicBool::new(false),
             })
         };
@@ -68,6 +75,8 @@ impl Agent {
         drop(command);
         match agent.handshake(upload, topic, request) {
             Ok(answer) => Ok((agent, decode::<Result<A, String>>(&answer)??)),
+            // It still runs, so what it has printed is no complaint.
+            Err(error) if error.kind() == io::ErrorKind::TimedOut => Err(error.to_string()),
             Err(error) => Err(agent.with_complaint(&error.to_string())),
         }
     }
@@ -94,10 +103,11 @@ impl Agent {
                 Ok(0) => return Err(io::Error::other("it prints other things than an agent does")),
                 Ok(_) => {}
                 Err(error) => {
-                    return Err(io::Error::other(format!(
-                        "{}{last}",
-                        uploaded.err().unwrap_or(error)
-                    )));
+                    let error = uploaded.err().unwrap_or(error);
+                    return Err(match error.kind() {
+                        io::ErrorKind::TimedOut => error,
+                        _ => io::Error::other(format!("{error}{last}")),
+                    });
                 }
             }
         }
@@ -125,7 +135,7 @@ impl Agent {
         let _ = self
             .errors
             .read_at(&mut end, length.saturating_sub(COMPLAINT_BYTES_MAX));
-        match String::from_utf8_lossy(&end).trim() {
+        match (self.complaint)(&String::from_utf8_lossy(&end)) {
             "" => why.to_owned(),
             said => format!("{why}: {said}"),
         }

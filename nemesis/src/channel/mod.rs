@@ -336,7 +336,10 @@ impl Pipe {
             }
             if !is_ready(&[&self.file], event, self.timeout) {
                 let waited = std::mem::take(&mut self.timeout).as_secs();
-                return Err(io::Error::other(format!("it was silent for {waited} s")));
+                return Err(io::Error::new(
+                    io::ErrorKind::TimedOut,
+                    format!("it was silent for {waited} s"),
+                ));
             }
         }
     }
@@ -359,11 +362,11 @@ impl Write for Pipe {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
     /// The two sides of a channel.
-    fn pair() -> [Arc<Channel>; 2] {
+    pub(crate) fn pair() -> [Arc<Channel>; 2] {
         let [(there_reads, here_writes), (here_reads, there_writes)] = [(); 2].map(|()| io::pipe().unwrap());
         let sides = [(here_reads, here_writes), (there_reads, there_writes)];
         sides.map(|(input, output)| Channel::new(input.into(), output.into()).unwrap())

@@ -11,7 +11,7 @@ use crate::namespaces::NetnsThread;
 use crate::network::container_filter::ContainerFilters;
 use crate::network::port_forward::Front;
 use crate::network::{Netns, Network, PORT};
-use crate::node::Node;
+use crate::node::{CommandSpec, Node};
 use crate::sandbox::Sandbox;
 use crate::{channel, fd_limit};
 
@@ -118,6 +118,32 @@ impl Cluster {
         let mut cluster = Cluster::new(sandbox, names, folders, attached, network);
         cluster.facts.extend(cluster.network.facts());
         Ok(Arc::new(cluster))
+    }
+
+    /// What a short command prints on the machine of each node, where it succeeds. Call it before the first start.
+    #[doc(hidden)]
+    pub fn outputs_of(&self, spec: &CommandSpec) -> Vec<Option<String>> {
+        channel::blocking(|| {
+            std::thread::scope(|scope| {
+                let asked = Vec::from_iter(
+                    self.nodes
+                        .iter()
+                        .map(|node| scope.spawn(|| node.output_of(spec.clone()))),
+                );
+                asked.into_iter().map(|asked| asked.join().ok()?.ok()).collect()
+            })
+        })
+    }
+
+    /// The first container whose client port has not taken a connection yet.
+    #[doc(hidden)]
+    pub fn container_never_reached(&self) -> Option<usize> {
+        let Network::Containers(_, fronts) = &self.network else {
+            return None;
+        };
+        fronts
+            .iter()
+            .position(|both| !both.iter().all(|front| front.has_opened()))
     }
 
     /// Whether its nodes are containers that already ran.

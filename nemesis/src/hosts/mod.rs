@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -17,6 +16,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::remote_node::RemoteNode;
 use crate::channel::{Agent, Topic};
 use crate::sandbox::TcpChoice;
+use crate::ssh;
 
 /// What an agent on a host is for.
 #[derive(Serialize, Deserialize)]
@@ -77,7 +77,8 @@ pub fn connect(
             node,
             tcp,
         };
-        let started = Agent::start(ssh(destination, bytes), file, Topic::Host, &assignment);
+        let script = format!("timeout 300 head -c {bytes} >partita; chmod 700 partita; ./partita agent");
+        let started = Agent::start(ssh::command(destination, &script), file, Topic::Host, &assignment);
         let (agent, machine) =
             started.map_err(|why| format!("can't start an agent on {destination}: {why}"))?;
         Ok(Host {
@@ -95,21 +96,4 @@ pub fn connect(
             .map(|started| started.join().expect("a start does not panic"))
             .collect()
     })
-}
-
-/// Reads a program of so many bytes, and runs it as an agent.
-fn ssh(destination: &str, bytes: u64) -> Command {
-    // /tmp is often in memory, where fsync means nothing. The script has no single quote, as the login shell may be any.
-    let script = format!(
-        "set -e; d=$(mktemp -d \"${{TMPDIR:-/var/tmp}}/partita-XXXXXX\"); \
-         clean() {{ cd /; chmod -R u+rwX \"$d\" || :; rm -rf \"$d\"; }}; trap clean EXIT; trap exit HUP PIPE TERM; \
-         cd \"$d\"; timeout 300 head -c {bytes} >partita; chmod 700 partita; ./partita agent"
-    );
-    let mut ssh = Command::new("ssh");
-    // Nobody could answer a question: ssh is not in the terminal's foreground.
-    for option in ["BatchMode=yes", "ConnectTimeout=20", "ServerAliveInterval=10"] {
-        ssh.args(["-o", option]);
-    }
-    ssh.args(["-T", "--", destination, "sh", "-c", &format!("'{script}'")]);
-    ssh
 }

@@ -204,6 +204,12 @@ impl Node for RemoteNode {
             Request::set_command { spec } => Request::set_command {
                 spec: translate(spec)?,
             },
+            Request::output_of { spec } => {
+                let spec = translate(spec);
+                // A setup command may still build these files anew.
+                self.copied.lock().clear();
+                Request::output_of { spec: spec? }
+            }
             Request::fetch_files {} => {
                 let paths = [&data, Path::new("shared")];
                 let sent =

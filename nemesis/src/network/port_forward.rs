@@ -35,14 +35,16 @@ enum Connected {
 
 /// A port that stands for the client port of a container.
 ///
-/// It closes while the container refuses connections. A client that got through here would not know that its request was never
-/// delivered, and each of its operations would have an unknown outcome.
+/// It opens once the container has taken a connection, and closes while the container refuses them. An open port would pass for a
+/// node that is ready. And a client that got through here would not know that its request was never delivered, so each of its
+/// operations would have an unknown outcome.
 #[derive(Debug)]
 pub(crate) struct Front {
     port: ReservedPort,
     end: Arc<RemoteEnd>,
     is_client: bool,
     was_refused: AtomicBool,
+    has_opened: AtomicBool,
 }
 
 impl Front {
@@ -52,9 +54,10 @@ impl Front {
             end: Arc::clone(end),
             is_client,
             was_refused: AtomicBool::new(false),
+            has_opened: AtomicBool::new(false),
         });
-        let (listener, weak) = (front.listen()?, Arc::downgrade(&front));
-        std::thread::spawn(move || Front::serve(&weak, Some(listener)));
+        let weak = Arc::downgrade(&front);
+        std::thread::spawn(move || Front::serve(&weak));
         Ok(front)
     }
 
@@ -62,17 +65,23 @@ impl Front {
         (Ipv4Addr::LOCALHOST, self.port.number).into()
     }
 
+    pub(crate) fn has_opened(&self) -> bool {
+        self.has_opened.load(Relaxed)
+    }
+
     fn listen(&self) -> io::Result<TcpListener> {
         let listener = TcpListener::bind(self.address())?;
         listener.set_nonblocking(true).map(|()| listener)
     }
 
-    fn serve(front: &Weak<Front>, mut listener: Option<TcpListener>) {
+    fn serve(front: &Weak<Front>) {
+        let mut listener: Option<TcpListener> = None;
         while let Some(front) = front.upgrade() {
             listener.take_if(|_| front.was_refused.swap(false, Relaxed) || !front.end.is_up());
             let Some(open) = &listener else {
                 std::thread::sleep(POLL);
                 listener = front.connect(None).then(|| front.listen().ok()).flatten();
+                front.has_opened.fetch_or(listener.is_some(), Relaxed);
                 continue;
             };
             if let Ok((client, _)) = open.accept() {
@@ -98,7 +107,8 @@ impl Front {
                 agent.send(Topic::Answer, stream, &[]);
             }
         }
-        connected.is_ok_and(|connected| connected != Connected::Refused)
+        // A timeout may come from a fault, but not before the first connection.
+        connected == Ok(Connected::Yes) || connected == Ok(Connected::TimedOut) && self.has_opened()
     }
 }
 
@@ -152,4 +162,40 @@ fn carry(channel: Arc<Channel>, stream: u64, socket: TcpStream, incoming: mpsc::
         let _ = socket.shutdown(ended);
         channel.forget(stream);
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use parking_lot::Mutex;
+
+    use super::*;
+
+    #[test]
+    fn the_port_opens_only_after_the_container_has_taken_a_connection() {
+        let [controller, agent] = channel::tests::pair();
+        // Each answer is taken only when the front asks, and so has dealt with the one before.
+        let (answer, answers) = mpsc::sync_channel(0);
+        let answers = Mutex::new(answers);
+        agent.serve(Topic::Connect, move |_: Connect| {
+            answers.lock().recv().map_err(|error| error.to_string())
+        });
+        let end = Arc::new(RemoteEnd::default());
+        end.connect(&controller);
+        agent.start();
+        controller.start();
+        let front = Front::open(&end, false).unwrap();
+        for next in [
+            Connected::Refused,
+            Connected::TimedOut,
+            Connected::Refused,
+            Connected::Yes,
+        ] {
+            assert!(TcpStream::connect(front.address()).is_err() && !front.has_opened());
+            answer.send(next).unwrap();
+        }
+        while !front.has_opened() {
+            std::thread::sleep(POLL);
+        }
+        TcpStream::connect(front.address()).unwrap();
+    }
 }

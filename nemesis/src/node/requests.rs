@@ -79,6 +79,8 @@ requests! {
     fn use_root(root: Root) -> ();
     /// Checks that its process runs the selected program.
     fn probe_program() -> Evidence => Evidence::uncertain;
+    /// Waits for a short command on its machine, and returns what that printed. Call it before the first start.
+    fn output_of(spec: CommandSpec) -> Result<String, String> => Err;
 
     fn state() -> ProcessState => |_| ProcessState::NotStarted;
     /// Sends SIGKILL to all its processes. Like the next three, it returns the pid if a signal was sent.

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use super::template::Template;
 use super::validated::{Definition, Requirement};
 use crate::server_launcher_common::process;
-use crate::{Program, executable};
+use crate::{ProcessEnv, Program, executable};
 
 /// Partita's folder for data of the user's, by the XDG base directory specification.
 pub(super) fn data_home() -> Option<PathBuf> {
@@ -70,8 +70,30 @@ impl Definition {
         words
     }
 
+    /// A definition with calls alone is for `--attach`.
+    pub(super) fn check_has_nodes(&self) -> Result<(), String> {
+        if self.attached.is_empty() && self.roles.iter().any(|role| role.plain.command.is_empty()) {
+            let message = "say how a node is started, as in [node] command = \"./server --port {port}\", or name the nodes of a \
+                           cluster that already runs, with --attach or as in [attach] n1 = \"127.0.0.1:8000\"";
+            return Err(message.into());
+        }
+        Ok(())
+    }
+
+    pub(super) fn version_command(&self) -> Option<(Vec<String>, ProcessEnv)> {
+        let known = |word: &Template| word.try_fill(|name| self.placeholders.of_definition(name));
+        let words = self.version.as_ref()?.iter().filter_map(known).collect();
+        let surroundings = ProcessEnv {
+            directory: Some(PathBuf::from(&self.placeholders.folder)),
+            environment: self.search_path(),
+            ..ProcessEnv::default()
+        };
+        Some((self.resolve_program(words), surroundings))
+    }
+
     /// The program of the nodes, which `binary` replaces.
     pub(super) fn locate(&self, binary: Option<&Path>) -> Result<Program, String> {
+        self.check_has_nodes()?;
         let folder = &self.placeholders.folder;
         if !Path::new(folder).is_dir() {
             return Err(format!(

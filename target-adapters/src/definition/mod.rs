@@ -113,6 +113,14 @@ impl DefinedTarget {
         }
     }
 
+    pub(crate) fn check_has_nodes(&self) -> Result<(), String> {
+        self.definition.check_has_nodes()
+    }
+
+    pub(crate) fn version_command(&self) -> Option<(Vec<String>, ProcessEnv)> {
+        self.definition.version_command()
+    }
+
     fn role_spec(&self, node: usize) -> &'static RoleSpec {
         &self.definition.roles[Role::of(self.roles(), node).unwrap_or(0)]
     }

@@ -159,12 +159,6 @@ impl Source<'_> {
             roles,
         };
 
-        let has_roles = !tables.role.is_empty() && tables.role.values().all(|role| role.command.is_some());
-        if node.command.is_none() && !has_roles && tables.attach.is_empty() {
-            let message = "say how a node is started, as in [node] command = \"./server --port {port}\", or where the nodes of a \
-                        cluster are that already runs, as in [attach] n1 = \"127.0.0.1:8000\"";
-            return Err(self.wrong(0..0, message));
-        }
         let mut saved = Vec::new();
         let bootstrap = self.steps(
             "[cluster] bootstrap",

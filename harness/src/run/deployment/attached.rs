@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use anyhow::anyhow;
+use anyhow::{anyhow, bail};
 use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Target};
@@ -14,6 +14,7 @@ use crate::plan::{AttachedNode, Plan};
 
 /// What `docker build -t partita .` makes.
 const AGENT_IMAGE: &str = "partita";
+const POLL: Duration = Duration::from_millis(20);
 
 #[derive(PartialEq)]
 pub(super) enum Attached {
@@ -51,9 +52,13 @@ impl Deployment for Attached {
                     plan.agent_image.as_deref().unwrap_or(AGENT_IMAGE),
                     plan.container_access(),
                 );
-                return Cluster::attach_containers(sandbox, &programs.containers, directory, image, &access)
+                let cluster =
+                    Cluster::attach_containers(sandbox, &programs.containers, directory, image, &access)
+                        .await
+                        .map_err(|error| anyhow!("{error}"))?;
+                return wait_for_ports(&cluster, plan.target, programs)
                     .await
-                    .map_err(|error| anyhow!("{error}"));
+                    .map(|()| cluster);
             }
             let addresses = plan.attach.iter().filter_map(|attached| match attached {
                 AttachedNode::Address { node, address, .. } => Some((node.clone(), *address)),
@@ -91,4 +96,30 @@ impl Deployment for Attached {
     fn log(&self, cluster: &Cluster, node: usize) -> Option<PathBuf> {
         Some(cluster.folder(node).join("node.log")).filter(|log| log.exists())
     }
+}
+
+/// Waits until each container has taken a connection. Later errors would name only the port that stands for it on this machine.
+async fn wait_for_ports(cluster: &Cluster, target: &dyn Target, programs: &Programs) -> anyhow::Result<()> {
+    let (began, limit) = (Instant::now(), target.start_limit());
+    // A role may serve no clients, so there the target says when a node is ready.
+    while let Some(node) = cluster
+        .container_never_reached()
+        .filter(|_| target.roles().is_empty())
+    {
+        let mut why = cluster.lost_agent();
+        if why.is_none() && began.elapsed() >= limit {
+            let (name, container) = &programs.containers[node];
+            why = Some(format!(
+                "{name} is not ready after {} s: {}",
+                limit.as_secs(),
+                container.wrong_port()
+            ));
+        }
+        if let Some(why) = why {
+            cluster.stop_all(Duration::ZERO).await;
+            bail!(why);
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    Ok(())
 }

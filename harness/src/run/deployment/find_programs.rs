@@ -9,7 +9,7 @@ use partita_nemesis::image::Image;
 use partita_targets::{Compatibility, Options};
 
 use crate::failure::Failure;
-use crate::plan::Plan;
+use crate::plan::{self, Plan};
 use crate::run::program_fingerprints::Programs;
 
 impl Programs {
@@ -26,6 +26,10 @@ impl Programs {
             isolation: plan.isolation.map(str::to_owned),
         };
         let deployment = super::of(plan);
+        if !deployment.is_shared() {
+            partita_targets::check_has_nodes(&plan::Options::clone(plan).target)
+                .map_err(|why| Failure::Usage(anyhow!(why)))?;
+        }
         let named = |flag: &str, path: &Path| {
             let options = Options {
                 binary: Some(path.to_owned()),
@@ -61,10 +65,6 @@ impl Programs {
             .map_err(|why| Failure::Usage(anyhow!(why)))?;
         if let Some(image) = &image {
             first.version = format!("the image {} ({})", first.version, image.id());
-        } else if !plan.hosts.is_empty() && !plan.target.is_ours() && plan.binary.is_none() {
-            first
-                .version
-                .push_str(" on the controller; the hosts run what is installed there");
         }
         Ok(Programs {
             options,

@@ -11,6 +11,7 @@ mod final_heal;
 mod log_tail;
 mod pause_throttle_freeze;
 mod rlimit;
+mod short_command;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -82,18 +82,20 @@ write = { put = "/{key}", body = "{value}" }
             [("n1".to_owned(), "127.0.0.1:8000".parse().unwrap())]
         );
         assert_eq!(definition.faults[0].name, "freeze-container");
+        let calls_alone = ATTACHED.replace("[attach]\nn1 = \"127.0.0.1:8000\"", "");
+        let definition = read(Path::new("kv.toml"), &calls_alone, None).unwrap();
+        assert!(definition.attached.is_empty());
+        assert!(
+            definition
+                .locate(None)
+                .is_err_and(|why| why.contains("say how a node is started"))
+        );
     }
 
     #[test]
     fn mistakes_are_reported_with_their_line() {
         for (right, wrong, line, message) in [
             ("127.0.0.1:8000", "localhost", 3, "expected a host and a port"),
-            (
-                "[attach]\nn1 = \"127.0.0.1:8000\"",
-                "",
-                1,
-                "say how a node is started",
-            ),
             ("[attach]", "format = 2\n[attach]", 2, "format 1, and not 2"),
             ("fault.freeze", "fault.Freeze", 5, "a name of lower-case letters"),
             ("pause {name}", "pause {nam}", 6, "unknown placeholder `{nam}`"),
