@@ -21,9 +21,9 @@ FROM debian:bookworm-slim
 RUN apt-get update -qq \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends etcd-server iproute2 iptables \
     && rm -rf /var/lib/apt/lists/* \
-    && useradd --create-home partita && mkdir /runs && chown partita /runs
+    && useradd --uid 1000 --create-home partita && mkdir /runs && chown partita /runs
 COPY --from=build /src/target/release/partita /usr/local/bin/partita
-USER partita
+USER 1000
 WORKDIR /home/partita
 ENTRYPOINT ["partita"]
 CMD ["run", "--runs-dir", "/runs"]

@@ -64,15 +64,16 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                 say as fn(&str)
             };
             let night = matrix::plan(&arguments.night, simulate::check, warn).map_err(Failure::Usage)?;
-            let work = || on_machines::work(machines, &arguments.night, &night);
+            let work = on_machines::work(machines, &arguments.night, &night).map_err(Failure::Usage)?;
+            let job = machines.job(&work).map_err(Failure::Usage)?;
             if arguments.dry_run {
-                match machines.job(&work()?) {
+                match job {
                     Some(job) => print(&format!("{job:#}\n")),
                     None => print(&list(&night, &Vec::from_iter(0..night.cells.len()))),
                 }
                 return Ok(Verdict::Valid);
             }
-            let directory = new_directory(arguments.dir.as_deref())?;
+            let given = arguments.dir.as_deref();
             if machines.are_remote() {
                 let report = |progress: Progress<'_>| match progress {
                     Progress::Note(note) => say(&note),
@@ -85,12 +86,20 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                         }
                     }
                 };
-                return finish(
-                    arguments,
-                    &on_machines::run(machines, &work()?, &directory, &report)?,
-                );
+                let dir = in_new_directory(given, |directory| {
+                    Ok(on_machines::run(
+                        machines,
+                        &work,
+                        job.as_ref(),
+                        directory,
+                        &report,
+                    )?)
+                })?;
+                return finish(arguments, &dir);
             }
-            NightDir::create(&directory, night).map_err(Failure::Usage)?
+            in_new_directory(given, |directory| {
+                NightDir::create(directory, night).map_err(Failure::Usage)
+            })?
         }
     };
     let all = dir.night.cells.len();
@@ -121,17 +130,26 @@ fn finish(arguments: &Arguments, dir: &NightDir) -> Result<Verdict, Failure> {
     Ok(verdict)
 }
 
-/// The directory for a new night, which must not exist.
-pub(super) fn new_directory(given: Option<&Path>) -> Result<PathBuf, Failure> {
-    let by_time = || format!("runs/night-{}", stamp(SystemTime::now())).into();
-    let directory = given.map_or_else(by_time, Path::to_owned);
-    match directory.symlink_metadata() {
-        Ok(_) => Err(usage!(
-            "`{}` exists: name a new directory with --dir",
-            directory.display()
-        )),
-        Err(_) => Ok(directory),
+/// Makes a night in the given directory, which must not exist, or else in one that is named after the time.
+pub(super) fn in_new_directory(
+    given: Option<&Path>,
+    make: impl FnOnce(&Path) -> Result<NightDir, Failure>,
+) -> Result<NightDir, Failure> {
+    if let Some(directory) = given {
+        return match directory.symlink_metadata() {
+            Ok(_) => Err(usage!(
+                "`{}` exists: name a new directory with --dir",
+                directory.display()
+            )),
+            Err(_) => make(directory),
+        };
     }
+    let (runs, name) = (Path::new("runs"), format!("night-{}", stamp(SystemTime::now())));
+    let directory = std::fs::create_dir_all(runs)
+        .and_then(|()| files::create_unique(runs, &name))
+        .map_err(|error| usage!("can't create `runs/{name}`: {error}; name another directory with --dir"))?;
+    // This removes it only if it is empty.
+    make(&directory).inspect_err(|_| drop(std::fs::remove_dir(&directory)))
 }
 
 /// Writes the reports of a night that is over, and prints its result.
@@ -184,6 +202,9 @@ fn summary_text(dir: &NightDir, summary: &NightSummary) -> String {
         console::plain(&summary.reason),
         summary.work()
     );
+    for warning in &summary.warnings {
+        text += &format!("warning: {}\n", console::plain(warning));
+    }
     for done in dir.done.values().filter(|done| done.verdict != Verdict::Valid) {
         text += &format!(
             "  {}: {}: {}\n",

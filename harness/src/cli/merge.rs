@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use partita_checker::Verdict;
 
 use super::Failure;
-use super::matrix::{conclude, new_directory};
+use super::matrix::{conclude, in_new_directory};
 use crate::night::directory::NightDir;
 use crate::night::merge::merge;
 
@@ -24,10 +24,12 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let directory = new_directory(arguments.dir.as_deref())?;
-    let shards = arguments.shards.iter().map(|shard| NightDir::read(shard));
-    let merged = shards
-        .collect::<anyhow::Result<_>>()
-        .and_then(|shards| merge(shards, &directory));
-    conclude(&merged.map_err(Failure::Usage)?, arguments.json)
+    let merged = in_new_directory(arguments.dir.as_deref(), |directory| {
+        let shards = arguments.shards.iter().map(|shard| NightDir::read(shard));
+        shards
+            .collect::<anyhow::Result<_>>()
+            .and_then(|shards| merge(shards, Vec::new(), directory))
+            .map_err(Failure::Usage)
+    })?;
+    conclude(&merged, arguments.json)
 }

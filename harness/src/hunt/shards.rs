@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::saved_state::Corpus;
 use crate::files;
 use crate::night::directory::RESULT;
-use crate::remote::{Machines, Work};
+use crate::night::shard::Placement;
+use crate::remote::{Machines, SentFiles, Work};
 use crate::units::counted;
 
 /// How much longer than its time a shard may take: its last episodes have to end.
@@ -45,7 +46,14 @@ pub(crate) fn work(
     time: Duration,
     jobs: Option<u16>,
 ) -> anyhow::Result<Work> {
+    let (mut command, mut sent) = (corpus.command.clone(), SentFiles::default());
+    if let (true, [_, target, options @ ..]) = (machines.get_files(), &mut command[..]) {
+        *target = sent.add_target(Path::new(""), target)?;
+        sent.add_programs(options)?;
+    }
+    let corpus = &Corpus::new(command, corpus.varied.clone());
     Ok(Work {
+        sent,
         command: &["hunt", "--like"],
         file: serde_json::to_string(corpus).context("can't serialize the hunt")?,
         options: vec![format!("--time={}ms", time.as_millis())],
@@ -97,7 +105,7 @@ pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<Outcome> {
 
 /// The worst of the shards. One that was lost and started again counts by its end, unless it had seen something. A violation
 /// ends the other shards, so it outranks their failures.
-pub(crate) fn judge(outcomes: &[Outcome], shards: u64) -> (Verdict, String) {
+pub(crate) fn judge(outcomes: &[Outcome], shards: u64, placements: &[Placement]) -> (Verdict, String) {
     let counts = |outcome: &&Outcome| outcome.has_ended || outcome.verdict != Verdict::NotExercised;
     let with = |verdict| {
         outcomes
@@ -115,8 +123,12 @@ pub(crate) fn judge(outcomes: &[Outcome], shards: u64) -> (Verdict, String) {
     .find_map(with);
     let missing = (1..=shards).find(|&shard| !outcomes.iter().any(|it| it.shard == shard && it.has_ended));
     let episodes = counted(outcomes.iter().map(|outcome| outcome.episodes).sum(), "episode");
-    match (worst, missing) {
-        (Some(worst), _) => (worst.verdict, format!("shard {}: {}", worst.shard, worst.reason)),
+    let name = |shard| Placement::with_failure(placements, shard);
+    match (worst, missing.map(name)) {
+        (Some(worst), _) => (
+            worst.verdict,
+            format!("shard {}: {}", name(worst.shard), worst.reason),
+        ),
         (None, Some(shard)) => (
             Verdict::NotExercised,
             format!("nothing was violated in {episodes}, but shard {shard} did not run to its end"),
@@ -161,7 +173,7 @@ mod tests {
                 has_ended,
             };
             assert_eq!(
-                judge(&Vec::from_iter(starts.iter().map(outcome)), 2).0,
+                judge(&Vec::from_iter(starts.iter().map(outcome)), 2, &[]).0,
                 expected,
                 "{starts:?}"
             );

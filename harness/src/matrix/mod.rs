@@ -99,6 +99,8 @@ pub(crate) fn plan(options: &NightOptions, check: CheckSimulation, warn: fn(&str
         plan: build.map(|_| format!("{:08x}", plan.finalize())),
         build: build.map(|sum| format!("{sum:08x}")),
         missing_shards: Vec::new(),
+        placements: Vec::new(),
+        mixed_versions: Vec::new(),
         time_budget_ms: budget.map(|budget| u64::try_from(budget.as_millis()).unwrap_or(u64::MAX)),
         retries: matrix.retries,
         jobs: options.jobs.map_or_else(scheduler::jobs_by_default, usize::from),

@@ -7,7 +7,7 @@
 //! index.html, junit.xml, summary.md, result.json   generated from the above
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::files;
 use crate::night::cell::{Cell, CellResult};
+use crate::night::shard::Placement;
 
 /// The version of `night.json` and of the cells.
 pub(crate) const FORMAT: u32 = 1;
@@ -50,6 +51,12 @@ pub(crate) struct Night {
     /// In a merged night: the shards that were not there, or had not ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing_shards: Vec<u64>,
+    /// In a night whose shards Partita has started: where.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) placements: Vec<Placement>,
+    /// In a merged night: the targets of which the shards had different versions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) mixed_versions: Vec<ShardVersion>,
     /// Nothing new starts after this time, in milliseconds.
     pub(crate) time_budget_ms: Option<u64>,
     /// How often to repeat a failed cell.
@@ -58,6 +65,14 @@ pub(crate) struct Night {
     pub(crate) jobs: usize,
     /// The cells, in the order in which they run.
     pub(crate) cells: Vec<Cell>,
+}
+
+/// A version of a target, and the shards that ran it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ShardVersion {
+    pub(crate) target: String,
+    pub(crate) version: String,
+    pub(crate) shards: BTreeSet<u64>,
 }
 
 impl Night {
@@ -78,10 +93,10 @@ pub(crate) struct NightDir {
 }
 
 impl NightDir {
-    /// Creates the directory of a new night.
+    /// Creates the directory of a new night, or takes an empty one.
     ///
     /// # Errors
-    /// When it exists, or can't be created.
+    /// When it holds a night, or can't be created.
     pub(crate) fn create(directory: &Path, night: Night) -> anyhow::Result<NightDir> {
         let cannot = || {
             format!(
@@ -89,10 +104,7 @@ impl NightDir {
                 directory.display()
             )
         };
-        if let Some(parent) = directory.parent() {
-            fs::create_dir_all(parent).with_context(cannot)?;
-        }
-        fs::create_dir(directory).with_context(cannot)?;
+        fs::create_dir_all(directory).with_context(cannot)?;
         for name in ["cells", "runs"] {
             fs::create_dir(directory.join(name)).with_context(cannot)?;
         }
@@ -255,6 +267,8 @@ pub(crate) mod tests {
             plan: None,
             build: None,
             missing_shards: Vec::new(),
+            placements: Vec::new(),
+            mixed_versions: Vec::new(),
             time_budget_ms: Some(60_000),
             retries: 0,
             jobs: 1,

@@ -49,6 +49,13 @@ pub(super) fn page(dir: &NightDir, summary: &NightSummary) -> String {
             summary.reason
         )),
         Some(html!("<p>{}.\n<p class=\"dim\">{}\n", summary.work(), about)),
+        Some(
+            summary
+                .warnings
+                .iter()
+                .map(|warning| html!("<p>Warning: {}\n", warning))
+                .collect(),
+        ),
         (!failed.is_empty()).then(|| section("Failed", failed)),
         Some(section(
             "Canaries: runs with a deliberate bug that must be found",
@@ -57,7 +64,12 @@ pub(super) fn page(dir: &NightDir, summary: &NightSummary) -> String {
         Some(section("Passed", passed)),
         (!left.is_empty()).then(|| {
             html!(
-                "<h2>Not started in time</h2>\n<ul>\n{}</ul>\n",
+                "<h2>{}</h2>\n<ul>\n{}</ul>\n",
+                if night.missing_shards.is_empty() {
+                    "Not started in time"
+                } else {
+                    "Not done"
+                },
                 Html::from_iter(left)
             )
         }),

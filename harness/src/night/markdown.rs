@@ -22,6 +22,9 @@ pub(crate) fn markdown(dir: &NightDir, summary: &NightSummary) -> String {
         night.seed,
         night.part()
     );
+    for warning in &summary.warnings {
+        let _ = writeln!(out, "\nWarning: {}", inline(warning));
+    }
     let failed: Vec<_> = dir
         .done
         .values()

@@ -1,15 +1,19 @@
 //! Makes one night of shards.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
-use std::{fs, io};
 
 use anyhow::{Context, anyhow, bail};
 use partita_checker::Verdict;
+use rustix::fs::{SeekFrom, seek};
+use rustix::io::Errno;
 
 use super::cell::CellResult;
-use super::directory::{Night, NightDir, RESULT};
-use super::shard::{SHARDS_MAX, Shard};
+use super::directory::{Night, NightDir, RESULT, ShardVersion};
+use super::shard::{Placement, SHARDS_MAX, Shard};
 use crate::files;
 
 /// The directories of one shard: each time that it was started. The last is the latest that is complete, if any is.
@@ -20,7 +24,11 @@ type Starts = Vec<NightDir>;
 ///
 /// # Errors
 /// When they are not of one night, or the directory can't be written.
-pub(crate) fn merge(shards: Vec<NightDir>, directory: &Path) -> anyhow::Result<NightDir> {
+pub(crate) fn merge(
+    shards: Vec<NightDir>,
+    placements: Vec<Placement>,
+    directory: &Path,
+) -> anyhow::Result<NightDir> {
     let (by_number, of) = numbered(shards)?;
     let is_over = |number: &u64| {
         by_number
@@ -64,6 +72,8 @@ pub(crate) fn merge(shards: Vec<NightDir>, directory: &Path) -> anyhow::Result<N
     let night = Night {
         shard: None,
         missing_shards,
+        placements,
+        mixed_versions: mixed_versions(&by_number),
         cells,
         ..(*first).clone()
     };
@@ -80,6 +90,50 @@ pub(crate) fn merge(shards: Vec<NightDir>, directory: &Path) -> anyhow::Result<N
         }
     }
     Ok(merged)
+}
+
+/// The versions of each program that was not the same in all runs.
+fn mixed_versions(shards: &BTreeMap<u64, Starts>) -> Vec<ShardVersion> {
+    let mut programs: BTreeMap<_, BTreeMap<String, BTreeSet<u64>>> = BTreeMap::new();
+    for (&number, starts) in shards {
+        for start in starts {
+            for (cell, done) in start.results() {
+                // A matrix may ask for several releases.
+                let words = cell.tries.iter().flatten().flat_map(|word| word.splitn(2, '='));
+                let binary = words.skip_while(|&word| word != "--binary").nth(1);
+                if let Some(version) = version(start, done) {
+                    programs
+                        .entry((&cell.target, binary))
+                        .or_default()
+                        .entry(version)
+                        .or_default()
+                        .insert(number);
+                }
+            }
+        }
+    }
+    // Versions that the same shards ran differ by their cells, not by their machines.
+    programs.retain(|_, versions| BTreeSet::from_iter(versions.values()).len() > 1);
+    let each = programs.into_iter().flat_map(|((target, _), versions)| {
+        versions.into_iter().map(|(version, shards)| ShardVersion {
+            target: target.clone(),
+            version,
+            shards,
+        })
+    });
+    each.collect()
+}
+
+fn version(shard: &NightDir, done: &CellResult) -> Option<String> {
+    let run = shard
+        .runs()
+        .join(done.attempts.first()?.run.as_ref()?.file_name()?);
+    let verdict: serde_json::Value = files::read_json(&run.join("verdict.json")).ok()?;
+    // A definition that can't ask for the version has the path of its program there.
+    verdict["facts"][files::TARGET_VERSION]
+        .as_str()
+        .filter(|version| !Path::new(version).is_absolute())
+        .map(str::to_owned)
 }
 
 /// Whether a shard has ended, and all cells that it ran are here.
@@ -183,10 +237,36 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
             fs::create_dir(&to)?;
             copy(&from, &to)?;
         } else if kind.is_file() {
-            fs::copy(&from, &to)?;
+            copy_sparse(&from, &to)?;
         }
     }
     Ok(())
+}
+
+/// Copies a file with its holes: logs are preallocated. Zeros become holes too, since a CI system's artifacts have lost theirs.
+fn copy_sparse(from: &Path, to: &Path) -> io::Result<()> {
+    const PIECE: usize = 16 << 10;
+    let (from, to) = (File::open(from)?, File::create_new(to)?);
+    let (zeros, mut piece, mut at) = ([0; PIECE], [0; PIECE], 0);
+    loop {
+        at = match seek(&from, SeekFrom::Data(at)) {
+            Err(Errno::NXIO) => break,
+            // Not every file system can tell.
+            data => data.unwrap_or(at),
+        };
+        match from.read_at(&mut piece, at)? {
+            0 => break,
+            length => {
+                if piece[..length] != zeros[..length] {
+                    to.write_all_at(&piece[..length], at)?;
+                }
+                at += length as u64;
+            }
+        }
+    }
+    let metadata = from.metadata()?;
+    to.set_len(metadata.len())?;
+    to.set_permissions(metadata.permissions())
 }
 
 #[cfg(test)]
@@ -230,7 +310,7 @@ mod tests {
         let of = |name, number, verdict| shard(home.path(), name, number, verdict);
         let (evicted, again) = (of("evicted", 2, Verdict::Invalid), of("again", 2, Verdict::Valid));
         let shards = vec![evicted, again, of("one", 1, Verdict::Valid)];
-        let merged = merge(shards, &home.path().join("all")).unwrap();
+        let merged = merge(shards, Vec::new(), &home.path().join("all")).unwrap();
         let merged = NightDir::read(&merged.directory).unwrap();
         let names: Vec<&str> = merged.night.cells.iter().map(|cell| cell.name.as_str()).collect();
         assert_eq!(
@@ -254,7 +334,7 @@ mod tests {
         for (name, other) in [("a", None), ("b", Some(killed)), ("c", Some(damaged))] {
             let first = shard(home.path(), &format!("{name}1"), 1, Verdict::Valid);
             let shards = [first].into_iter().chain(other).collect();
-            let summary = NightSummary::of(&merge(shards, &home.path().join(name)).unwrap());
+            let summary = NightSummary::of(&merge(shards, Vec::new(), &home.path().join(name)).unwrap());
             assert_eq!(
                 (summary.verdict, summary.reason.as_str()),
                 (Verdict::NotExercised, "missing or unfinished: shard 2")
@@ -281,9 +361,35 @@ mod tests {
             let [one, mut other] =
                 [1, 2].map(|number| shard(home.path(), &number.to_string(), number, Verdict::Valid));
             change(&mut other.night);
-            let error = merge(vec![one, other], &home.path().join("all")).err().unwrap();
+            let error = merge(vec![one, other], Vec::new(), &home.path().join("all"))
+                .err()
+                .unwrap();
             assert!(error.to_string().contains(expected), "{error}");
             assert!(!home.path().join("all").exists());
+        }
+    }
+
+    #[test]
+    fn holes_stay_and_those_that_were_filled_come_back() {
+        let home = tempfile::tempdir().unwrap();
+        let one = shard(home.path(), "one", 1, Verdict::Invalid);
+        let log = File::create(one.runs().join("a/sparse")).unwrap();
+        log.set_len(8_000_001).unwrap();
+        for at in [0, 16_383, 5_000_000] {
+            log.write_all_at(b"entry", at).unwrap();
+        }
+        let bytes = fs::read(one.runs().join("a/sparse")).unwrap();
+        fs::write(one.runs().join("a/filled"), &bytes).unwrap();
+        let run = merge(vec![one], Vec::new(), &home.path().join("all"))
+            .unwrap()
+            .runs()
+            .join("a");
+        assert!(files::size(&run).unwrap() < 1 << 20);
+        let mut download = Vec::new();
+        crate::tar_archive::write(&File::open(&run).unwrap(), "a", &mut download).unwrap();
+        assert!(download.len() < 1 << 20);
+        for name in ["sparse", "filled"] {
+            assert!(fs::read(run.join(name)).unwrap() == bytes, "{name}");
         }
     }
 }

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use serde::{Deserialize, Serialize};
+
 /// More shards are surely a mistake.
 pub(crate) const SHARDS_MAX: u64 = 10_000;
 
@@ -11,6 +13,37 @@ pub(crate) const SHARDS_MAX: u64 = 10_000;
 pub(crate) struct Shard {
     pub(crate) number: u64,
     pub(crate) of: u64,
+}
+
+/// Where Partita has started a shard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Placement {
+    pub(crate) shard: u64,
+    /// The destination of ssh, or the last pod.
+    pub(crate) host: String,
+    /// Why it did not run to its end.
+    pub(crate) failure: Option<String>,
+}
+
+impl Placement {
+    /// `3 on lab1`; or `3`, if none of these is that shard's.
+    pub(crate) fn name(all: &[Placement], shard: u64) -> String {
+        let own = all.iter().find(|it| it.shard == shard);
+        own.map_or(shard.to_string(), |own| format!("{shard} on {}", own.host))
+    }
+
+    /// The same, with the cause if it failed.
+    pub(crate) fn with_failure(all: &[Placement], shard: u64) -> String {
+        let name = Placement::name(all, shard);
+        match all
+            .iter()
+            .find(|it| it.shard == shard)
+            .and_then(|own| own.failure.as_ref())
+        {
+            Some(why) => format!("{name} ({})", partita_history::printable(why)),
+            None => name,
+        }
+    }
 }
 
 impl Shard {

@@ -6,7 +6,8 @@ use partita_checker::Verdict;
 use serde::Serialize;
 
 use crate::console::json_result;
-use crate::night::directory::NightDir;
+use crate::night::directory::{Night, NightDir};
+use crate::night::shard::Placement;
 use crate::units;
 
 /// The result of a night.
@@ -30,6 +31,9 @@ pub(crate) struct NightSummary {
     pub(crate) seeds: u64,
     /// Faults that took effect.
     pub(crate) faults: BTreeMap<String, u64>,
+    /// What was wrong with the shards, unless it is the reason.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<String>,
 }
 
 impl NightSummary {
@@ -66,12 +70,9 @@ impl NightSummary {
         for (number, it) in canaries.iter().chain(&done) {
             worse(it.verdict, format!("{}: {}", cells[**number].name, it.reason));
         }
-        if !dir.night.missing_shards.is_empty() {
-            let shards: Vec<String> = dir.night.missing_shards.iter().map(u64::to_string).collect();
-            worse(
-                Verdict::NotExercised,
-                format!("missing or unfinished: shard {}", shards.join(", ")),
-            );
+        let missing = missing_shards(&dir.night);
+        if let Some(missing) = &missing {
+            worse(Verdict::NotExercised, missing.clone());
         }
         if done.is_empty() {
             worse(Verdict::NotExercised, "nothing was done".into());
@@ -119,7 +120,9 @@ impl NightSummary {
                 done.len()
             )
         });
+        let missing = missing.filter(|missing| *missing != reason);
         NightSummary {
+            warnings: missing.into_iter().chain(mixed_versions(&dir.night)).collect(),
             verdict,
             reason,
             cells: all,
@@ -158,6 +161,41 @@ impl NightSummary {
         parts.push(format!("{} took effect", units::counted(faults, "fault")));
         parts.join(", ")
     }
+}
+
+fn missing_shards(night: &Night) -> Option<String> {
+    let shards = Vec::from_iter(
+        night
+            .missing_shards
+            .iter()
+            .map(|&shard| Placement::with_failure(&night.placements, shard)),
+    );
+    (!shards.is_empty()).then(|| format!("missing or unfinished: shard {}", shards.join(", ")))
+}
+
+fn mixed_versions(night: &Night) -> impl Iterator<Item = String> {
+    let targets = night
+        .mixed_versions
+        .chunk_by(|one, other| one.target == other.target);
+    targets.map(|versions| {
+        let each = versions.iter().map(|it| {
+            let shards = Vec::from_iter(
+                it.shards
+                    .iter()
+                    .map(|&shard| Placement::name(&night.placements, shard)),
+            );
+            format!(
+                "{} in shard {}",
+                partita_history::printable(&it.version),
+                shards.join(", ")
+            )
+        });
+        format!(
+            "different versions of {}: {}",
+            versions[0].target,
+            Vec::from_iter(each).join("; ")
+        )
+    })
 }
 
 /// The object that `--json` prints; also `result.json`.

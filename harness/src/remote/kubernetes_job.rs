@@ -1,6 +1,6 @@
 //! Runs the shards as an Indexed Job. Kubernetes schedules the pods and replaces those that are evicted; we only fetch from them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -9,104 +9,28 @@ use std::time::Duration;
 
 use anyhow::{anyhow, bail};
 use partita_nemesis::containers::Cli;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::job_manifest::{CONTAINER, SHARD};
 use super::receive_results::receive;
 use super::send_results::has_begun;
-use super::{Progress, Report, Work};
+use super::{Fetched, Progress, Report, Work};
 use crate::night::directory::RESULT;
+use crate::night::shard::Placement;
 
-const SHARD: &str = "/runs/shard";
-const CONTAINER: &str = "partita";
-/// The cores that a pod asks for, for each cluster that it runs at a time.
-const CORES: u32 = 2;
-/// How long a finished shard waits to be fetched, and how long a finished Job stays.
-const LINGER: Duration = Duration::from_secs(3600);
-/// How often a shard's pod is replaced after it was killed. Evictions don't count.
-const RESTARTS_MAX: u32 = 3;
 const POLL: Duration = Duration::from_secs(1);
 /// For so many polls the API server may be unreachable, the Job may wait for its first pod, or a shard may send nothing.
 const FAILURES_MAX: usize = 60;
-
-/// The Job. Its pods have the file in an annotation, so there is no second object to clean up.
-pub(super) fn job(work: &Work, image: &str) -> Value {
-    let jobs = work.jobs.unwrap_or(1);
-    let mut arguments = Vec::from_iter(
-        work.command
-            .iter()
-            .chain(&["/partita/work"])
-            .map(|&word| word.to_owned()),
-    );
-    arguments.extend(work.options.iter().cloned());
-    arguments.extend([
-        format!("--shard=auto/{}", work.shards),
-        format!("--jobs={jobs}"),
-        format!("--dir={SHARD}"),
-        format!("--linger={}s", LINGER.as_secs()),
-    ]);
-    // A small cluster runs the shards one after the other, each with its canaries.
-    let deadline = work
-        .longest
-        .saturating_add(LINGER)
-        .as_secs()
-        .saturating_mul(work.shards)
-        .min(i32::MAX as u64);
-    let file = json!({"path": "work", "fieldRef": {"fieldPath": "metadata.annotations['partita/work']"}});
-    json!({
-        "apiVersion": "batch/v1",
-        "kind": "Job",
-        "metadata": {"generateName": format!("partita-{}-", work.command[0])},
-        "spec": {
-            "completionMode": "Indexed",
-            "completions": work.shards,
-            "parallelism": work.shards,
-            "backoffLimitPerIndex": RESTARTS_MAX,
-            // A shard with a verdict is never repeated: a lucky second try would hide a violation.
-            "podFailurePolicy": {"rules": [
-                {"action": "FailIndex", "onExitCodes": {"operator": "In", "values": [1, 2, 3, 254, 255]}},
-                {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]},
-            ]},
-            "activeDeadlineSeconds": deadline,
-            "ttlSecondsAfterFinished": LINGER.as_secs(),
-            "template": {
-                "metadata": {"annotations": {"partita/work": work.file}},
-                "spec": {
-                    "restartPolicy": "Never",
-                    "automountServiceAccountToken": false,
-                    // The first process of a container ignores SIGTERM.
-                    "terminationGracePeriodSeconds": 1,
-                    "containers": [{
-                        "name": CONTAINER,
-                        "image": image,
-                        "command": ["partita"],
-                        "args": arguments,
-                        "workingDir": "/runs",
-                        "terminationMessagePolicy": "FallbackToLogsOnError",
-                        // No limit: throttling would disturb the clusters' timing.
-                        "resources": {"requests": {"cpu": (CORES * u32::from(jobs)).to_string()}},
-                        "volumeMounts": [{"name": "work", "mountPath": "/partita"}, {"name": "runs", "mountPath": "/runs"}],
-                    }],
-                    "volumes": [{"name": "work", "downwardAPI": {"items": [file]}}, {"name": "runs", "emptyDir": {}}],
-                },
-            },
-        },
-    })
-}
 
 fn ask(kubectl: &Cli, arguments: &[&str], input: &str) -> anyhow::Result<Value> {
     let arguments = [arguments, &["-o", "json", "--request-timeout=30s"]].concat();
     kubectl.json(&arguments, input).map_err(anyhow::Error::msg)
 }
 
-/// Returns the directories that the shards were fetched into: one for each connection to a pod.
-pub(super) fn run(
-    work: &Work,
-    image: &str,
-    folder: &Path,
-    report: Report<'_>,
-) -> anyhow::Result<Vec<(u64, PathBuf)>> {
+/// Each connection to a pod is fetched into a directory of its own.
+pub(super) fn run(work: &Work, job: &Value, folder: &Path, report: Report<'_>) -> anyhow::Result<Fetched> {
     let kubectl = Cli::new("kubectl", None);
-    let created = ask(&kubectl, &["create", "-f", "-"], &job(work, image).to_string())?;
+    let created = ask(&kubectl, &["create", "-f", "-"], &job.to_string())?;
     let [name, namespace] = ["name", "namespace"].map(|member| text(&created["metadata"][member]));
     let kubectl = kubectl.with(format!("--namespace={namespace}"));
     let janitor = kubectl.janitor(
@@ -119,6 +43,7 @@ pub(super) fn run(
         crate::units::counted(work.shards, "shard")
     )));
     let mut starts = vec![Vec::new(); work.shards as usize];
+    let mut placements = BTreeMap::new();
     let followed = std::thread::scope(|scope| {
         let mut follower = Follower {
             kubectl: &kubectl,
@@ -128,6 +53,7 @@ pub(super) fn run(
             report,
             fetches: starts.iter().map(|_| None).collect(),
             starts: &mut starts,
+            placements: &mut placements,
             said: BTreeSet::new(),
         };
         let followed = follower.follow(name);
@@ -142,11 +68,45 @@ pub(super) fn run(
         let _ = janitor.wait();
         followed
     });
-    if let Err(error) = followed {
-        report(Progress::Note(format!("{error:#}")));
+    let error = followed.err().map(|error| format!("{error:#}"));
+    error
+        .iter()
+        .for_each(|error| report(Progress::Note(error.clone())));
+    for (&index, placement) in &mut placements {
+        let failure = placement.failure.take().or(error.clone());
+        placement.failure = failure.filter(|_| !is_complete(&starts[index]));
     }
     let numbered = |(shard, starts): (u64, Vec<PathBuf>)| starts.into_iter().map(move |start| (shard, start));
-    Ok((1..).zip(starts).flat_map(numbered).collect())
+    Ok(Fetched {
+        starts: (1..).zip(starts).flat_map(numbered).collect(),
+        placements: placements.into_values().collect(),
+    })
+}
+
+fn is_complete(starts: &[PathBuf]) -> bool {
+    starts.last().is_some_and(|start| start.join(RESULT).exists())
+}
+
+/// The position of a pod's shard.
+fn index(pod: &Value) -> Option<usize> {
+    text(&pod["metadata"]["annotations"]["batch.kubernetes.io/job-completion-index"])
+        .parse()
+        .ok()
+}
+
+/// The state of our container. A patch or a service mesh may have added others.
+fn own_state(pod: &Value) -> &Value {
+    let own = items(&pod["status"]["containerStatuses"]).find(|it| it["name"] == CONTAINER);
+    own.map_or(&Value::Null, |own| &own["state"])
+}
+
+/// Whether only a sidecar still runs. Kubernetes then neither replaces the pod nor ends the Job.
+fn is_held_by_sidecar(pod: &Value) -> bool {
+    let is_evicted = items(&pod["status"]["conditions"]).any(|it| it["type"] == "DisruptionTarget");
+    own_state(pod).get("terminated").is_some()
+        && items(&pod["status"]["containerStatuses"]).any(|it| it["state"].get("running").is_some())
+        && pod["metadata"].get("deletionTimestamp").is_none()
+        && !is_evicted
 }
 
 fn text(value: &Value) -> &str {
@@ -166,6 +126,7 @@ struct Follower<'scope, 'env, 's> {
     /// By shard.
     fetches: Vec<Option<ScopedJoinHandle<'scope, ()>>>,
     starts: &'s mut [Vec<PathBuf>],
+    placements: &'s mut BTreeMap<usize, Placement>,
     said: BTreeSet<String>,
 }
 
@@ -203,7 +164,17 @@ impl Follower<'_, '_, '_> {
                 let events = described.split_once("Events:").unwrap_or_default().1;
                 bail!("the Job got no pod. Its events:{events}");
             }
-            items(&pods["items"]).try_for_each(|pod| self.look_at(pod))?;
+            let mut pods = Vec::from_iter(items(&pods["items"]));
+            pods.sort_by_key(|&pod| text(&pod["metadata"]["creationTimestamp"]));
+            pods.iter().try_for_each(|pod| self.look_at(pod))?;
+            let held = BTreeSet::from_iter(
+                pods.into_iter()
+                    .filter(|pod| is_held_by_sidecar(pod))
+                    .filter_map(index),
+            );
+            if (0..self.starts.len()).all(|index| held.contains(&index) || self.is_complete(index)) {
+                break;
+            }
             let mut conditions = items(&state["status"]["conditions"]).filter(|it| it["status"] == "True");
             if let Some(end) = conditions.find(|it| it["type"] == "Complete" || it["type"] == "Failed") {
                 if !(0..self.starts.len()).all(|index| self.is_complete(index)) {
@@ -219,34 +190,45 @@ impl Follower<'_, '_, '_> {
     }
 
     fn is_complete(&self, index: usize) -> bool {
-        self.starts[index]
-            .last()
-            .is_some_and(|start| start.join(RESULT).exists())
+        is_complete(&self.starts[index])
     }
 
     fn look_at(&mut self, pod: &Value) -> anyhow::Result<()> {
         let (metadata, status) = (&pod["metadata"], &pod["status"]);
-        let index =
-            text(&metadata["annotations"]["batch.kubernetes.io/job-completion-index"]).parse::<usize>();
-        let Some(index) = index
-            .ok()
-            .filter(|&index| index < self.starts.len() && !self.is_complete(index))
+        let Some(index) = index(pod).filter(|&index| index < self.starts.len() && !self.is_complete(index))
         else {
             return Ok(());
         };
         let (name, shard, report) = (text(&metadata["name"]), index as u64 + 1, self.report);
-        let state = &status["containerStatuses"][0]["state"];
+        let state = own_state(pod);
+        let placement = Placement {
+            shard,
+            host: name.to_owned(),
+            failure: None,
+        };
+        let placement = self.placements.entry(index).insert_entry(placement).into_mut();
+        // Ours waits for these.
+        let before = items(&status["initContainerStatuses"]).find_map(|it| it["state"].get("waiting"));
         let unscheduled = items(&status["conditions"]).find(|it| it["reason"] == "Unschedulable");
-        if let Some(why) = unscheduled.or(state.get("waiting")).or(state.get("terminated")) {
+        if let Some(why) = unscheduled
+            .or(before)
+            .or(state.get("waiting"))
+            .or(state.get("terminated"))
+        {
             let (reason, message) = (text(&why["reason"]), text(&why["message"]).trim());
-            let note = format!("shard {shard}, pod {name}: {reason}: {message}");
+            let code = why.get("exitCode").map(|code| format!(", exit code {code}"));
+            let cause = format!("{reason}{}: {message}", code.unwrap_or_default());
+            let cause = cause.trim_end_matches([':', ' ']);
+            let is_starting = matches!(reason, "ContainerCreating" | "PodInitializing");
+            placement.failure = (!is_starting).then(|| cause.to_owned());
+            let note = format!("shard {shard}, pod {name}: {cause}");
             if matches!(
                 reason,
                 "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName" | "StartError"
             ) {
                 bail!(note);
             }
-            if reason != "ContainerCreating" && self.said.insert(format!("{name} {reason}")) {
+            if !is_starting && self.said.insert(format!("{name} {reason}")) {
                 report(Progress::Note(note));
             }
         }
@@ -280,11 +262,43 @@ impl Follower<'_, '_, '_> {
             ]);
             let is_needless = self.is_needless;
             self.fetches[index] = Some(self.scope.spawn(move || {
-                if let Err(error) = receive(exec, std::io::empty(), shard, &directory, is_needless, report) {
+                if let Err(error) = receive(
+                    exec,
+                    str::trim,
+                    std::io::empty(),
+                    shard,
+                    &directory,
+                    is_needless,
+                    report,
+                ) {
                     report(Progress::Note(format!("shard {shard}: {error:#}")));
                 }
             }));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_sidecar_is_not_taken_for_the_shard() {
+        for (sidecar, own, is_held) in [
+            ("running", "terminated", true),
+            ("terminated", "running", false),
+            ("terminated", "terminated", false),
+        ] {
+            let both = [("envoy", sidecar), (CONTAINER, own)]
+                .map(|(name, state)| json!({"name": name, "state": {state: {}}}));
+            let pod = json!({"status": {"containerStatuses": both}});
+            assert_eq!(
+                (own_state(&pod), is_held_by_sidecar(&pod)),
+                (&json!({own: {}}), is_held)
+            );
+        }
     }
 }

@@ -2,11 +2,13 @@
 //!
 //! A shard is an ordinary `partita matrix --shard` or `partita hunt --shard`. Beside it runs the hidden command `send-shard`, which
 //! [sends](send_results) its directory to standard output while it grows. We [receive](receive_results) that through the user's own
-//! [`ssh`] or [Kubernetes](kubernetes_job) command.
+//! [`ssh`] or [Kubernetes](kubernetes_job) command. Over ssh, [the user's files](sent_files) go along.
 
+mod job_manifest;
 mod kubernetes_job;
 mod receive_results;
 pub(crate) mod send_results;
+mod sent_files;
 mod ssh;
 
 use std::path::{Path, PathBuf};
@@ -14,7 +16,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use crate::night::shard::{SHARDS_MAX, Shard};
+pub(crate) use self::sent_files::SentFiles;
+use crate::night::shard::{Placement, SHARDS_MAX, Shard};
 
 /// Where the shards run.
 #[derive(clap::Args)]
@@ -29,6 +32,16 @@ pub(crate) struct Machines {
     /// How many shards the Job has
     #[arg(long, requires = "kubernetes", conflicts_with_all = ["resume", "shard", "linger", "on"], default_value = "4", value_parser = clap::value_parser!(u64).range(1..=SHARDS_MAX))]
     shards: u64,
+    /// Change the Job by this file, as `kubectl patch` does: for memory, labels, tolerations, pull secrets and the like
+    #[arg(long, value_name = "FILE", requires = "kubernetes", conflicts_with_all = ["resume", "shard", "linger", "on"])]
+    job_patch: Option<PathBuf>,
+}
+
+/// What came of the shards.
+pub(crate) struct Fetched {
+    /// The directories that something was fetched into, each with the number of its shard. A shard that was started again has several.
+    pub(crate) starts: Vec<(u64, PathBuf)>,
+    pub(crate) placements: Vec<Placement>,
 }
 
 /// What happens while shards run.
@@ -45,6 +58,8 @@ pub(crate) struct Work {
     /// The command, up to the name of a file; and the text of that file.
     pub(crate) command: &'static [&'static str],
     pub(crate) file: String,
+    /// The files that it names.
+    pub(crate) sent: SentFiles,
     /// Further options, without the directory and the shard. None needs quotes.
     pub(crate) options: Vec<String>,
     pub(crate) shards: u64,
@@ -60,6 +75,11 @@ impl Machines {
         !self.on.is_empty() || self.kubernetes.is_some()
     }
 
+    /// Whether definitions and programs are sent to them. A Job has its own in its image.
+    pub(crate) fn get_files(&self) -> bool {
+        !self.on.is_empty()
+    }
+
     pub(crate) fn shards(&self) -> u64 {
         if self.on.is_empty() {
             self.shards
@@ -69,41 +89,55 @@ impl Machines {
     }
 
     /// The Job that would do the work, as JSON; none without `--kubernetes`.
-    pub(crate) fn job(&self, work: &Work) -> Option<serde_json::Value> {
-        self.kubernetes
+    ///
+    /// # Errors
+    /// When the patch can't be applied.
+    pub(crate) fn job(&self, work: &Work) -> anyhow::Result<Option<serde_json::Value>> {
+        let job = self
+            .kubernetes
             .as_ref()
-            .map(|image| kubernetes_job::job(work, image))
+            .map(|image| job_manifest::job(work, image));
+        match (job, &self.job_patch) {
+            (Some(job), Some(patch)) => job_manifest::patched(&job, patch).map(Some),
+            (job, _) => Ok(job),
+        }
     }
 
-    /// Does the work. Returns the directories in `folder` that something was fetched into, each with the number of its shard. A shard
-    /// that was started again has several.
+    /// Does the work, by its [Job](Machines::job) if it has one, and fetches the shards into `folder`.
     ///
     /// # Errors
     /// When no shard gave any result.
     pub(crate) fn run(
         &self,
         work: &Work,
+        job: Option<&serde_json::Value>,
         folder: &Path,
         report: Report<'_>,
-    ) -> anyhow::Result<Vec<(u64, PathBuf)>> {
+    ) -> anyhow::Result<Fetched> {
         // Shards that we end lose their connections.
         let report = |progress: Progress<'_>| match progress {
             Progress::Note(_) if work.is_needless.load(Relaxed) => {}
             progress => report(progress),
         };
-        let fetched = match &self.kubernetes {
-            Some(image) => kubernetes_job::run(work, image, folder, &report),
+        let fetched = match job {
+            Some(job) => kubernetes_job::run(work, job, folder, &report),
             None => ssh::run(work, &self.on, folder, &report),
         };
         // This removes it only if nothing has arrived.
         let _ = std::fs::remove_dir(folder);
-        let mut started = fetched?;
-        started.retain(|(_, start)| send_results::has_begun(start));
-        anyhow::ensure!(
-            !started.is_empty(),
-            "no shard could be started; the lines above say why"
-        );
-        Ok(started)
+        let mut fetched = fetched?;
+        fetched.starts.retain(|(_, start)| send_results::has_begun(start));
+        if fetched.starts.is_empty() {
+            let why = match fetched.placements.iter().find(|it| it.failure.is_some()) {
+                Some(first) => format!(
+                    ", such as shard {}",
+                    Placement::with_failure(&fetched.placements, first.shard)
+                ),
+                None => "; the lines above say why".to_owned(),
+            };
+            anyhow::bail!("no shard could be started{why}");
+        }
+        Ok(fetched)
     }
 }
 

@@ -21,12 +21,14 @@ use crate::night::directory::{FILE, RESULT};
 const NOISE_BYTES_MAX: u64 = 1 << 20;
 const COMPLAINT_BYTES_MAX: u64 = 2_000;
 
-/// Starts a command that ends up as `send-shard`, and stores the shard in `directory`. The command reads `files` first.
+/// Starts a command that ends up as `send-shard`, and stores the shard in `directory`. The command reads `files` first. `cause`
+/// picks from the end of its standard error what can explain a failure.
 ///
 /// # Errors
 /// When the shard is not complete, with what the command said. The cells that have arrived stay.
 pub(super) fn receive(
     mut command: Command,
+    cause: fn(&str) -> &str,
     files: impl Read + Send + 'static,
     shard: u64,
     directory: &Path,
@@ -50,10 +52,11 @@ pub(super) fn receive(
     std::thread::spawn(move || keep_alive(input, files, &end, &is_needless));
     let (complained, complaint) = mpsc::channel();
     std::thread::spawn(move || {
-        let mut first = Vec::new();
-        let _ = errors.by_ref().take(COMPLAINT_BYTES_MAX).read_to_end(&mut first);
-        let _ = complained.send(first);
-        io::copy(&mut errors, &mut io::sink())
+        let mut last = Vec::new();
+        while let Ok(1..) = errors.by_ref().take(COMPLAINT_BYTES_MAX).read_to_end(&mut last) {
+            last.drain(..last.len().saturating_sub(COMPLAINT_BYTES_MAX as usize));
+        }
+        complained.send(last)
     });
     let stored = store(BufReader::new(output), shard, directory, report);
     let _ = ended.send(stored.is_ok());
@@ -62,7 +65,7 @@ pub(super) fn receive(
         .recv_timeout(super::send_results::LEASE)
         .unwrap_or_default();
     let _ = child.kill().and_then(|()| child.wait());
-    stored.map_err(|error| match String::from_utf8_lossy(&complaint).trim() {
+    stored.map_err(|error| match cause(&String::from_utf8_lossy(&complaint)) {
         "" => error,
         said => anyhow!("{error:#}; `{name}` said: {said}"),
     })

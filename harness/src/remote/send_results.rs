@@ -15,7 +15,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use tar::{Builder, Header};
 
+use super::sent_files;
 use crate::night::directory::{FILE, NightDir, RESULT, cell_path};
+use crate::run::directory::DEFINITION;
 use crate::{files, run_subprocess, tar_archive};
 
 /// It precedes the archive. A login script may have printed something before it.
@@ -27,12 +29,23 @@ pub(super) const LEASE: Duration = Duration::from_secs(30);
 
 /// The file that says that a shard has been fetched.
 const FETCHED: &str = ".fetched";
+/// The files of a run that say how to repeat it.
+const WITH_PATHS: [&str; 5] = [
+    "plan.toml",
+    DEFINITION,
+    "verdict.json",
+    "junit.xml",
+    "report.html",
+];
 const POLL: Duration = Duration::from_millis(250);
 
 /// Arguments of `send-shard`.
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
     directory: PathBuf,
+    /// First unpack the shard's files from this archive into the current directory
+    #[arg(long)]
+    files: Option<PathBuf>,
     /// Also run the shard, with this command line. It ends with this command, and its directory is removed
     #[arg(last = true)]
     options: Vec<String>,
@@ -44,7 +57,17 @@ enum Event {
 }
 
 /// Sends a shard until the receiver has it, or is gone.
-pub(crate) fn main(Arguments { directory, options }: &Arguments) -> anyhow::Result<()> {
+pub(crate) fn main(
+    Arguments {
+        directory,
+        files: archive,
+        options,
+    }: &Arguments,
+) -> anyhow::Result<()> {
+    if let Some(archive) = archive {
+        sent_files::unpack(archive, &std::env::current_dir()?)
+            .context("can't unpack the files that were sent")?;
+    }
     let mut child = None;
     if !options.is_empty() {
         // Only a directory that the child made is removed.
@@ -111,7 +134,10 @@ fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
     let mut out = BufWriter::new(out);
     out.write_all(GREETING.as_bytes())?;
     let mut archive = Builder::new(out);
+    let home = std::env::current_dir()?;
     let add = |archive: &mut Builder<_>, name: &str, contents: &[u8]| {
+        let restored = sent_files::with_original_paths(contents, &home);
+        let contents = restored.as_ref().map_or(contents, String::as_bytes);
         let mut header = Header::new_gnu();
         header.set_size(contents.len() as u64);
         header.set_mode(0o644);
@@ -131,6 +157,13 @@ fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
             for run in its_runs {
                 if let (true, Ok(opened)) = (runs.insert(run.clone()), File::open(directory.join(&run))) {
                     tar_archive::append(&mut archive, &opened, &run.to_string_lossy())?;
+                    // The later entry replaces the earlier one. The shard may still need its own file as it is.
+                    for file in WITH_PATHS.map(|name| run.join(name)) {
+                        let text = fs::read(directory.join(&file)).unwrap_or_default();
+                        if sent_files::with_original_paths(&text, &home).is_some() {
+                            add(&mut archive, &file.to_string_lossy(), &text)?;
+                        }
+                    }
                 }
             }
             add(&mut archive, &name, &text)?;

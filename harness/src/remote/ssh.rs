@@ -1,78 +1,86 @@
 //! Runs one shard on each of some machines. This program is copied into a temporary directory there, which goes with the shard.
 
-use std::fs::File;
-use std::io::{Cursor, Read};
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
 
 use anyhow::Context;
+use partita_nemesis::ssh;
 
 use super::receive_results::receive;
-use super::{Progress, Report, Work};
-use crate::own_executable::{self, quoted};
+use super::sent_files::WORK;
+use super::{Fetched, Progress, Report, Work};
+use crate::night::shard::Placement;
+use crate::own_executable;
 
-/// Returns the directories that the shards were fetched into.
 pub(super) fn run(
     work: &Work,
     hosts: &[String],
     folder: &Path,
     report: Report<'_>,
-) -> anyhow::Result<Vec<(u64, PathBuf)>> {
-    let program = own_executable::path()?;
-    let on_host = |index: usize, host: &str, directory: &Path| {
+) -> anyhow::Result<Fetched> {
+    let (program, archive) = (own_executable::path()?, folder.join(".files.tar"));
+    let opened = work.sent.pack(&work.file, &archive).and_then(|()| {
+        Ok(hosts
+            .iter()
+            .map(|_| File::open(&archive))
+            .collect::<io::Result<Vec<_>>>()?)
+    });
+    // What is open can still be read.
+    let _ = fs::remove_file(&archive);
+    let archives = opened?;
+    let directory = |shard: u64| folder.join(shard.to_string());
+    let fetch = |index: usize, archive: File| {
         let program = File::open(&program).context("can't read this program")?;
-        let script = script(work, index, program.metadata()?.len());
-        let mut ssh = Command::new("ssh");
-        // The user's login shell may not be a POSIX shell.
-        ssh.args([
-            "-T",
-            "-o",
-            "ServerAliveInterval=10",
-            "--",
-            host,
-            "sh",
-            "-c",
-            &quoted(&script),
-        ]);
-        let files = program.chain(Cursor::new(work.file.clone()));
+        let script = script(work, index, program.metadata()?.len(), archive.metadata()?.len());
+        let (command, shard) = (ssh::command(&hosts[index], &script), work.shard(index).number);
         receive(
-            ssh,
-            files,
-            work.shard(index).number,
-            directory,
+            command,
+            ssh::complaint,
+            program.chain(archive),
+            shard,
+            &directory(shard),
             &work.is_needless,
             report,
         )
     };
-    let directories: Vec<PathBuf> = (1..=hosts.len())
-        .map(|number| folder.join(number.to_string()))
-        .collect();
+    let placed = |(shard, host): (u64, &String)| Placement {
+        shard,
+        host: host.clone(),
+        failure: None,
+    };
+    let mut placements = Vec::from_iter((1..).zip(hosts).map(placed));
     std::thread::scope(|scope| {
-        for (index, (host, directory)) in hosts.iter().zip(&directories).enumerate() {
-            let (on_host, shard) = (&on_host, work.shard(index));
+        for (index, (Placement { host, failure, .. }, archive)) in
+            placements.iter_mut().zip(archives).enumerate()
+        {
+            let (fetch, shard) = (&fetch, work.shard(index));
             report(Progress::Note(format!("shard {shard} runs on {host}")));
             scope.spawn(move || {
-                if let Err(error) = on_host(index, host, directory) {
+                if let Err(error) = fetch(index, archive)
+                    && !work.is_needless.load(Relaxed)
+                {
                     report(Progress::Note(format!("shard {shard} on {host}: {error:#}")));
+                    *failure = Some(format!("{error:#}"));
                 }
             });
         }
     });
-    Ok((1..).zip(directories).collect())
+    let starts = (1..=work.shards).map(|shard| (shard, directory(shard))).collect();
+    Ok(Fetched { starts, placements })
 }
 
-/// Reads a program of so many bytes and the file from standard input, and runs the shard.
-fn script(work: &Work, index: usize, bytes: u64) -> String {
+/// Reads a program and an archive of so many bytes from standard input, and runs the shard.
+fn script(work: &Work, index: usize, program: u64, archive: u64) -> String {
     let mut options = work.options.clone();
     options.push(format!("--shard={}", work.shard(index)));
     options.extend(work.jobs.map(|jobs| format!("--jobs={jobs}")));
-    let command = work.command.join(" ");
-    let (options, file) = (options.join(" "), work.file.len() as u64);
+    let (command, options) = (work.command.join(" "), options.join(" "));
     // One `head` reads the input, since some read ahead. Runs remember the last of them in XDG_STATE_HOME.
     format!(
-        "set -e; d=$(mktemp -d); trap 'rm -rf \"$d\"' EXIT; trap exit HUP PIPE TERM; cd \"$d\"; \
-         timeout 300 head -c {both} >both; head -c {bytes} both >partita; tail -c {file} both >work; rm both; \
-         chmod 700 partita; XDG_STATE_HOME=\"$d\" ./partita send-shard shard -- {command} work {options}",
-        both = bytes + file
+        "timeout 300 head -c {both} >both; head -c {program} both >partita; tail -c {archive} both >files.tar; rm both; \
+         chmod 700 partita; XDG_STATE_HOME=\"$PWD\" ./partita send-shard shard --files files.tar -- {command} {WORK} {options}",
+        both = program + archive
     )
 }

@@ -1,6 +1,7 @@
 //! Nodes on other machines (`--hosts`): behind a stand-in for ssh, and in the bed with real servers.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -9,16 +10,21 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::bed::{Bed, SSH};
+use crate::formats::assert_documented;
 use crate::support::{
-    assert_run_documented, assert_survived, has_netns, partita, printed, processes_with, root, skip_optional,
-    skip_without, turn, until,
+    assert_run_documented, assert_survived, has_netns, json, partita, printed, processes_with, root,
+    skip_optional, skip_without, turn, until,
 };
 
-/// Runs the command here, after a greeting, with the host's folder for temporary files.
+/// Runs the command here, after a banner and a greeting, with the host's folders for temporary files and programs. A host does not
+/// have the folder `project`.
 const SSH_STAND_IN: &str = r#"#!/bin/sh
+echo 'Authorized use only' >&2
+case "$*" in *BatchMode=yes*ConnectTimeout=*) ;; *) exit 255 ;; esac
+mv project hidden 2>/dev/null
 while [ "$1" != -- ]; do shift; done
 [ -d "${0%/*}/$2" ] || { echo "Could not resolve hostname $2" >&2; exit 255; }
-export TMPDIR="${0%/*}/$2"
+export TMPDIR="${0%/*}/$2" PATH="${0%/*}/$2-bin:$PATH"
 shift 2
 printf 'Welcome'
 exec sh -c "$*"
@@ -62,8 +68,15 @@ fn home() -> Option<tempfile::TempDir> {
 }
 
 fn run(home: &Path, more: &str) -> Command {
-    let mut run = partita(&["run", "./store.toml", "--json", "--rate=40", "--seed=1"]);
-    run.args(more.split(' ')).current_dir(home);
+    at_home(
+        home,
+        &format!("run ./store.toml --json --rate=40 --seed=1 {more}"),
+    )
+}
+
+fn at_home(home: &Path, line: &str) -> Command {
+    let mut run = partita(&Vec::from_iter(line.split(' ')));
+    run.current_dir(home);
     run.env(
         "PATH",
         format!("{}:{}", home.display(), std::env::var("PATH").unwrap()),
@@ -133,12 +146,138 @@ fn a_lost_or_stalled_agent_is_a_failure_of_the_harness() {
     };
     let said = disturb("lost", "1h", &[Signal::SIGKILL]);
     assert!(said.contains("lost the agent of n1 on far"), "{said}");
+    assert!(!said.contains("Authorized"), "{said}");
     assert!(said.contains(r#""ops":{""#), "the operations are counted: {said}");
     let said = disturb("stalled", "12s", &[Signal::SIGSTOP, Signal::SIGCONT]);
     assert!(
         said.contains("may not be to blame: n1: the connection to its agent stalled"),
         "{said}"
     );
+}
+
+/// Adds the host `old`, on which this program reports another version.
+fn add_old_host(home: &Path, program: &str, version: &str) {
+    let script = format!(
+        r#"mkdir -p old old-bin
+        printf '#!/bin/sh\n[ "$1" = --version ] && echo {version} || exec %s "$@"\n' "$(command -v {program})" >old-bin/{program}
+        chmod +x old-bin/{program}"#
+    );
+    assert!(
+        Command::new("sh")
+            .args(["-ec", &script])
+            .current_dir(home)
+            .status()
+            .unwrap()
+            .success()
+    );
+}
+
+fn with_version() -> String {
+    DEFINITION.replace("[node]", "[node]\nversion = \"python3 --version\"")
+}
+
+#[test]
+fn hosts_with_different_versions_are_named() {
+    let _turn = turn();
+    let Some(home) = home() else { return };
+    let home = home.path();
+    let warning = |target: &str| {
+        let line = format!("run {target} --hosts far,old --nemesis none --time-limit 1s --rate 5");
+        let said = printed(&at_home(home, &line).output().unwrap());
+        let (_, rest) = said
+            .split_once("the hosts have different versions: ")
+            .expect(&said);
+        let versions = rest.lines().next().unwrap().to_owned();
+        let verdict = fs::read_to_string(home.join("runs/latest/verdict.json")).unwrap();
+        assert!(
+            verdict.contains(&versions) && versions.contains(" on far"),
+            "{said}"
+        );
+        versions
+    };
+    add_old_host(home, "python3", "Python 1.5");
+    fs::write(home.join("asks.toml"), with_version()).unwrap();
+    assert!(warning("asks.toml").starts_with("Python 1.5 on old; Python 3."));
+    let direct = DEFINITION.replace(
+        "sh {data}/start odd_store.py",
+        "python3 odd_store.py none {address}",
+    );
+    fs::write(home.join("direct.toml"), direct).unwrap();
+    assert_eq!(warning("direct.toml").matches("python3 (cksum ").count(), 2);
+    if !skip_without("etcd", Command::new("etcd").arg("--version").output().is_ok()) {
+        add_old_host(home, "etcd", "etcd Version: 3.0.1");
+        assert!(warning("etcd").starts_with("etcd 3.0.1 on old; etcd 3."));
+    }
+}
+
+const NIGHT: &str = r#"
+canaries = [{ protocol = "raft", defects = ["early-acks"], simulated = true, tries = 60 }]
+
+[[runs]]
+targets = ["store.toml"]
+workloads = ["plain-register"]
+faults = ["none"]
+seeds = 3
+options = "--nodes 1 --time-limit 1s --rate 200"
+"#;
+
+#[test]
+fn shards_get_the_definition_and_a_dead_host_is_shown_with_its_cause() {
+    let _turn = turn();
+    let Some(home) = home() else { return };
+    let (home, project) = (home.path(), home.path().join("project"));
+    fs::create_dir(&project).unwrap();
+    fs::rename(home.join("odd_store.py"), project.join("odd_store.py")).unwrap();
+    let sparse = with_version().replace("[node]", "[node]\nsetup = \"truncate -s 64M {data}/../sparse\"");
+    fs::write(project.join("store.toml"), sparse).unwrap();
+    fs::write(project.join("night.toml"), NIGHT).unwrap();
+    add_old_host(home, "python3", "Python 1.5");
+    let on_hosts = |line: &str| {
+        let output = at_home(home, &format!("{line} --json --jobs 1 --on far,old,nowhere"))
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(3), "{}", printed(&output));
+        fs::rename(home.join("hidden"), &project).unwrap();
+        json(&output)
+    };
+    let cause = "it did not start; `ssh` said: Could not resolve hostname nowhere";
+
+    let told = on_hosts("matrix project/night.toml --seed 7 --dir night");
+    let read = |name: &str| fs::read_to_string(home.join("night").join(name)).unwrap();
+    assert_documented("result.json", &told);
+    assert_documented("night.json", &serde_json::from_str(&read("night.json")).unwrap());
+    for text in [told.to_string(), read("index.html")] {
+        assert!(text.contains(&format!("shard 3 on nowhere ({cause})")), "{text}");
+        assert!(
+            text.contains("different versions of store: Python 1.5 in shard 2 on old; Python 3."),
+            "{text}"
+        );
+    }
+    // The run can be repeated here.
+    let attempt = &told["cells"][2]["attempts"][0];
+    let (command, run) = (
+        attempt["command"].as_str().unwrap(),
+        attempt["run"].as_str().unwrap(),
+    );
+    assert!(
+        command.starts_with(&format!("partita run {}/store.toml ", project.display())),
+        "{command}"
+    );
+    assert!(read(&format!("{run}/definition.toml")).contains(&format!("folder = {project:?}")));
+    let sparse = home
+        .join("night")
+        .join(run)
+        .join("nodes/n1/sparse")
+        .metadata()
+        .unwrap();
+    assert!(sparse.len() == 64 << 20 && sparse.blocks() < 100, "{sparse:?}");
+
+    let told = on_hosts(
+        "hunt project/store.toml --nodes 1 --nemesis pause:all --rate 100 --time-limit 4s --time 1s",
+    );
+    assert_documented("partita hunt --on HOSTS --json", &told);
+    assert!(told["shards"][0]["episodes"].as_u64() > Some(0), "{told}");
+    assert_eq!(told["placements"][2]["failure"], cause);
 }
 
 const THREE: &str = "--hosts one,two,three";

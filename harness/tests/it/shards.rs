@@ -83,6 +83,19 @@ fn shards_merge_into_the_night_that_one_machine_would_run() {
     let whole = command("matrix --seed 7 --dir whole", "");
     assert_eq!(cells(&json(&merged)), cells(&json(&whole)));
 
+    let at_once = [(); 3].map(|()| {
+        partita(&["merge", "a", "b"])
+            .current_dir(&home)
+            .stdout(Stdio::null())
+            .spawn()
+    });
+    assert_eq!(
+        at_once.map(|merge| merge.unwrap().wait().unwrap().code()),
+        [Some(1); 3]
+    );
+    assert_eq!(command("merge whole", "").status.code(), Some(254));
+    assert_eq!(fs::read_dir(home.path().join("runs")).unwrap().count(), 3);
+
     let half = command(&format!("merge {good} --dir half"), "");
     assert_eq!(half.status.code(), Some(3), "{}", printed(&half));
     command("matrix --seed 8 --shard 2/2 --time-budget 0s --dir other", "");
@@ -215,8 +228,17 @@ fn a_night_as_a_job_survives_the_loss_of_a_pod() {
     until_clean();
 
     bed.shell("kubectl label namespace default pod-security.kubernetes.io/enforce=restricted");
+    fs::write(
+        bed.path().join("root.yaml"),
+        "spec: {template: {spec: {securityContext: {runAsUser: 0}}}}",
+    )
+    .unwrap();
     let mut refused = bed.command(env!("CARGO_BIN_EXE_partita"));
-    let refused = refused.arg("matrix").args(machines.split(' ')).output().unwrap();
+    let refused = refused
+        .args(["matrix", "--job-patch=root.yaml"])
+        .args(machines.split(' '))
+        .output()
+        .unwrap();
     assert_eq!(refused.status.code(), Some(255));
     assert!(
         printed(&refused).contains("violates PodSecurity"),
@@ -224,4 +246,53 @@ fn a_night_as_a_job_survives_the_loss_of_a_pod() {
         printed(&refused)
     );
     until_clean();
+}
+
+const PATCH: &str = "
+spec:
+  template:
+    metadata: {labels: {team: storage}}
+    spec:
+      imagePullSecrets: [{name: registry}]
+      tolerations: [{key: tests, operator: Exists}]
+      containers:
+      - name: a-sidecar
+        image: localhost/partita:bed
+        command: ['sleep', '0']
+        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+      - name: partita
+        resources: {requests: {memory: 300Mi}}
+";
+
+#[test]
+#[ignore = "second tier"]
+fn a_patched_job_runs_in_a_restricted_namespace() {
+    let _turn = turn();
+    let Some(bed) = Bed::start(KUBERNETES) else { return };
+    bed.shell("kubectl label namespace default pod-security.kubernetes.io/enforce=restricted");
+    bed.shell("kubectl taint node bed tests:NoSchedule");
+    fs::write(bed.path().join("patch.yaml"), PATCH).unwrap();
+    let machines = "--kubernetes localhost/partita:bed --shards 1 --job-patch patch.yaml";
+    let (mut night, _) = begin(&bed, "night", machines);
+    let pod = bed.shell(
+        "kubectl get pods -l team=storage -o json | jq -c '.items[].spec | [.imagePullSecrets[].name, .containers[1].resources[]]'",
+    );
+    assert_eq!(pod.trim(), r#"["registry",{"cpu":"2","memory":"300Mi"}]"#);
+    assert_eq!(exit_code(&mut night), Some(1), "{}", bed.shell("cat night.log"));
+    assert_whole(&bed.path().join("night"), 8);
+
+    // The shard fails, and the sidecar keeps its pod alive.
+    let held = PATCH.replace("'0'", "'1d'") + "        command: [sh, -c, 'exit 9']";
+    for (patch, code, expected) in [
+        (&*held, 255, "(Error, exit code 9)"),
+        ("spec: {completions: 2}", 254, "spec.completions"),
+    ] {
+        fs::write(bed.path().join("patch.yaml"), patch).unwrap();
+        let output = bed.partita(&format!("matrix {machines}")).output().unwrap();
+        assert!(
+            output.status.code() == Some(code) && printed(&output).contains(expected),
+            "{}",
+            printed(&output)
+        );
+    }
 }

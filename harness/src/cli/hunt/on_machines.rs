@@ -24,8 +24,10 @@ use crate::units::counted;
 
 /// `corpus` is that of a hunt that has not begun.
 pub(super) fn main(arguments: &Arguments, corpus: &Corpus, directory: &Path) -> Result<Verdict, Failure> {
-    let work = shards::work(&arguments.machines, corpus, arguments.time, arguments.jobs)?;
-    if let Some(job) = arguments.machines.job(&work).filter(|_| arguments.dry_run) {
+    let work =
+        shards::work(&arguments.machines, corpus, arguments.time, arguments.jobs).map_err(Failure::Usage)?;
+    let job = arguments.machines.job(&work).map_err(Failure::Usage)?;
+    if let Some(job) = job.as_ref().filter(|_| arguments.dry_run) {
         print(&format!("{job:#}\n"));
         return Ok(Verdict::Valid);
     }
@@ -35,8 +37,8 @@ pub(super) fn main(arguments: &Arguments, corpus: &Corpus, directory: &Path) -> 
             directory.display()
         )
     })?;
-    if corpus.command.iter().any(|word| word.starts_with('/')) {
-        say("no file is sent: the machines need the definition and the programs under the same paths");
+    if job.is_some() && corpus.command.iter().any(|word| word.starts_with('/')) {
+        say("no file is sent: the image needs the definition and the programs under the same paths");
     }
     let shown = Mutex::new(BTreeMap::new());
     let report = |progress: Progress<'_>| match progress {
@@ -64,18 +66,19 @@ pub(super) fn main(arguments: &Arguments, corpus: &Corpus, directory: &Path) -> 
             }
         }
     };
-    let started = arguments.machines.run(&work, directory, &report)?;
-    let outcomes = started
+    let fetched = arguments.machines.run(&work, job.as_ref(), directory, &report)?;
+    let outcomes = fetched
+        .starts
         .iter()
         .map(|(shard, start)| shards::outcome(*shard, start));
     let outcomes = outcomes.collect::<anyhow::Result<Vec<_>>>()?;
-    let (verdict, reason) = shards::judge(&outcomes, work.shards);
+    let (verdict, reason) = shards::judge(&outcomes, work.shards, &fetched.placements);
     let run = outcomes.iter().find_map(|outcome| outcome.run_dir.as_ref());
     run.inspect(|run| last_run::remember(run));
     if arguments.json {
         print_json(&json_result(
             verdict,
-            json!({"reason": reason, "directory": directory, "shards": outcomes}),
+            json!({"reason": reason, "directory": directory, "shards": outcomes, "placements": fetched.placements}),
         ));
         return Ok(verdict);
     }
