@@ -17,7 +17,6 @@ use tar::{Builder, Header};
 
 use super::sent_files;
 use crate::night::directory::{FILE, NightDir, RESULT, cell_path};
-use crate::run::directory::DEFINITION;
 use crate::{files, run_subprocess, tar_archive};
 
 /// It precedes the archive. A login script may have printed something before it.
@@ -29,14 +28,8 @@ pub(super) const LEASE: Duration = Duration::from_secs(30);
 
 /// The file that says that a shard has been fetched.
 const FETCHED: &str = ".fetched";
-/// The files of a run that say how to repeat it.
-const WITH_PATHS: [&str; 5] = [
-    "plan.toml",
-    DEFINITION,
-    "verdict.json",
-    "junit.xml",
-    "report.html",
-];
+/// The extensions of those files of a run that may say how to repeat it. Histories and logs stay as they are.
+const WITH_PATHS: [&str; 5] = ["toml", "json", "xml", "html", "svg"];
 const POLL: Duration = Duration::from_millis(250);
 
 /// Arguments of `send-shard`.
@@ -158,7 +151,14 @@ fn send(directory: &Path, out: impl Write) -> anyhow::Result<()> {
                 if let (true, Ok(opened)) = (runs.insert(run.clone()), File::open(directory.join(&run))) {
                     tar_archive::append(&mut archive, &opened, &run.to_string_lossy())?;
                     // The later entry replaces the earlier one. The shard may still need its own file as it is.
-                    for file in WITH_PATHS.map(|name| run.join(name)) {
+                    let entries = fs::read_dir(directory.join(&run)).into_iter().flatten().flatten();
+                    for file in entries.map(|entry| run.join(entry.file_name())) {
+                        if !WITH_PATHS
+                            .iter()
+                            .any(|kind| file.extension() == Some(kind.as_ref()))
+                        {
+                            continue;
+                        }
                         let text = fs::read(directory.join(&file)).unwrap_or_default();
                         if sent_files::with_original_paths(&text, &home).is_some() {
                             add(&mut archive, &file.to_string_lossy(), &text)?;

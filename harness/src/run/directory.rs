@@ -12,7 +12,7 @@ use crate::plan::{Options, Plan};
 use crate::units::stamp;
 
 /// The definition of the target, if it has one.
-pub(crate) const DEFINITION: &str = "definition.toml";
+pub(super) const DEFINITION: &str = "definition.toml";
 
 /// Where a run directory is to be created.
 #[derive(Clone, Copy)]
