@@ -9,6 +9,7 @@ mod micro_op;
 mod operation;
 mod operation_view;
 mod pairing_error;
+mod possible_keys;
 pub(crate) mod rewrite_operations;
 mod value_store;
 pub(crate) mod value_tokens;
@@ -26,6 +27,8 @@ pub use micro_op::{MicroOp, MicroOps};
 pub use operation::{Moment, Operation, Outcome};
 pub use operation_view::Row;
 pub use pairing_error::PairingError;
+#[doc(hidden)]
+pub use possible_keys::PossibleKey;
 
 use interner::{ABSENT, Interner, NULL};
 use value_store::ValueStore;
@@ -174,6 +177,9 @@ pub struct History {
     error: FxHashMap<u32, u32>,
     /// The operations that the test marked as final.
     finals: FxHashSet<u32>,
+    /// The names that the user declared to mean nothing, at any depth.
+    pub(crate) ignored: Vec<String>,
+    pub(crate) possible_keys: Vec<PossibleKey>,
 }
 
 impl History {

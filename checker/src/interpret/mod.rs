@@ -11,8 +11,10 @@ mod model_choice;
 mod model_mismatch;
 mod non_register_detection;
 mod not_found_results;
+mod telling_failures;
 mod transaction_model_choice;
 mod type_coercion;
+mod unread_parts;
 mod valid_if_hints;
 
 use std::collections::BTreeSet;
@@ -147,10 +149,12 @@ fn normalise(
         |model| model.name == kafka_log::NAME,
     ) {
         notes.extend(model.is_none().then_some(Note::Model(kafka_log::NAME)));
+        unread_parts::members(&mut history, &kafka_log::MODEL)?;
         return Ok(interpreted(history, &kafka_log::MODEL, notes));
     }
     if let Some(found) = revisions::model_for(&history, model) {
         notes.extend(model.is_none().then_some(Note::Model(found.name)));
+        unread_parts::members(&mut history, found)?;
         return Ok(interpreted(history, found, notes));
     }
     if keys_in_values.unwrap_or_else(|| history.has_keys_in_values()) {
@@ -170,6 +174,7 @@ fn normalise(
     let specification = (model.specification)(options);
     let functions = specification.functions();
     rename(&mut history, functions, &mut notes)?;
+    telling_failures::empty_collections(&mut history, functions)?;
     not_found_results::settle(&mut history, &*specification, options)?;
     history = until_empty(history, functions, &mut notes)?;
     if converts_types {
@@ -177,6 +182,8 @@ fn normalise(
     }
     non_register_detection::has_values(&history, model, options)?;
     call_mismatch::values(&history, &*specification)?;
+    telling_failures::cas_of_missing_keys(&mut history, model, options)?;
+    unread_parts::values(&mut history, model, &*specification)?;
     if named.is_none() && model.name == DEFAULT.name {
         model = non_register_detection::registers(&mut history, options, &mut notes)?;
     }

@@ -61,6 +61,19 @@ pub(super) fn settle(
     // An initial value of 0 also says what a missing key reads as.
     let is_zero = is_blank(&options.initial) && !written.contains(&options.initial);
     let nothing = if is_zero { &options.initial } else { &Value::Null };
+    let of_service = errors_of_the_service(history);
+    let (unclear, found): (Vec<_>, Vec<_>) = found.into_iter().partition(|(id, words)| {
+        history.row(*id).outcome() != Outcome::Ok && of_service.contains(words.as_str())
+    });
+    if let Some((_, words)) = unclear.first() {
+        let doubt = format!(
+            "writes fail with `{words}` too, so it is not taken for a missing key in {}; if it is one, record a read of null",
+            counted(unclear.len() as u64, "read")
+        );
+        if !history.doubts.contains(&doubt) {
+            history.doubts.push(doubt);
+        }
+    }
     for (id, _) in &found {
         history.restate(*id, Outcome::Ok, nothing)?;
     }
@@ -73,7 +86,19 @@ pub(super) fn settle(
     Ok(())
 }
 
-fn is_blank(value: &Value) -> bool {
+/// The errors of writes that would have created their key. If one says "not found" without naming a key, what was not found
+/// is the service.
+pub(super) fn errors_of_the_service(history: &History) -> FxHashSet<&str> {
+    let creating = history
+        .rows()
+        .filter(|it| it.outcome() != Outcome::Ok && matches!(it.f(), "write" | "add" | "append"));
+    creating
+        .filter_map(Row::error)
+        .filter(|it| !it.to_lowercase().contains("key") && is_no_such_key(it, ""))
+        .collect()
+}
+
+pub(super) fn is_blank(value: &Value) -> bool {
     matches!(value, Value::Null | Value::Int(0)) || *value == Value::from("")
 }
 

@@ -67,11 +67,35 @@ pub(super) fn settle(history: &mut History, options: &Options) -> Result<Option<
     }
     let mut written = FxHashSet::default();
     started.into_iter().for_each(|value| add(value, &mut written));
-    for operation in history.operations() {
-        add(operation.input, &mut written);
+    // The keys of transactions are no written values.
+    let mut keys = FxHashSet::default();
+    for row in history.rows() {
+        let Some(steps) = row.input_micro_ops() else {
+            add(row.input(), &mut written);
+            continue;
+        };
+        for step in steps {
+            add(step.key(), &mut keys);
+            step.written().into_iter().for_each(|it| add(it, &mut written));
+        }
     }
     let mut example = None;
-    let operations = history.replace_results(|result| replace(result, &written, &mut example))?;
+    let operations = history.replace_results(|result| {
+        let is_transaction = !keys.is_empty()
+            && matches!(result, Value::List(steps) if steps.iter().all(|it| it.items().len() == 3));
+        if !is_transaction {
+            return replace(result, &written, &mut example);
+        }
+        let steps = result.items().iter().map(|step| {
+            let parts = step.items().iter().zip([&keys, &keys, &written]);
+            Value::List(
+                parts
+                    .map(|(it, known)| replace(it, known, &mut example).unwrap_or_else(|| it.clone()))
+                    .collect(),
+            )
+        });
+        Some(Value::List(steps.collect())).filter(|new| new != result)
+    })?;
     Ok(example
         .filter(|_| operations > 0)
         .map(|(result, written)| Note::Types {

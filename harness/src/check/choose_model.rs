@@ -2,10 +2,11 @@
 //! change them.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use partita_checker::interpret::{self, Alternative, Interpreted, ModelMismatch, Note};
-use partita_checker::{Analysis, InitialState, InputError, Model, Options};
+use partita_checker::{Analysis, InitialState, InputError, Model, Options, Verdict};
 use partita_history::{History, Value};
 
 use crate::units;
@@ -131,6 +132,33 @@ impl Interpretation {
             fitting.clear();
         }
         anyhow!("{error}{}", advice(&fitting))
+    }
+
+    /// Looks for a column that was not read, and that explains a violation if it is the key. One that is likely to be the key
+    /// is an error, as the violation would be our own. Any other is worth a note, and only so much time.
+    pub(crate) fn unread_key(
+        &self,
+        stop: &(dyn Fn() -> bool + Sync),
+        time: Duration,
+    ) -> anyhow::Result<Option<String>> {
+        let (enough, mut note) = (Instant::now() + time, None);
+        for (key, history) in self.history.with_possible_keys() {
+            let stop = || stop() || !key.is_likely && Instant::now() >= enough;
+            let name = &key.name;
+            match partita_checker::check(&history, self.model, &self.options, &stop).map(|it| it.verdict) {
+                Ok(Verdict::Valid | Verdict::Unknown) if key.is_likely => bail!(
+                    "`{name}` is not read, but a violation shows only if it is not the key: --columns key={name} uses it for \
+                     the key; --columns ignore={name} says that it means nothing"
+                ),
+                Ok(Verdict::Valid) => {
+                    note.get_or_insert(format!(
+                        "it is valid if each `{name}` has objects of its own; if so, put that into the key"
+                    ));
+                }
+                _ => {}
+            }
+        }
+        Ok(note)
     }
 
     /// Options that would make an invalid history valid, one sentence each. Gives up when `stop` returns true.

@@ -232,6 +232,11 @@ impl InputOptions {
         }
         let history = format::read(open(&file)?, format, &options);
         let mut history = history.with_context(|| format!("`{}`", file.display()))?;
+        if options.cut_short {
+            history
+                .doubts
+                .push("the run did not end, so its history is incomplete".to_owned());
+        }
         restore_maelstrom_polls::restore(&mut history, &file);
         let settings = RunSettings::beside(&file);
         let name = file.file_name().unwrap_or_default().to_string_lossy();

@@ -78,6 +78,10 @@ pub(crate) fn check<'a>(
     findings.retain(|it| analysis.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(&analysis)].concat();
     if analysis.verdict == Verdict::Invalid {
+        let unread_key = input.unread_key(&stop, ALTERNATIVES_MAX);
+        notes.extend(
+            unread_key.map_err(|error| Failure::Usage(error.context(format!("`{}`", file.display()))))?,
+        );
         if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
             && partita_checker::check(history, weaker, options, &stop)
                 .is_ok_and(|it| it.verdict == Verdict::Valid)

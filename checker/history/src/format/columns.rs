@@ -35,6 +35,10 @@ pub(super) enum Column {
     Version,
     /// The version without which a write does nothing.
     IfVersion,
+    /// What a refused compare-and-set saw.
+    Observed,
+    /// True for the reads of a test's final phase.
+    Final,
 }
 
 /// How many there are.
@@ -51,7 +55,7 @@ struct Entry {
 }
 
 /// In the order of [`Column`].
-const ALL: [Entry; 20] = [
+const ALL: [Entry; 22] = [
     Entry {
         column: Column::Process,
         name: "process",
@@ -282,6 +286,18 @@ const ALL: [Entry; 20] = [
         meaning: "version that a write requires",
         names: &["ifversion", "expectedversion"],
     },
+    Entry {
+        column: Column::Observed,
+        name: "observed",
+        meaning: "value that a refused compare-and-set saw",
+        names: &["observed"],
+    },
+    Entry {
+        column: Column::Final,
+        name: "final",
+        meaning: "flag that a read is final",
+        names: &["final", "isfinal"],
+    },
 ];
 
 /// All columns, in their order.
@@ -294,9 +310,19 @@ impl Column {
         &ALL[self as usize]
     }
 
+    /// Its name in `--columns`.
+    pub(super) fn name(self) -> &'static str {
+        self.entry().name
+    }
+
     /// What it says, in a note.
     pub(super) fn meaning(self) -> &'static str {
         self.entry().meaning
+    }
+
+    /// Whether this is one of its common names, in lower case and without separators.
+    pub(super) fn is_called(self, name: &str) -> bool {
+        self.entry().names.contains(&name)
     }
 
     fn is_time(self) -> bool {
@@ -339,18 +365,35 @@ pub(super) fn plain(name: &str) -> String {
         .collect()
 }
 
+/// The name of a column that has none in the header, by its place from 0.
+pub(super) fn unnamed(place: usize) -> String {
+    format!("column{}", place + 1)
+}
+
 /// The user's mapping of columns: `--columns process=who,start=t_begin:us`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Columns {
     named: Vec<(Column, String, Option<Unit>)>,
     /// Those that mean nothing, whatever they are called: `ignore=revision`.
-    ignored: Vec<String>,
+    pub(super) ignored: Vec<String>,
 }
 
 impl Columns {
     /// Whether no column is mapped or ignored.
     pub fn is_empty(&self) -> bool {
         self.named.is_empty() && self.ignored.is_empty()
+    }
+
+    pub(super) fn ignoring(ignored: &[String]) -> Columns {
+        Columns {
+            named: Vec::new(),
+            ignored: ignored.to_vec(),
+        }
+    }
+
+    /// Whether the user said which column this is.
+    pub(super) fn names(&self, column: Column) -> bool {
+        self.named.iter().any(|(named, ..)| *named == column)
     }
 
     /// Whether any column is mapped.
@@ -367,12 +410,11 @@ impl Columns {
         found.map(|(column, ..)| column.entry().name)
     }
 
-    /// Whether this column is to be ignored. `Version` also matches `Input.Version`.
+    /// Whether this column is to be ignored. `Version` also matches `Input.Version`, and `debug` all that is in it.
     pub(super) fn ignores(&self, name: &str) -> bool {
-        let own = name.rsplit('.').next().unwrap_or(name);
-        self.ignored
-            .iter()
-            .any(|ignored| *ignored == plain(name) || *ignored == plain(own))
+        let outer = name.match_indices('.').map(|(at, _)| &name[..at]);
+        let mut names = name.split('.').chain(outer).chain([name]);
+        !self.ignored.is_empty() && names.any(|name| self.ignored.contains(&plain(name)))
     }
 }
 
@@ -456,7 +498,12 @@ impl Name {
             // A result's key is that of the argument.
             (
                 Some(Column::Output),
-                Column::Status | Column::Error | Column::Unknown | Column::Found | Column::Version,
+                Column::Status
+                | Column::Error
+                | Column::Unknown
+                | Column::Found
+                | Column::Version
+                | Column::Observed,
             ) => column,
             (Some(Column::Output), _) => return None,
             // The number of a request is one among many, and `Type` says which there are.
@@ -482,8 +529,6 @@ impl std::fmt::Display for Name {
 pub(super) struct Assignment {
     /// For each [`Column`], the place of its name and the unit that it implies.
     pub(super) places: [Option<(usize, Option<Unit>)>; COLUMNS],
-    /// The names differ from those of the first record, which the note on columns describes.
-    pub(super) has_new_names: bool,
     /// The user said which is the outcome.
     pub(super) is_status_explicit: bool,
 }
@@ -505,7 +550,7 @@ impl Assignment {
                 taken[place] = true;
             }
         }
-        let is_configured = |column| configured.named.iter().any(|(named, ..)| *named == column);
+        let is_configured = |column| configured.names(column);
         assignment.is_status_explicit = is_configured(Column::Status);
         let mut best = [usize::MAX; COLUMNS];
         for (place, name) in names.iter().enumerate().filter(|&(place, _)| !taken[place]) {

@@ -2,9 +2,10 @@
 
 use rustc_hash::FxHashMap;
 
-use super::canonical_functions::canonical;
-use super::key_not_found::is_no_such_key;
-use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
+use super::columns::{Column, plain};
+use super::missing_lines::MissingLines;
+use super::outcome_words;
+use super::unread::{Place, Unread};
 use super::{Columns, Functions, Options, ReadError, kafka_fields};
 use crate::history::final_marks::is_final_read;
 use crate::history::{Record, Storable};
@@ -68,9 +69,10 @@ pub(super) struct Builder {
     functions: Functions,
     last_index: Option<u64>,
     pub(super) columns: Columns,
-    unused: UnknownFields,
+    unread: Unread,
+    pub(super) missing: MissingLines,
     /// Whether the next event says that its operation is final.
-    is_final: bool,
+    pub(super) is_final: bool,
 }
 
 impl Builder {
@@ -82,7 +84,8 @@ impl Builder {
             functions: options.functions.clone(),
             last_index: None,
             columns: options.columns.clone(),
-            unused: UnknownFields::new(&options.columns),
+            unread: Unread::default(),
+            missing: MissingLines::default(),
             is_final: false,
         }
     }
@@ -96,41 +99,48 @@ impl Builder {
     }
 
     /// The same in a format in which `--columns` can name only some columns.
-    pub(super) fn finish_with(mut self, can_name: fn(&str) -> bool) -> Result<History, ReadError> {
+    pub(super) fn finish_with(mut self, can_name: fn(Column) -> bool) -> Result<History, ReadError> {
         self.history.name_processes(self.named);
         if self.independent {
             self.history
                 .take_keys_out_of_values()
                 .expect("memory ends long before the numbers of values do");
         }
-        self.unused.finish(&mut self.history, can_name)?;
+        self.history.ignored = self.columns.ignored;
+        self.history.doubts.extend(self.missing.doubts());
+        self.unread.keep_first(self.history.len());
+        self.unread
+            .judge_columns(
+                &mut self.history,
+                "put what it says into `type`, `error` or `value`",
+                can_name,
+            )
+            .map_err(|(_, message)| ReadError::at(1, message))?;
         Ok(self.history)
     }
 
-    /// Records the unknown fields of the next event, each with its value as text.
-    pub(super) fn note_unknown_fields(&mut self, record: &Record<'_>, members: &[(String, String)]) {
+    /// Records the unknown fields of the next event.
+    pub(super) fn note_unknown_fields(&mut self, record: &Record<'_>, members: &[(String, Value)]) {
         if members.is_empty() {
             return;
         }
-        let f = self
-            .functions
-            .get(record.f)
-            .unwrap_or_else(|| canonical(record.f));
-        let is_failed = matches!(record.kind, EventType::Fail | EventType::Info);
-        let open = self.open_operation(record.process);
-        let beside = RecordContext {
-            is_ok: record.kind == EventType::Ok,
-            is_write: f == "write",
-            is_failed_read: is_failed && f == "read" && lacks_answer(record.error),
-            lacks_value: record.value.is_null() && open.is_none_or(|open| open.input().is_null()),
+        let op = match (record.kind, self.open_operation(record.process)) {
+            (EventType::Invoke, _) => self.history.len(),
+            (_, Some(open)) => open.id(),
+            (_, None) => return,
         };
-        for (name, text) in members.iter().filter(|(name, _)| !kafka_fields::is_one(name)) {
-            if name.trim_end_matches('?') == "final" && matches!(text.as_str(), "true" | "false") {
-                self.is_final = text == "true";
-            } else if !is_failed || beside.is_failed_read && is_no_such_key(text, "") {
-                self.unused.add(name, false, false, text, beside);
+        let is_failed = matches!(record.kind, EventType::Fail | EventType::Info);
+        for (name, value) in members.iter().filter(|(name, _)| !kafka_fields::is_one(name)) {
+            match value {
+                Value::Bool(flag) if self.is_final_mark(name) => self.is_final = *flag,
+                _ => self.unread.add(op, name, Place::Beside, value, is_failed),
             }
         }
+    }
+
+    fn is_final_mark(&self, name: &str) -> bool {
+        (Column::Final.is_called(&plain(name)) || self.columns.ours(name) == Some(Column::Final.name()))
+            && !self.columns.ignores(name)
     }
 
     /// Counts an event of a process with a name that has no type of ours: a remark, unless the process is a client.
@@ -146,7 +156,13 @@ impl Builder {
             Some(_) => Err(format!(
                 "unknown type `{kind}`, expected invoke, ok, fail or info"
             )),
-            None => self.add_other(),
+            None => {
+                if outcome_words::begins(kind) {
+                    self.missing
+                        .skip(|| format!("one of `{name}` with the type `{kind}`"));
+                }
+                self.add_other()
+            }
         }
     }
 
@@ -176,10 +192,10 @@ impl Builder {
     ) -> Result<(), String> {
         let mut record: Record<'_, _> = record;
         let is_final = std::mem::take(&mut self.is_final) || is_final_read(record.f);
+        let index = self.next_index(index)?;
         if let Some(f) = self.functions.get(record.f) {
             record.f = f;
         }
-        let index = self.next_index(index)?;
         let process = record.process;
         // What somebody says who never began anything is a remark, as a nemesis makes them.
         if process >= FIRST_NAMED && record.kind == EventType::Info && self.open_operation(process).is_none()
@@ -232,7 +248,7 @@ impl Builder {
 
     /// The last index if this one is added. Indexes have to increase: the order of events is that in which they are
     /// read, and a file whose lines were sorted, merged or doubled would be judged as something that never happened.
-    fn next_index(&self, index: Option<u64>) -> Result<Option<u64>, String> {
+    fn next_index(&mut self, index: Option<u64>) -> Result<Option<u64>, String> {
         match (index, self.last_index) {
             (Some(index), Some(last)) if index == last => Err(format!(
                 "index {index} for the second time: each event has its own, and they increase"
@@ -241,7 +257,10 @@ impl Builder {
                 "index {index} comes after index {last}: events are expected in the order in which they happened"
             )),
             (None, last) => Ok(last),
-            (index, _) => Ok(index),
+            (Some(index), _) => {
+                self.missing.index(index, self.history.events());
+                Ok(Some(index))
+            }
         }
     }
 }

@@ -15,8 +15,9 @@ use std::io::BufRead;
 use super::byte_reader::{ByteReader, Location, read_line};
 use super::edn::{self, Read, Reader};
 use super::fast_path_scanner::Syntax;
-use super::history_builder::{Builder, event_type};
+use super::history_builder::{Builder, event_type, is_nemesis};
 use super::jepsen_log_prefix::{self, word};
+use super::missing_lines::cut_line;
 use super::parallel_read_ahead::Blocks;
 use super::{Format, Options, ReadError};
 use crate::history::Record;
@@ -59,6 +60,39 @@ fn number(word: &[u8]) -> Option<u64> {
     std::str::from_utf8(word).ok()?.parse().ok()
 }
 
+/// Whether a process other than the nemesis, a type and a function follow each other anywhere in a line.
+fn has_event(line: &[u8]) -> bool {
+    let words: Vec<&[u8]> = line
+        .split(u8::is_ascii_whitespace)
+        .filter(|it| !it.is_empty())
+        .collect();
+    words.windows(3).enumerate().any(|(at, it)| {
+        let name = it[0].strip_prefix(b":").filter(|_| at == 0 && it[1] != b":info");
+        // Printed maps, as in Jepsen's analysis, have `:type :ok :f :read`.
+        let is_client = name.map_or(!it[0].contains(&b':'), |name| {
+            name != b"type" && !is_nemesis(&String::from_utf8_lossy(name))
+        });
+        is_client && it[1].strip_prefix(b":").is_some_and(is_event_type) && it[2].starts_with(b":")
+    })
+}
+
+/// Whether a line begins with a process and a keyword, and so is no part of an error.
+fn begins_as_event(line: &[u8]) -> bool {
+    let (process, rest) = word(line.trim_ascii_start());
+    (number(process).is_some() || process.starts_with(b":")) && rest.starts_with(b":")
+}
+
+/// Whether the result in a last line without a line end is the beginning of another value.
+fn may_be_cut(history: &History, line: &[u8]) -> bool {
+    let last = line.rsplit(u8::is_ascii_whitespace).next().unwrap_or_default();
+    let last = String::from_utf8_lossy(last.strip_prefix(b":").unwrap_or(last));
+    let mut values = history
+        .value_parts()
+        .filter(|it| !matches!(it, Value::List(_) | Value::Map(_)))
+        .map(Value::to_string);
+    !last.is_empty() && values.any(|it| it.len() > last.len() && it.starts_with(&*last))
+}
+
 /// What was read of a log so far.
 #[derive(Default)]
 struct Log {
@@ -97,10 +131,13 @@ fn read(mut input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<
     let mut line = Vec::new();
     let mut place = Location { line: 0, column: 1 };
     let mut log = logged.then(Log::default);
+    // Jepsen writes errors, and what the nemesis returns, with their line breaks.
+    let mut may_continue = false;
     loop {
         place.line += 1;
         if let Some(mut plain) = input.plain() {
             plain.record.time = log.as_mut().map_or(0, |log| log.operation_at(plain.time));
+            may_continue = plain.record.error.is_some();
             let added = builder.add_op(None, plain.record);
             added.map_err(|message| place.error(message))?;
             continue;
@@ -121,14 +158,32 @@ fn read(mut input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<
         }
         let event = match parse(&line, place.line, log.as_mut(), &builder) {
             Err(_) if options.cut_short && torn => return builder.finish(),
+            Err(_) if may_continue && !logged && !begins_as_event(&line) => Line::Continued,
             parsed => parsed?,
         };
+        let is_op = matches!(event, Line::Op(_));
+        may_continue = !matches!(&event, Line::Op(event) if event.error.is_none());
+        // Other loggers may repeat an event.
+        let is_of_no_logger = !logged || matches!(event, Line::Continued);
+        if !is_op
+            && (torn && (logged || number(line.trim_ascii()).is_some())
+                || is_of_no_logger && has_event(&line))
+        {
+            builder.missing.skip(|| format!("line {}", place.line));
+        }
         let added = match &event {
             Line::Op(event) => builder.add_op(None, Record::from(&**event)),
             Line::Other => builder.add_other(),
             Line::Continued => Ok(()),
         };
         added.map_err(|message| place.error(message))?;
+        if torn && is_op {
+            let mut history = builder.finish()?;
+            if may_be_cut(&history, &line) {
+                history.doubts.push(cut_line(place.line));
+            }
+            return Ok(history);
+        }
     }
 }
 

@@ -25,8 +25,8 @@ pub(super) enum Parsed<'a> {
         /// The name of the process, if that is what it has.
         name: Option<&'a str>,
         record: Record<'a>,
-        /// The members that are unknown, each with its value as text.
-        others: &'a [(String, String)],
+        /// The members that are unknown.
+        others: &'a [(String, Value)],
     },
     /// An event of unknown type from a named process.
     Remark {
@@ -55,12 +55,12 @@ impl Parsed<'_> {
                 others,
             } => {
                 let process = name.map_or(record.process, |name| builder.process(name));
-                let of_kafka = others.iter().find(|(name, _)| kafka_fields::is_one(name));
-                let merged = of_kafka.and_then(|(name, text)| {
+                let of_kafka = others.iter().filter(|(name, _)| kafka_fields::is_one(name));
+                let merged = of_kafka.fold(None, |merged: Option<Value>, (name, field)| {
                     Some(kafka_fields::merge(
-                        record.value,
+                        merged.as_ref().unwrap_or(record.value),
                         name,
-                        &Value::from_json(text).ok()?,
+                        field,
                     ))
                 });
                 let value = merged.as_ref().unwrap_or(record.value);
@@ -101,7 +101,7 @@ struct Fields {
     observed: Slot,
     node: String,
     error: String,
-    others: Vec<(String, String)>,
+    others: Vec<(String, Value)>,
     /// Whether all values are complete in their slots. Maps and most non-integers need a second pass.
     are_whole: bool,
 }
@@ -360,7 +360,9 @@ impl<'de> Visitor<'de> for FieldsSeed<'_> {
                 }
                 Field::Unknown(name) => {
                     let text = map.next_value::<&RawValue>()?.get();
-                    fields.others.push((name, text.trim_matches('"').to_owned()));
+                    fields
+                        .others
+                        .push((name, Value::from_json(text).unwrap_or_else(|_| text.into())));
                 }
             }
         }

@@ -6,8 +6,8 @@ use super::byte_reader::Location;
 use super::json::mistake;
 use super::json_splitter::first_members;
 use super::records::json::{Members, is_operation};
-use super::{Options, ReadError, read_plain, unreadable};
-use crate::History;
+use super::{Options, ReadError, read_plain, unread, unreadable};
+use crate::{History, Value};
 
 /// Such an object is held as a whole, and may be so long.
 const BYTES_MAX: u64 = 1 << 30;
@@ -65,6 +65,10 @@ pub(super) fn read(input: &mut dyn BufRead, options: &Options) -> Result<History
         None,
         options,
     )?;
+    let around = others
+        .iter()
+        .filter_map(|(name, value)| Some((name.as_str(), Value::from_json(value.get()).ok()?)));
+    unread::judge_surroundings(&mut history, &around.collect::<Vec<_>>());
     let ignored = match others.is_empty() {
         true => String::new(),
         false => format!("; ignored {}", names(&others)),

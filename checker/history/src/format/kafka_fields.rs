@@ -1,12 +1,14 @@
-//! Two fields that Jepsen's Kafka tests put beside an operation's value. A history keeps only values, so they move there.
+//! The fields that Jepsen's Kafka tests put beside an operation's value. A history keeps only values, so they move there.
 
 use crate::Value;
 
 const REBALANCES: &str = "rebalance-log";
 const SEEK: &str = "seek-to-beginning?";
+/// How long a poll may wait, which has no bearing on what it may return.
+const WAIT: &str = "poll-ms";
 
 pub(super) fn is_one(name: &str) -> bool {
-    name == REBALANCES || name == SEEK
+    name == REBALANCES || name == SEEK || name == WAIT
 }
 
 /// The value with the field in it: the step `["rebalance", keys]`, or `{"keys": keys, "seek-to-beginning": true}`.

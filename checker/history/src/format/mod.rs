@@ -25,6 +25,7 @@ mod json_wrapper;
 pub mod jsonl;
 mod kafka_fields;
 mod key_not_found;
+mod missing_lines;
 mod outcome_words;
 mod parallel_read_ahead;
 mod porcupine_kv;
@@ -32,7 +33,8 @@ mod records;
 mod strip_line_prefixes;
 mod text_encoding;
 mod time;
-mod unknown_fields;
+#[doc(hidden)]
+pub mod unread;
 mod zstd;
 
 use std::io::{BufRead, BufReader, Cursor, Read};
@@ -41,6 +43,8 @@ pub use columns::Columns;
 pub use error::ReadError;
 use flate2::bufread::MultiGzDecoder;
 pub use function_renames::Functions;
+#[doc(hidden)]
+pub use key_not_found::is_empty_collection;
 pub use key_not_found::is_no_such_key;
 
 use crate::History;
@@ -166,7 +170,13 @@ fn read_plain(
     let format = format
         .or_else(|| text.detected(options))
         .ok_or_else(|| text.unknown())?;
-    (format.read)(&mut text.input, options)
+    let mut history = (format.read)(&mut text.input, options)?;
+    if let Some(number) = text.skipped_line.get() {
+        history.doubts.push(format!(
+            "the line numbers skip {number}, so events may be missing"
+        ));
+    }
+    Ok(history)
 }
 
 /// Merges several files, each with the operations of some clients, into one history ordered by time.
@@ -225,6 +235,7 @@ fn unreadable(error: std::io::Error) -> ReadError {
 struct Text<'a> {
     first_bytes: Vec<u8>,
     input: Box<dyn BufRead + 'a>,
+    skipped_line: strip_line_prefixes::SkippedLine,
 }
 
 impl<'a> Text<'a> {
@@ -233,6 +244,7 @@ impl<'a> Text<'a> {
         Ok(Text {
             first_bytes,
             input: Box::new(input),
+            skipped_line: Default::default(),
         })
     }
 
@@ -290,12 +302,18 @@ fn text_of<'a>(input: impl BufRead + 'a, format: Option<&Format>) -> Result<Text
         .into_iter()
         .filter(may_be)
         .find(|prefix| {
-            let bare =
-                std::io::read_to_string(prefix.blanked(strip_line_prefixes::whole_lines(&text.first_bytes)));
+            let bare = std::io::read_to_string(prefix.blanked(
+                strip_line_prefixes::whole_lines(&text.first_bytes),
+                Default::default(),
+            ));
             bare.is_ok_and(|bare| is_known(bare.as_bytes()))
         });
     if let Some(prefix) = prefix {
-        text = Text::new(prefix.blanked(text.input))?;
+        let blanked = Text::new(prefix.blanked(text.input, text.skipped_line.clone()))?;
+        text = Text {
+            skipped_line: text.skipped_line,
+            ..blanked
+        };
     }
     Ok(text)
 }

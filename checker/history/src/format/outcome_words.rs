@@ -33,6 +33,9 @@ pub(super) fn named(word: &str) -> Option<Outcome> {
 /// Whether this error says that a compare-and-set failed its condition, and so had no effect.
 pub(super) fn is_mismatch(error: &str) -> bool {
     let error = words(error).concat();
+    if matches!(error.as_str(), "412" | "http412" | "status412") {
+        return true;
+    }
     let phrases = [
         "errversion",
         "badversion",
@@ -41,6 +44,7 @@ pub(super) fn is_mismatch(error: &str) -> bool {
         "versionconflict",
         "preconditionfailed",
         "comparefailed",
+        "conditionalcheckfailed",
     ];
     phrases.iter().any(|phrase| error.contains(phrase))
 }

@@ -7,12 +7,17 @@
 //! Prefixes are looked for only if the text is not a history as it is, and removed only if it then is one. They are
 //! replaced by blanks, so that columns in errors match the file.
 
+use std::cell::OnceCell;
 use std::io::{self, BufRead, BufReader, Read};
+use std::rc::Rc;
 
 use super::LINE_BYTES_MAX;
 
 /// What marks a line of Markdown that is a code fence.
 const FENCE: &[u8] = b"```";
+
+/// The first line number that was left out between two others. It is set while the text is read.
+pub(super) type SkippedLine = Rc<OnceCell<u64>>;
 
 /// What stands before every line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,10 +92,11 @@ impl Prefix {
     }
 
     /// The text with blanks for this and for code fences.
-    pub(super) fn blanked<'a>(self, input: impl BufRead + 'a) -> Box<dyn BufRead + 'a> {
+    pub(super) fn blanked<'a>(self, input: impl BufRead + 'a, skipped: SkippedLine) -> Box<dyn BufRead + 'a> {
         Box::new(BufReader::new(Blanked {
             input,
             prefix: self,
+            skipped,
             number: 0,
             last: None,
             begins: true,
@@ -103,6 +109,7 @@ impl Prefix {
 struct Blanked<R> {
     input: R,
     prefix: Prefix,
+    skipped: SkippedLine,
     /// The line number, from 1.
     number: u64,
     /// The number that the line before had in front.
@@ -125,6 +132,7 @@ impl<R: BufRead> Blanked<R> {
             .read_until(b'\n', &mut self.piece)?;
         if self.begins && !self.piece.is_empty() {
             self.number += 1;
+            let expected = self.last.and_then(|last| last.checked_add(1));
             let blank = match is_blank(&self.piece) {
                 true => self.piece.trim_ascii_end().len(),
                 false => self
@@ -132,6 +140,9 @@ impl<R: BufRead> Blanked<R> {
                     .len(&self.piece, &mut self.last)
                     .ok_or_else(|| self.refused())?,
             };
+            if let Some(expected) = expected.filter(|&it| self.last > Some(it)) {
+                self.skipped.get_or_init(|| expected);
+            }
             self.piece[..blank].fill(b' ');
         }
         self.begins = self.piece.last() == Some(&b'\n');
@@ -170,7 +181,9 @@ mod tests {
     fn blanked(text: &str) -> Option<Result<String, String>> {
         let prefix = find(text.as_bytes()).into_iter().next()?;
         let mut read = String::new();
-        let result = prefix.blanked(text.as_bytes()).read_to_string(&mut read);
+        let result = prefix
+            .blanked(text.as_bytes(), Rc::default())
+            .read_to_string(&mut read);
         Some(result.map(|_| read).map_err(|error| error.to_string()))
     }
 
@@ -198,7 +211,7 @@ mod tests {
         let mut late = "1 a\n2 b\n".to_owned();
         let prefix = find(late.as_bytes())[0];
         late.push_str("c\n");
-        let error = io::read_to_string(prefix.blanked(late.as_bytes())).unwrap_err();
+        let error = io::read_to_string(prefix.blanked(late.as_bytes(), Rc::default())).unwrap_err();
         assert_eq!(
             error.to_string(),
             "line 3 does not begin with a line number that is larger than the one before, as the lines before it do"

@@ -106,6 +106,25 @@ impl History {
         Ok(())
     }
 
+    /// Says what a refused compare-and-set saw; with `None`, that it saw another value than it expected.
+    ///
+    /// # Errors
+    /// If there are more values than can be numbered.
+    #[doc(hidden)]
+    pub fn restate_refusal(&mut self, id: OpId, observed: Option<&Value>) -> Result<(), PairingError> {
+        self.observed[id] = self.value_if_present(observed)?;
+        if observed.is_none() {
+            let error = format!(
+                "{}: {}",
+                crate::object::OTHER_VALUE,
+                self.row(id).error().unwrap_or_default()
+            );
+            let error = self.value_if_present(Some(&Value::Str(error)))?;
+            self.error.insert(id as u32, error);
+        }
+        Ok(())
+    }
+
     /// The history with some operations split into several, each with its own process and the time span of the
     /// original. `parts` returns the function and completion of each part, or `None` to keep the operation.
     ///
@@ -148,8 +167,12 @@ impl History {
             .max()
             .map_or(0, |last| last.saturating_add(1));
         let mut events: Vec<(u32, OpEvent)> = Vec::with_capacity(2 * self.len());
-        for operation in self.operations() {
-            let Some(parts) = parts(&operation) else {
+        // The operation that each new one comes from.
+        let mut origins = Vec::with_capacity(self.len());
+        for (id, operation) in self.operations().enumerate() {
+            let parts = parts(&operation);
+            origins.extend(std::iter::repeat_n(id, parts.as_ref().map_or(1, Vec::len)));
+            let Some(parts) = parts else {
                 let last = (operation.outcome.into(), operation.output.clone());
                 push_events(&mut events, operation, operation.f, operation.process, last);
                 continue;
@@ -174,6 +197,20 @@ impl History {
         history.doubts.clone_from(&self.doubts);
         history.process_names.clone_from(&self.process_names);
         history.dialect = self.dialect;
+        history.ignored.clone_from(&self.ignored);
+        history.finals.extend(
+            (0..)
+                .zip(&origins)
+                .filter(|&(_, &id)| self.is_final(id))
+                .map(|(new, _): (u32, _)| new),
+        );
+        history.possible_keys.clone_from(&self.possible_keys);
+        for key in &mut history.possible_keys {
+            key.labels = origins
+                .iter()
+                .map_while(|&id| key.labels.get(id).copied())
+                .collect();
+        }
         Ok(history)
     }
 }

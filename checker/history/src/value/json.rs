@@ -7,6 +7,16 @@ use serde_json::value::RawValue;
 use super::{DEPTH_MAX, Number, Value, number};
 
 pub(super) fn read(text: &str) -> serde_json::Result<Value> {
+    // Most are integers and plain strings, which need no second pass.
+    match text.as_bytes() {
+        [b'1'..=b'9', ..] | [b'0'] => {
+            if let Ok(int) = text.parse() {
+                return Ok(Value::Int(int));
+            }
+        }
+        [b'"', ..] => return serde_json::from_str(text).map(Value::Str),
+        _ => {}
+    }
     // All that is wrong with it is found here, but for how deep it is.
     let text: &RawValue = serde_json::from_str(text)?;
     Rest(text.get()).value(DEPTH_MAX)
@@ -63,7 +73,7 @@ impl<'a> Rest<'a> {
                     "null" => Value::Null,
                     "true" => Value::Bool(true),
                     "false" => Value::Bool(false),
-                    digits => number(digits),
+                    digits => digits.parse().map_or_else(|_| number(digits), Value::Int),
                 }
             }
         })

@@ -7,7 +7,7 @@
 //! ```
 //! An operation without a function is a transaction if its value is one, as in Elle: `[[:append 9 1] [:r 8 nil]]`.
 //! Keywords and strings are text. Tags are ignored, except that of `jepsen.independent`'s tuples:
-//! `#jepsen.independent/tuple [key value]`. Unknown fields are ignored unless they may carry meaning.
+//! `#jepsen.independent/tuple [key value]`. Unknown fields are judged by their data.
 
 mod parser;
 mod write;
@@ -20,6 +20,7 @@ pub use write::write;
 use parser::{Form, to_text};
 
 use super::byte_reader::{ByteReader, Location};
+use super::columns::Column;
 use super::fast_path_scanner::Syntax;
 use super::history_builder::{Builder, TRANSACTION, event_type, is_nemesis, is_transaction};
 use super::json_splitter::is_comment;
@@ -73,7 +74,12 @@ pub(super) fn read_renamed(
         Err(_) if options.cut_short && reader.source.is_at_end() => {}
         result => result?,
     }
-    builder.finish_with(|column| matches!(column, "key" | "value"))
+    builder.finish_with(|column| {
+        matches!(
+            column,
+            Column::Key | Column::Value | Column::Error | Column::Observed | Column::Final
+        )
+    })
 }
 
 fn read_all(
@@ -178,6 +184,7 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
         reader.skip_blank()?;
         let value = (reader.source.place(), reader.form()?);
         let Form::Name(name) = name else {
+            others.push((to_text(&name), value.1.into_value()));
             continue;
         };
         let field = match builder.columns.ours(&name).unwrap_or(&name) {
@@ -196,7 +203,7 @@ fn read_event(reader: &mut Reader<'_>, builder: &mut Builder) -> Result<(Option<
                 continue;
             }
             _ => {
-                others.push((name, to_text(&value.1)));
+                others.push((name, value.1.into_value()));
                 continue;
             }
         };

@@ -34,8 +34,11 @@ pub(super) fn settle(rows: &mut Rows, functions: &[String]) -> Result<(), ReadEr
                        whether something was found, --columns status=Ok that the writes failed";
         return Err(ReadError::at(read.line, message));
     }
-    if !is_unused && (denied == 0 || is_never_ok) {
-        refuse_losses(&rows.rows, functions)?;
+    if !is_unused
+        && (denied == 0 || is_never_ok)
+        && let Some(loss) = possible_loss(&rows.rows, "Ok", |row| functions[row.f] == "read")
+    {
+        return Err(loss);
     }
     let mut is_used = false;
     for row in rows.rows.iter_mut().filter(|row| is_ok_false(row)) {
@@ -64,8 +67,26 @@ pub(super) fn settle(rows: &mut Rows, functions: &[String]) -> Result<(), ReadEr
     Ok(())
 }
 
+/// An outcome of another name, such as `Success`, counts as unknown if false. If that never happens to a write, it may
+/// mean "not found" as well.
+pub(super) fn loss_behind_other_flag(rows: &[Row], functions: &[String], name: &str) -> Option<ReadError> {
+    let is_other = |row: &Row| row.details.is_flag_false && !row.details.is_ok_false;
+    let is_write = |row: &Row| {
+        matches!(
+            functions[row.f].as_str(),
+            "write" | "append" | "add" | "enqueue" | "push"
+        )
+    };
+    if !rows.iter().any(is_other) || rows.iter().any(|row| is_other(row) && is_write(row)) {
+        return None;
+    }
+    possible_loss(rows, name, |row| {
+        matches!(functions[row.f].as_str(), "read" | "dequeue" | "pop")
+    })
+}
+
 /// Before a key is known to have a value, both meanings come to the same.
-fn refuse_losses(rows: &[Row], functions: &[String]) -> Result<(), ReadError> {
+fn possible_loss(rows: &[Row], name: &str, is_read: impl Fn(&Row) -> bool) -> Option<ReadError> {
     let mut filled: FxHashMap<&Option<Value>, Timestamp> = FxHashMap::default();
     for row in rows.iter().filter(|row| row.outcome == Outcome::Ok) {
         if let Some(end) = row.end {
@@ -74,15 +95,17 @@ fn refuse_losses(rows: &[Row], functions: &[String]) -> Result<(), ReadError> {
         }
     }
     let may_show_loss = |row: &&Row| {
-        row.details.is_ok_false
+        row.details.is_flag_false
             && row.details.found.is_none()
-            && functions[row.f] == "read"
+            && is_read(row)
             && row.end.is_some()
             && filled.get(&row.key).is_some_and(|since| *since < row.start)
     };
-    let message = "`Ok` is false for a read of a key that had a value, which may show a lost write: --columns found=Ok says \
-                   that the key was not there, --columns status=Ok that the read failed";
+    let message = format!(
+        "`{name}` is false for a read of a key that had a value, which may show a lost write: --columns found={name} says \
+         that the key was not there, --columns status={name} that the read failed"
+    );
     rows.iter()
         .find(may_show_loss)
-        .map_or(Ok(()), |row| Err(ReadError::at(row.line, message)))
+        .map(|row| ReadError::at(row.line, message))
 }

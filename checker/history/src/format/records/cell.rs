@@ -1,7 +1,9 @@
 //! One cell of a table, or one member of a JSON object.
 
+use super::table_value;
 use crate::Value;
 use crate::format::byte_reader::Location;
+use crate::format::json::mistake;
 use crate::format::time::refuse_rounded;
 
 /// A cell, as it was written.
@@ -10,6 +12,8 @@ pub(super) struct Cell {
     pub(super) text: String,
     /// JSON has types; in a table all is text.
     pub(super) is_json: bool,
+    /// In a table, the blanks of a quoted cell are part of it.
+    pub(super) is_quoted: bool,
     /// Where it begins, if that is known.
     pub(super) place: Option<Location>,
 }
@@ -39,28 +43,15 @@ impl Cell {
     /// A description, if the value is ambiguous.
     pub(super) fn value(&self) -> Result<Value, String> {
         if self.is_json {
-            return serde_json::from_str(&self.text).or_else(|error| match self.text.as_str() {
-                // Only whether two are equal matters.
-                text @ ("true" | "false") => Ok(Value::from(text)),
-                _ => Err(error
-                    .to_string()
-                    .split(" at line ")
-                    .next()
-                    .unwrap_or_default()
-                    .to_owned()),
-            });
+            return Value::from_json(&self.text).map_err(|error| mistake(error).message);
         }
-        let text = self.text.trim();
-        match text {
-            "" | "null" | "NULL" | "nil" | "<nil>" | "None" => return Ok(Value::Null),
-            _ if text.starts_with('[') => {
-                if let Ok(list) = serde_json::from_str(text) {
-                    return Ok(list);
-                }
-            }
-            _ => refuse_rounded(text)?,
-        }
-        Ok(integer(text).map_or_else(|| Value::from(text), Value::Int))
+        let text = if self.is_quoted {
+            &self.text
+        } else {
+            self.text.trim()
+        };
+        refuse_rounded(text)?;
+        Ok(table_value::read(text))
     }
 }
 
@@ -104,9 +95,14 @@ mod tests {
             ("nil", "Null"),
             ("007", "Str(\"007\")"),
             ("1e5", "Str(\"1e5\")"),
-            ("7.5", "Str(\"7.5\")"),
+            ("7.50", "Number(Number(\"7.5\"))"),
+            ("True", "Bool(true)"),
+            ("(nil)", "Str(\"(nil)\")"),
+            ("[a b]", "List([Str(\"a\"), Str(\"b\")])"),
+            ("{2, 1}", "List([Int(1), Int(2)])"),
+            ("[a][b]", "Str(\"[a][b]\")"),
             ("x", "Str(\"x\")"),
-            ("9223372036854775808", "Str(\"9223372036854775808\")"),
+            ("9223372036854775808", "Number(Number(\"9223372036854775808\"))"),
             ("[1, 2]", "List([Int(1), Int(2)])"),
             ("[x", "Str(\"[x\")"),
         ] {
@@ -120,7 +116,7 @@ mod tests {
         let cell = |text: &str| Cell {
             text: text.to_owned(),
             is_json: true,
-            place: None,
+            ..Cell::default()
         };
         assert_eq!(cell("\"7\"").value(), Ok("7".into()));
         assert_eq!(cell("\"\"").value(), Ok("".into()));

@@ -3,12 +3,14 @@
 //! Quoting follows RFC 4180. We parse it ourselves because an unclosed quote must be an error with a position.
 //! Otherwise the rest of the file would be one value, and the short history would pass.
 
+use std::collections::BTreeSet;
 use std::io::BufRead;
 
 use super::Records;
 use super::cell::Cell;
 use crate::format::byte_reader::{ByteReader, Location};
 use crate::format::columns::{Assignment, Columns, Name};
+use crate::format::missing_lines::cut_line;
 use crate::format::{Format, Options, ReadError, unreadable};
 
 pub(in crate::format) const FORMAT: Format = Format {
@@ -26,6 +28,9 @@ const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
 /// How many lines may stand above the header: titles, and what an export says of itself.
 const LINES_ABOVE_MAX: usize = 30;
+
+/// How many different last cells are remembered.
+const ENDINGS_MAX: usize = 1000;
 
 /// Where the table begins, and what is between its columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,6 +101,21 @@ pub(in crate::format) fn read(
     let first_bytes = input.fill_buf().map_err(unreadable)?;
     let found = layout(first_bytes, &options.columns);
     let layout = found.unwrap_or_else(|| guess(first_bytes));
+    let filled = |line| {
+        names(line, layout.separator).map_or(0, |it| it.iter().filter(|it| !it.name.is_empty()).count())
+    };
+    let mut lines = first_bytes.split(|&byte| byte == b'\n');
+    // As after `sort`. A title fills a cell or two.
+    let width = lines.clone().nth(layout.above).map_or(0, filled);
+    let is_row = |line| {
+        filled(line) > 2.max(width / 2) && line.iter().any(u8::is_ascii_digit) && !line.starts_with(b"#")
+    };
+    if let Some(at) = lines.by_ref().take(layout.above).position(is_row) {
+        records.doubts.push(format!(
+            "line {} looks like a row, but is above the header and was not read",
+            at + 1
+        ));
+    }
     let mut input = input;
     let mut source = ByteReader::new(&mut input);
     for _ in 0..layout.above {
@@ -114,6 +134,8 @@ pub(in crate::format) fn read(
         ));
     }
     let (mut names, mut cells): (Vec<Name>, Vec<Cell>) = (Vec::new(), Vec::new());
+    // Some of what the last column held, to recognise a last cell that lacks its end.
+    let mut endings: BTreeSet<String> = BTreeSet::new();
     loop {
         cells.clear();
         source.begin_item();
@@ -159,8 +181,23 @@ pub(in crate::format) fn read(
             );
             return Err(place.error(text));
         }
+        if let Some(last) = cells.last().filter(|it| !it.is_quoted) {
+            let is_torn = source.place().column > 1;
+            if is_torn && may_be_cut(&last.text, &endings) {
+                records.doubts.push(cut_line(place.line));
+            } else if endings.len() < ENDINGS_MAX && !endings.contains(&last.text) {
+                endings.insert(last.text.clone());
+            }
+        }
         records.add(&names, &cells, place)?;
     }
+}
+
+/// Whether the last cell of a file is the beginning of one above it.
+fn may_be_cut(last: &str, above: &BTreeSet<String>) -> bool {
+    above
+        .iter()
+        .any(|it| it.trim_end().len() > last.len() && it.starts_with(last))
 }
 
 /// The layout of a table without known names: its first filled line is the header.
@@ -188,7 +225,8 @@ fn row(source: &mut ByteReader<'_>, separator: u8, cells: &mut Vec<Cell>) -> Res
         while matches!(source.peek()?, Some(b' ' | b'\t')) && source.peek()? != Some(separator) {
             bytes.extend(source.bump()?);
         }
-        if source.peek()? == Some(b'"') {
+        let is_quoted = source.peek()? == Some(b'"');
+        if is_quoted {
             bytes.clear();
             quoted(source, separator, &mut bytes)?;
         }
@@ -201,7 +239,8 @@ fn row(source: &mut ByteReader<'_>, separator: u8, cells: &mut Vec<Cell>) -> Res
         let text = String::from_utf8(bytes)
             .map_err(|_| place.error("not UTF-8: save the file as UTF-8 (Excel: CSV UTF-8)"))?;
         cells.push(Cell {
-            text: text.trim_end_matches('\r').to_owned(),
+            text,
+            is_quoted,
             is_json: false,
             place: Some(place),
         });

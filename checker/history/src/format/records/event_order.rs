@@ -13,13 +13,16 @@ use std::collections::BinaryHeap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::column_use::ColumnUse;
 use super::unordered_operations::{Row, Rows, Timestamp};
 use crate::format::canonical_functions::{self, Evidence};
+use crate::format::columns::Column;
 use crate::format::history_builder::Builder;
 use crate::format::outcome_words::is_mismatch;
 use crate::format::time::{Unit, is_fraction, nanoseconds};
 use crate::format::{Options, ReadError, is_no_such_key};
 use crate::history::Record;
+use crate::history::final_marks::is_final_read;
 use crate::{EventType, History, Outcome, Value};
 
 impl Rows {
@@ -27,9 +30,21 @@ impl Rows {
     ///
     /// # Errors
     /// If the meaning of numeric functions is unclear, or the result of a compare-and-set is.
-    pub(super) fn finish(mut self, options: &Options) -> Result<History, ReadError> {
+    pub(super) fn finish(mut self, options: &Options, mut columns: ColumnUse) -> Result<History, ReadError> {
         let mut functions = self.name_functions(options)?;
         self.take_words_for_values(&functions);
+        columns.use_conditions(&mut self, &mut functions, options.columns.names(Column::Expected));
+        self.notes.splice(..0, columns.note());
+        let mut doubts = Vec::from_iter(columns.doubt);
+        if let Some((name, may_be_other)) = &columns.status
+            && let Some(loss) =
+                super::ambiguous_ok_false::loss_behind_other_flag(&self.rows, &functions, name)
+        {
+            if *may_be_other {
+                return Err(loss);
+            }
+            doubts.push(loss.to_string());
+        }
         super::ambiguous_ok_false::settle(&mut self, &functions)?;
         for row in &mut self.rows {
             settle(row, &functions[row.f])?;
@@ -70,10 +85,15 @@ impl Rows {
             ..Options::default()
         };
         let mut builder = Builder::new(&plain);
+        let (mut numbers, mut lines) = (vec![0; self.rows.len()], Vec::with_capacity(self.rows.len()));
         for (_, ends, id) in events {
             let row = &self.rows[id];
             if !ends {
                 processes[id] = clients.begin(row);
+                numbers[id] = lines.len() as u32;
+                lines.push(row.line);
+                builder.is_final =
+                    row.details.is_final || self.functions.names.get(row.f).is_some_and(|f| is_final_read(f));
             }
             let record = Record {
                 time: row
@@ -89,7 +109,11 @@ impl Rows {
                 f: &functions[row.f],
                 key: row.key.as_ref(),
                 value: row.output.as_ref().filter(|_| ends).unwrap_or(&row.input),
-                observed: None,
+                observed: row
+                    .details
+                    .observed
+                    .as_deref()
+                    .filter(|_| ends && row.outcome == Outcome::Fail),
                 node: row.node.as_deref(),
                 error: row.error.as_deref().filter(|_| ends),
             };
@@ -104,6 +128,15 @@ impl Rows {
         let mut history = builder.finish()?;
         history.notes = self.notes;
         history.dialect = self.dialect;
+        history.doubts.extend(doubts);
+        history.ignored.clone_from(&options.columns.ignored);
+        drop(self.rows);
+        columns.unread.renumber(&numbers);
+        let remedy = "--columns OURS=THEIRS uses it, if it is one of ours (docs/histories.md)";
+        columns
+            .unread
+            .judge_columns(&mut history, remedy, |_| true)
+            .map_err(|(op, message)| ReadError::at(lines[op], message))?;
         Ok(history)
     }
 

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use super::cell::Cell;
 use super::{Records, etcd_robustness};
 use crate::format::byte_reader::ByteReader;
-use crate::format::columns::{Assignment, Column, Columns, Name, Rows};
+use crate::format::columns::{Assignment, Column, Columns, Name, Rows, plain};
 use crate::format::json::mistake;
 use crate::format::json_splitter::{JsonObjects, first_members};
 use crate::format::{Format, Options, ReadError};
@@ -93,7 +93,17 @@ impl<'de: 'a, 'a> Deserialize<'de> for Members<'a> {
 impl Members<'_> {
     /// The cells of the object; those of objects in it too, if their names mean anything to us.
     fn flatten(self, around: Option<&str>, names: &mut Vec<Name>, cells: &mut Vec<Cell>) {
-        for (name, value) in self.0 {
+        let has = |members: &Members<'_>, column: Column| {
+            members.0.iter().any(|(name, _)| column.is_called(&plain(name)))
+        };
+        for (name, value) in &self.0 {
+            // Beside a function, a value is the user's own, whatever its members are called; unless it wraps one.
+            let is_opaque = |inner: &Members<'_>| {
+                Column::Value.is_called(&plain(name))
+                    && has(&self, Column::Function)
+                    && (has(&self, Column::Key) || !has(inner, Column::Key))
+                    && !inner.0.iter().any(|(name, _)| name.eq_ignore_ascii_case("value"))
+            };
             let inner: Option<Members<'_>> = match value.get().starts_with('{') && around.is_none() {
                 true => serde_json::from_str(value.get()).ok(),
                 false => None,
@@ -103,18 +113,21 @@ impl Members<'_> {
                 name: member.clone(),
             };
             match inner {
-                Some(inner) if inner.0.iter().any(|member| in_it(member).meaning().is_some()) => {
-                    inner.flatten(Some(&name), names, cells);
+                Some(inner)
+                    if inner.0.iter().any(|member| in_it(member).meaning().is_some())
+                        && !is_opaque(&inner) =>
+                {
+                    inner.flatten(Some(name), names, cells);
                 }
                 _ => {
                     names.push(Name {
                         around: around.map(str::to_owned),
-                        name,
+                        name: name.clone(),
                     });
                     cells.push(Cell {
                         text: value.get().to_owned(),
                         is_json: true,
-                        place: None,
+                        ..Cell::default()
                     });
                 }
             }

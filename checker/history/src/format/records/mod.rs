@@ -14,26 +14,26 @@
 
 mod ambiguous_ok_false;
 mod cell;
+mod column_use;
 pub(super) mod csv;
 pub(super) mod etcd_robustness;
 mod event_order;
 pub(super) mod json;
 mod operation_fields;
+mod table_value;
 mod unordered_operations;
-
-use std::fmt::Write as _;
 
 use rustc_hash::FxHashMap;
 
 use super::columns::{Assignment, Column, Name};
 use super::time::{Time, Unit};
 use cell::Cell;
+use column_use::ColumnUse;
 use operation_fields::Record;
 use unordered_operations::{Details, Row, Rows, Timestamp};
 
 use super::byte_reader::Location;
 use super::history_builder::same_key;
-use super::unknown_fields::{RecordContext, UnknownFields, lacks_answer};
 use super::{Options, ReadError, canonical_functions, columns, outcome_words, time};
 use crate::{History, Outcome, Value};
 
@@ -54,7 +54,9 @@ pub(super) struct Records<'o> {
     pub(super) etcd: etcd_robustness::Report,
     /// What `--columns` named and no record had so far.
     missing: Option<String>,
-    unused: UnknownFields,
+    columns: ColumnUse,
+    /// What may be missing from the files.
+    doubts: Vec<String>,
 }
 
 /// What the times of a file are: only times of one kind can be compared.
@@ -77,7 +79,8 @@ impl<'o> Records<'o> {
             doubtful: None,
             etcd: etcd_robustness::Report::default(),
             missing: None,
-            unused: UnknownFields::new(&options.columns),
+            columns: ColumnUse::default(),
+            doubts: Vec::new(),
         }
     }
 
@@ -113,8 +116,8 @@ impl<'o> Records<'o> {
             );
             self.rows.notes.push(note);
         }
-        let mut history = self.rows.finish(self.options)?;
-        self.unused.finish(&mut history, |_| true)?;
+        let mut history = self.rows.finish(self.options, self.columns)?;
+        history.doubts.extend(self.doubts);
         Ok(history)
     }
 
@@ -123,11 +126,10 @@ impl<'o> Records<'o> {
         let (known, assignment) = match self.known.take() {
             Some(known) if known.0 == names => known,
             before => {
-                let mut assignment = Assignment::new(names, &self.options.columns);
-                assignment.has_new_names = before.is_some();
+                let assignment = Assignment::new(names, &self.options.columns);
+                self.columns.begin(names);
                 let missing = assignment.missing(&self.options.columns);
                 if before.is_none() {
-                    self.note_columns(names, &assignment);
                     // Go's JSON has the names of exported fields.
                     let is_exported =
                         |name: &Name| name.is_inner() && name.name.starts_with(char::is_uppercase);
@@ -150,78 +152,28 @@ impl<'o> Records<'o> {
             Some(columns::Rows::Events) => self.add_event(&record),
             None => Err(place.error(unclear(names))),
         };
-        if let Ok(Some(row)) = added {
-            self.note_unknown_fields(&record, row);
+        if let Ok(Some(id)) = added {
+            let row = &self.rows.rows[id];
+            self.columns.add(
+                &record,
+                id,
+                self.canonical(&self.rows.functions.names[row.f]),
+                row,
+            );
         }
         self.known = Some((known, assignment));
         added.map(drop)
     }
 
     /// The name that we have for a function, if it has one.
-    fn canonical<'a>(&'a self, f: &'a str) -> &'a str {
+    fn canonical<'a>(&self, f: &'a str) -> &'a str
+    where
+        'o: 'a,
+    {
         self.options
             .functions
             .get(f)
             .unwrap_or_else(|| canonical_functions::canonical(f))
-    }
-
-    /// Records the fields of this record that were not used.
-    fn note_unknown_fields(&mut self, record: &Record<'_>, row: usize) {
-        let row = &self.rows.rows[row];
-        let is_ok = row.outcome == Outcome::Ok;
-        let f = self.canonical(&self.rows.functions.names[row.f]);
-        let beside = RecordContext {
-            is_ok,
-            is_write: f == "write",
-            is_failed_read: f == "read" && !is_ok && lacks_answer(row.error.as_deref()),
-            lacks_value: (is_ok || row.end.is_none())
-                && row.input.is_null()
-                && row.output.as_ref().is_none_or(Value::is_null),
-        };
-        let is_idle = |column| column == Column::Expected && beside.is_write;
-        let used = columns::all().zip(record.assignment.places);
-        let used: Vec<usize> = used
-            .filter_map(|(column, place)| Some(place.filter(|_| !is_idle(column))?.0))
-            .collect();
-        for (place, (name, cell)) in record.names.iter().zip(record.cells).enumerate() {
-            if !used.contains(&place) && !cell.is_absent() {
-                let is_noted = !record.assignment.has_new_names;
-                self.unused.add(
-                    &name.to_string(),
-                    name.is_inner(),
-                    is_noted,
-                    &cell.plain(),
-                    beside,
-                );
-            }
-        }
-    }
-
-    /// Adds a note on how the columns were mapped.
-    fn note_columns(&mut self, names: &[Name], assignment: &Assignment) {
-        let mut text = "columns: ".to_owned();
-        let mut used = vec![false; names.len()];
-        for (column, place) in columns::all().zip(assignment.places) {
-            if let Some((place, _)) = place {
-                let separator = if text.ends_with(' ') { "used" } else { "," };
-                let _ = write!(
-                    text,
-                    "{separator} `{}` for the {}",
-                    names[place],
-                    column.meaning()
-                );
-                used[place] = true;
-            }
-        }
-        let unused = names
-            .iter()
-            .zip(used)
-            .filter(|(name, used)| !used && !name.name.is_empty());
-        let unused: Vec<String> = unused.map(|(name, _)| format!("`{name}`")).collect();
-        if !unused.is_empty() {
-            let _ = write!(text, "; ignored {}", unused.join(", "));
-        }
-        self.rows.notes.push(text);
     }
 
     /// Adds an operation; its number.
@@ -266,7 +218,7 @@ impl<'o> Records<'o> {
             line: record.place.line,
             client: self.rows.clients.number(&record.text(Column::Process)),
             f: self.rows.functions.number(f),
-            key: Some(record.value(Column::Key)?).filter(|key| !key.is_null()),
+            key: Some(record.key()?).filter(|key| !key.is_null()),
             input: record.input(self.canonical(f) == "cas")?,
             output: None,
             start,
@@ -383,7 +335,7 @@ impl<'o> Records<'o> {
                 .place
                 .error(format!("{who} ends `{f}`, but it began `{open}`")));
         }
-        let key = record.value(Column::Key)?;
+        let key = record.key()?;
         // Go leaves the empty string where a return does not repeat the key.
         if !key.is_null() && key != Value::from("") {
             let f = &self.rows.functions.names[row.f];
@@ -391,6 +343,7 @@ impl<'o> Records<'o> {
         }
         row.details = Details {
             if_version: row.details.if_version,
+            is_final: row.details.is_final || record.flag(Column::Final) == Some(true),
             ..record.details()?
         };
         row.end = Some(when);

@@ -5,7 +5,7 @@ use super::unordered_operations::Details;
 use crate::format::byte_reader::Location;
 use crate::format::columns::{Assignment, Column, Name};
 use crate::format::outcome_words;
-use crate::format::{ReadError, is_no_such_key};
+use crate::format::{ReadError, is_empty_collection, is_no_such_key};
 use crate::{Outcome, Value};
 
 /// One record, and what its parts are taken for.
@@ -32,6 +32,14 @@ impl Record<'_> {
         self.cell(column)
             .map_or(Ok(Value::Null), Cell::value)
             .map_err(|message| self.error(column, &message))
+    }
+
+    /// In a table, `1.1` and `1.10` are two keys.
+    pub(super) fn key(&self) -> Result<Value, ReadError> {
+        Ok(match (self.value(Column::Key)?, self.cell(Column::Key)) {
+            (Value::Number(_) | Value::Bool(_), Some(cell)) if !cell.is_json => Value::Str(cell.plain()),
+            (key, _) => key,
+        })
     }
 
     /// An error in this column.
@@ -125,11 +133,14 @@ impl Record<'_> {
     /// Whether these words are an answer, though no success. What they mean depends on the function.
     fn is_refusal(&self, words: &str) -> bool {
         !words.is_empty()
-            && words != "ok"
-            && (outcome_words::is_mismatch(words) || is_no_such_key(words, &self.text(Column::Key)))
+            && !matches!(words, "ok" | "200")
+            && (outcome_words::is_mismatch(words)
+                || is_empty_collection(words)
+                || is_no_such_key(words, &self.text(Column::Key)))
     }
 
-    fn flag(&self, column: Column) -> Option<bool> {
+    pub(super) fn flag(&self, column: Column) -> Option<bool> {
+        self.cell(column)?;
         match self.text(column).to_lowercase().as_str() {
             "true" | "t" | "yes" | "y" | "1" => Some(true),
             "false" | "f" | "no" | "n" | "0" => Some(false),
@@ -137,14 +148,28 @@ impl Record<'_> {
         }
     }
 
+    /// The name of the outcome, and whether it may say something else. A plain `ok` says how it went, unless the record has
+    /// another place for failures.
+    pub(super) fn status_name(&self) -> Option<(&Name, bool)> {
+        let name = &self.names[self.assignment.places[Column::Status as usize]?.0];
+        Some((
+            name,
+            name.name.starts_with(char::is_uppercase)
+                || name.is_inner()
+                || self.assignment.has(Column::Error),
+        ))
+    }
+
     /// Whether its result has `Ok: false` and no error, and nobody said what that means.
     pub(super) fn is_ok_false(&self) -> bool {
-        let name = self.assignment.places[Column::Status as usize].map(|(place, _)| &self.names[place]);
-        // A plain `ok` says how it went, unless the record has another place for failures.
-        let may_be_other =
-            |name: &Name| name.name != "ok" || name.is_inner() || self.assignment.has(Column::Error);
-        name.is_some_and(|name| name.name.eq_ignore_ascii_case("ok") && may_be_other(name))
-            && !self.assignment.is_status_explicit
+        self.status_name()
+            .is_some_and(|(name, may_be_other)| may_be_other && name.name.eq_ignore_ascii_case("ok"))
+            && self.is_flag_false()
+    }
+
+    /// The same of an outcome with any name.
+    fn is_flag_false(&self) -> bool {
+        !self.assignment.is_status_explicit
             && self.flag(Column::Status) == Some(false)
             && self.flag(Column::Unknown) != Some(true)
             && self.problem().is_none()
@@ -164,8 +189,14 @@ impl Record<'_> {
         Ok(Details {
             found: self.flag(Column::Found),
             is_ok_false: self.is_ok_false(),
+            is_flag_false: self.is_flag_false(),
+            is_final: self.flag(Column::Final) == Some(true),
+            observed: match self.cell(Column::Observed).filter(|it| !it.is_absent()) {
+                Some(_) => Some(Box::new(self.value(Column::Observed)?)),
+                None => None,
+            },
             is_found_ok: self.assignment.places[Column::Found as usize]
-                .is_some_and(|(place, _)| self.names[place].name.eq_ignore_ascii_case("ok")),
+                .is_some_and(|(place, _)| Column::Status.is_called(&self.names[place].name.to_lowercase())),
             version: version(Column::Version)?,
             if_version: version(Column::IfVersion)?,
             word: word.filter(|_| self.problem().is_none() && self.flag(Column::Unknown) != Some(true)),

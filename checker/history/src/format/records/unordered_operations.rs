@@ -45,6 +45,11 @@ pub(super) struct Details {
     pub(super) found: Option<bool>,
     /// Its result has `Ok: false`, and nothing says why.
     pub(super) is_ok_false: bool,
+    /// The same of an outcome with any name.
+    pub(super) is_flag_false: bool,
+    pub(super) is_final: bool,
+    /// What a refused compare-and-set saw.
+    pub(super) observed: Option<Box<Value>>,
     /// `found` is from `Ok`, which also says whether a compare-and-set found what it wanted.
     pub(super) is_found_ok: bool,
     /// The version that it found or made, and the one that it required.

@@ -1,0 +1,208 @@
+//! Finds the parts of arguments and results that a model passes over. [`Unread`] judges them, as it does columns.
+
+use partita_history::format::unread::{Place, Unread};
+use partita_history::{History, Operation, Outcome, Row, Value};
+
+use super::model_mismatch::ModelMismatch;
+use crate::input_error::InputError;
+use crate::kafka_log;
+use crate::registry::ALL;
+use crate::specification::{Model, Specification};
+
+/// The members that a model reads in a map, or in each map of a list.
+struct Shape {
+    /// Those that it reads as a whole, or that its format defines as having no bearing.
+    whole: &'static [&'static str],
+    nested: &'static [(&'static str, &'static Shape)],
+}
+
+const fn flat(whole: &'static [&'static str]) -> Shape {
+    Shape { whole, nested: &[] }
+}
+
+const ENTRY: Shape = flat(&["key", "value", "mod", "create", "version", "lease"]);
+const PUT: Shape = flat(&["key", "value", "lease"]);
+const DELETE: Shape = flat(&["key", "end"]);
+const RANGE: Shape = flat(&["key", "end", "revision", "limit"]);
+const STEP: Shape = Shape {
+    whole: &[],
+    nested: &[("put", &PUT), ("delete", &DELETE), ("range", &RANGE)],
+};
+const TXN: Shape = Shape {
+    whole: &["if"],
+    nested: &[("then", &STEP), ("else", &STEP)],
+};
+const LEASE: Shape = flat(&["lease", "ttl"]);
+const WATCH: Shape = flat(&[
+    "watch", "key", "end", "revision", "prev", "progress", "filter", "move",
+]);
+const REVISION: Shape = flat(&["revision"]);
+const DELETED: Shape = flat(&["revision", "deleted"]);
+const ENTRIES: Shape = Shape {
+    whole: &["revision", "count"],
+    nested: &[("entries", &ENTRY)],
+};
+const STEP_RESULT: Shape = Shape {
+    whole: &["revision", "count", "deleted"],
+    nested: ENTRIES.nested,
+};
+const TXN_RESULT: Shape = Shape {
+    whole: &["revision", "succeeded"],
+    nested: &[("results", &STEP_RESULT)],
+};
+const EVENT: Shape = Shape {
+    whole: &["type", "key", "value", "mod", "create", "version", "lease"],
+    nested: &[("prev", &ENTRY)],
+};
+const RESPONSE: Shape = Shape {
+    whole: &["watch", "revision", "created", "canceled", "compacted", "closed"],
+    nested: &[("events", &EVENT)],
+};
+const ASSIGN: Shape = flat(&["keys", "seek-to-beginning"]);
+const ASSIGNED: Shape = flat(&["keys", "seek-to-beginning", "committed"]);
+const NOTHING: Shape = flat(&[]);
+
+/// Those of a function's argument and result. The steps of logs are lists, of which the model refuses any other form.
+fn shapes(model: &Model, f: &str) -> Option<(&'static Shape, &'static Shape)> {
+    Some(match f {
+        "assign" | "subscribe" => (&ASSIGN, &ASSIGNED),
+        _ if model.name == kafka_log::NAME => return None,
+        "put" => (&PUT, &REVISION),
+        "delete" => (&DELETE, &DELETED),
+        "range" => (&RANGE, &ENTRIES),
+        "txn" => (&TXN, &TXN_RESULT),
+        "compact" => (&REVISION, &REVISION),
+        "grant" | "revoke" => (&LEASE, &REVISION),
+        "watch" | "cancel" | "progress" => (&WATCH, &NOTHING),
+        "poll" => (&NOTHING, &RESPONSE),
+        _ => return None,
+    })
+}
+
+/// Visits the members that are not in the shape, each with its path.
+fn others(value: &Value, shape: &Shape, path: &mut String, visit: &mut impl FnMut(&str, &Value)) {
+    value
+        .items()
+        .iter()
+        .for_each(|item| others(item, shape, path, visit));
+    let Value::Map(map) = value else { return };
+    let length = path.len();
+    for (name, value) in map.entries() {
+        match name {
+            Value::Str(name) if shape.whole.contains(&name.as_str()) => continue,
+            Value::Str(name) => path.extend([".", name]),
+            other => path.extend([".", &other.to_string()]),
+        }
+        match shape.nested.iter().find(|(name, _)| *name == &path[length + 1..]) {
+            Some((_, inner)) => others(value, inner, path, visit),
+            None => visit(path, value),
+        }
+        path.truncate(length);
+    }
+}
+
+/// For the models of revisions and logs, whose values have members.
+pub(super) fn members(history: &mut History, model: &Model) -> Result<(), ModelMismatch> {
+    let (mut unread, mut path) = (Unread::default(), String::new());
+    for row in history.rows() {
+        let Some((argument, result)) = shapes(model, row.f()) else {
+            continue;
+        };
+        "input".clone_into(&mut path);
+        others(row.input(), argument, &mut path, &mut |name, value| {
+            // An option that is 0 or false is not set.
+            if !matches!(value, Value::Int(0) | Value::Bool(false)) {
+                unread.add(row.id(), name, Place::InArgument, value, false);
+            }
+        });
+        if row.outcome() == Outcome::Ok {
+            "result".clone_into(&mut path);
+            others(row.output(), result, &mut path, &mut |name, value| {
+                let asked = name
+                    .strip_prefix("result.")
+                    .and_then(|name| row.input().get(name));
+                if asked != Some(value) {
+                    unread.add(row.id(), name, Place::InResult, value, false);
+                }
+            });
+        }
+    }
+    let page = if model.name == kafka_log::NAME {
+        "logs"
+    } else {
+        "revisions"
+    };
+    judge(
+        unread,
+        history,
+        &format!("write it as the model `{}` has it (docs/{page}.md)", model.name),
+    )
+}
+
+/// For models with a specification: a result, or the argument of a read, is passed over if the operation means the same
+/// without it.
+pub(super) fn values(
+    history: &mut History,
+    model: &Model,
+    specification: &dyn Specification,
+) -> Result<(), ModelMismatch> {
+    // A user's own model reads what its author wants it to.
+    if !model.has_specification() || ALL.iter().all(|ours| ours.name != model.name) {
+        return Ok(());
+    }
+    let mut unread = Unread::default();
+    let results = history.functions().into_iter().map(|f| (f, Place::Result));
+    for (f, place) in results.chain([("read", Place::Argument)]) {
+        let is_result = place == Place::Result;
+        let part = |row| {
+            if is_result {
+                Row::output(row)
+            } else {
+                Row::input(row)
+            }
+        };
+        let is_passed_over = |row: Row<'_>| {
+            let with = row.operation();
+            let without = match is_result {
+                true => Operation {
+                    output: &Value::Null,
+                    ..with
+                },
+                false => Operation {
+                    input: &Value::Null,
+                    ..with
+                },
+            };
+            matches!(specification.classify(&with), class @ Ok(Some(_)) if class == specification.classify(&without))
+        };
+        let rows = || {
+            history
+                .rows()
+                .filter(|it| it.f() == f && it.outcome() == Outcome::Ok && it.input_micro_ops().is_none())
+        };
+        let says_more = |&it: &_| {
+            let is_empty = matches!(part(it), Value::Null | Value::Int(0))
+                || matches!(part(it), Value::Str(text) if text.is_empty());
+            !is_empty && Row::input(it) != Row::output(it)
+        };
+        let mut telling = rows().filter(says_more).peekable();
+        if (f != "read" || !is_result) && telling.peek().is_some() && telling.all(is_passed_over) {
+            let name = format!("{f}.{}", if is_result { "result" } else { "argument" });
+            rows().for_each(|it| unread.add(it.id(), &name, place, part(it), false));
+        }
+    }
+    let remedy = format!(
+        "the model `{}` has no use for it, so name another, or record a write that saw a value as a `cas`",
+        model.name
+    );
+    judge(unread, history, &remedy)
+}
+
+fn judge(unread: Unread, history: &mut History, remedy: &str) -> Result<(), ModelMismatch> {
+    unread
+        .judge(history, remedy)
+        .map_err(|(id, message)| ModelMismatch::Function {
+            error: InputError::new(id, &history.operation(id), message),
+            fitting: Vec::new(),
+        })
+}

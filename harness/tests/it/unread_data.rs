@@ -1,0 +1,377 @@
+//! `partita check` on files with more, or less, than it reads. Names say nothing here: the data decides.
+
+use crate::support::{partita, printed};
+
+use Answer::{Invalid, Plain, Refused, Weak};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Answer {
+    Plain,
+    Weak,
+    Invalid,
+    Refused,
+}
+
+#[track_caller]
+fn expect(text: &str, options: &str, expected: Answer, words: &str) -> String {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    let output = partita(&["check"])
+        .arg(file.path())
+        .args(options.split_whitespace())
+        .output()
+        .unwrap();
+    let said = printed(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    let answer = match output.status.code() {
+        Some(0) if said.contains("weakly tested") => Weak,
+        Some(0) => Plain,
+        Some(1) => Invalid,
+        Some(254) => Refused,
+        _ => panic!("{text}\n{said}"),
+    };
+    assert!(
+        answer == expected && said.contains(words),
+        "not {expected:?} with `{words}`:\n{text}\n{said}"
+    );
+    said
+}
+
+/// Rows, separated by blanks, that follow each other in time.
+fn table(rows: &str) -> String {
+    let row = |(n, row)| match n {
+        0 => format!("start,end,{row}\n"),
+        _ => format!("{n}0,{n}5,{row}\n"),
+    };
+    rows.split(' ').enumerate().map(row).collect()
+}
+
+/// EDN of operations such as `read nil > ok 1 :more 2`, separated by semicolons.
+fn edn(operations: &str) -> String {
+    let events = operations.split(';').enumerate().map(|(process, it)| {
+        let (call, end) = it.split_once('>').unwrap();
+        let [(f, input), (kind, output)] = [call, end].map(|it| it.trim().split_once(' ').unwrap());
+        let event = |kind, value| format!("{{:process {process} :type :{kind} :f :{f} :value {value}}}\n");
+        event("invoke", input) + &event(kind, output)
+    });
+    events.collect()
+}
+
+/// The same correct history in each format and at several depths, with a member `zork` that is JSON, or absent if empty.
+/// Operation `n` is by client `n % 3`. It writes `n` if that is even, and otherwise reads `n - 1`.
+fn everywhere(zork: impl Fn(usize) -> String) -> [String; 5] {
+    let mut texts: [String; 5] = Default::default();
+    texts[0] += "client,op,key,value,start,end,zork\n";
+    for n in 2..42 {
+        let (client, f, value) = (n % 3, ["write", "read"][n % 2], n - n % 2);
+        let (start, end, cell) = (100 * n, 100 * n + 2 + n % 7, zork(n));
+        let json = if cell.is_empty() { "null" } else { &cell };
+        let input = if n % 2 == 0 {
+            value.to_string()
+        } else {
+            "null".to_owned()
+        };
+        texts[0] += &format!("{client},{f},x,{value},{start},{end},{cell}\n");
+        texts[1] += &format!(
+            r#"{{"ClientId":{client},"Input":{{"Op":"{f}","Key":"x","Value":{input},"zork":{json}}},"Output":{{"Value":{value}}},"Call":{start},"Return":{end}}}"#
+        );
+        for (kind, time, value, json) in [
+            ("invoke", start, input, "null"),
+            ("ok", end, value.to_string(), json),
+        ] {
+            let event = format!(
+                r#""process":{client},"type":"{kind}","f":"{f}","key":"x","value":{value},"time":{time}"#
+            );
+            texts[2] += &format!("{{{event},\"zork\":{json}}}\n");
+            texts[3] += &format!("{{{event},\"zork\":{{\"a\":[{{\"b\":{json}}}]}}}}\n");
+            texts[4] += &format!("{{:process {client} :type :{kind} :f :{f} :key :x :value {value} :time {time} :zork {json}}}\n").replace("null", "nil");
+        }
+    }
+    texts
+}
+
+fn scattered(n: usize) -> usize {
+    n * n * n * 7919 % 1009
+}
+
+fn only(is_there: bool, value: impl ToString) -> String {
+    if is_there {
+        value.to_string()
+    } else {
+        String::new()
+    }
+}
+
+#[test]
+fn circumstances_are_harmless() {
+    let members: [fn(usize) -> String; 11] = [
+        |_| "\"eu\"".to_owned(),
+        |n| (n - 1).to_string(),
+        |n| (2 + n % 7).to_string(),
+        |n| (scattered(n) % 30).to_string(),
+        |n| format!("0.{}1", scattered(n)),
+        |n| format!("\"{:x}-{n}\"", scattered(n)),
+        |n| only(n % 5 == 0, format!("\"trace-{n}\"")),
+        |n| format!("\"db{}\"", scattered(n) % 3),
+        |n| ["\"red\"", "\"green\"", "\"blue\""][n % 3].to_owned(),
+        |n| (1 + n / 15).to_string(),
+        |n| (201 - n % 2).to_string(),
+    ];
+    for text in members.into_iter().flat_map(everywhere) {
+        expect(&text, "", Plain, "zork`");
+    }
+    expect(
+        &table("row,op,value 1,put,1 2,put,2 3,get,2"),
+        "",
+        Plain,
+        "ignored `row`",
+    );
+}
+
+#[test]
+fn evidence_is_refused_until_the_user_settles_it() {
+    let members: [(fn(usize) -> String, &str); 6] = [
+        (|n| only(n % 2 == 0 && n > 2, n - 2), "holds values"),
+        (|n| only(n % 2 == 0, true), "with the function"),
+        (|n| only(n == 8, "\"nx\""), "with the function"),
+        (|n| (n == 8).to_string(), "sets some writes apart"),
+        (|n| (100 + n / 2).to_string(), "as a version"),
+        (
+            |n| if n == 8 { "503" } else { "200" }.to_owned(),
+            "did not succeed",
+        ),
+    ];
+    for (member, why) in members {
+        for text in everywhere(member) {
+            expect(&text, "", Refused, why);
+            expect(&text, "--columns ignore=zork", Plain, "");
+        }
+    }
+}
+
+#[test]
+fn what_stays_in_doubt_is_named() {
+    for text in everywhere(|n| format!("\"RUN {n} ONCE\"")) {
+        expect(&text, "", Weak, "ignore=");
+        expect(&text, "--columns ignore=zork", Plain, "");
+    }
+    let wrapped = r#"{"after":{"x":3},"all":[{"op":"get","key":"x","value":null,"start":1,"end":2}]}"#;
+    expect(wrapped, "", Weak, "`after` was not read");
+}
+
+#[test]
+fn conditions_of_writes_are_used() {
+    let rows = |name, second| table(&format!("op,value,{name} put,p, put,q,p put,r,{second} get,r,"));
+    expect(&rows("expected", "p"), "", Invalid, "counts as a compare-and-set");
+    expect(&rows("expected", "q"), "", Plain, "");
+    for name in ["if_match", "prev"] {
+        let option = format!("--columns expected={name}");
+        expect(&rows(name, "p"), "", Refused, &option);
+        expect(&rows(name, "p"), &option, Invalid, "");
+        expect(&rows(name, "q"), &option, Plain, "");
+    }
+    expect(
+        &table("op,value,prev put,1, put,2,1 put,3,1 get,3,"),
+        "",
+        Refused,
+        "expected=prev",
+    );
+    let refused = table("op,expected,value,status put,,p,200 cas,p,q,412 get,,q,200");
+    expect(&refused, "", Invalid, "");
+    expect(&refused.replace("412", "503"), "", Plain, "");
+}
+
+#[test]
+fn what_is_dropped_is_not_called_used() {
+    let rows = table("op,value,latency,id,from,timeout put,1,9,a1,me,500 get,1,3,a2,me,500");
+    let said = expect(&rows, "", Plain, "ignored `latency`, `id`, `from`, `timeout`");
+    for name in ["latency", "id", "from", "timeout"] {
+        assert!(!said.contains(&format!("`{name}` for")), "{said}");
+    }
+}
+
+#[test]
+fn an_unread_key_or_offset_raises_no_alarm() {
+    let locks = table("client,op,door a,acquire,front b,acquire,back a,release,front b,release,back");
+    expect(&locks, "", Refused, "key=door");
+    expect(&locks, "--columns key=door", Plain, "");
+    expect(&locks, "--columns ignore=door", Invalid, "");
+    expect(
+        &table("op,value,via put,1,h1 put,2,h2 get,1,h2"),
+        "",
+        Invalid,
+        "stale read",
+    );
+    expect(
+        &table("op,offset,value produce,0,p produce,1,q consume,0,p consume,1,q consume,0,p"),
+        "",
+        Refused,
+        "`offset`",
+    );
+}
+
+#[test]
+fn what_a_model_passes_over_is_judged_too() {
+    let range = |input: &str, result: &str| {
+        edn(&format!(
+            "put {{:key :a :value :p}} > ok {{:revision 2 :cluster 9}}; put {{:key :a :value :q}} > ok {{:revision 3 :cluster 9}}; \
+             range {{:key :a {input}}} > ok {{:revision 3 :cluster 9 {result}}}"
+        ))
+    };
+    let (old, new) = (":entries [{:key :a :value :p}]", ":entries [{:key :a :value :q}]");
+    expect(
+        &range(":prefix false", new),
+        "",
+        Plain,
+        "ignored `result.cluster`",
+    );
+    expect(&range(":revision 2", old), "", Plain, "");
+    expect(&range(":rev 2", old), "", Refused, "`input.rev`");
+    expect(&range(":rev 2", old), "--columns ignore=input.rev", Invalid, "");
+    expect(&range(":prefix true", new), "", Refused, "`input.prefix`");
+    expect(
+        &range("", &old.replace("entries", "kvs")),
+        "",
+        Refused,
+        "`result.kvs`",
+    );
+    expect(&range("", ":kvs []"), "", Refused, "`result.kvs`");
+    expect(
+        &range("", ":entries [{:key :a :val :p}]"),
+        "",
+        Refused,
+        "`result.entries.val`",
+    );
+    let log = "send [[:send :k 5]] > ok [[:send :k [0 5]]]; assign {:keys [:k] :from 1} > ok nil";
+    expect(&edn(log), "", Refused, "`input.from`");
+    expect(
+        &edn("write 1 > ok nil; write 2 > ok 1; write 3 > ok 1; read nil > ok 3"),
+        "",
+        Refused,
+        "`write.result`",
+    );
+    expect(
+        &edn("write 1 > ok :OK; write 2 > ok :OK; read nil > ok 2"),
+        "",
+        Plain,
+        "",
+    );
+    expect(
+        &edn("write 5 > ok 5; write 6 > ok 6; read {:at 1} > ok 5"),
+        "",
+        Refused,
+        "`read.argument.at`",
+    );
+}
+
+#[test]
+fn failures_that_are_answers_count() {
+    expect(
+        &edn("write 1 > ok 1; cas [4 2] > fail [4 2] :error :not-found"),
+        "",
+        Invalid,
+        "is an answer",
+    );
+    expect(
+        &edn("cas [1 2] > fail [1 2] :error :not-found; write 1 > ok 1"),
+        "",
+        Plain,
+        "",
+    );
+    let query = |from| {
+        edn(&format!(
+            "write 1 > ok 1; cas [{from} 2] > fail nil :error \"no rows\""
+        ))
+    };
+    expect(&query(1), "", Invalid, "");
+    expect(&query(4), "", Plain, "");
+    let queue = |error| {
+        edn(&format!(
+            "enqueue 1 > ok 1; dequeue nil > fail nil :error {error}; dequeue nil > ok 1"
+        ))
+    };
+    expect(&queue(":empty"), "", Invalid, "is an answer");
+    expect(&queue(":empty-response"), "", Plain, "");
+    let set = |error| {
+        edn(&format!(
+            "add 1 > ok 1; read nil > fail nil :error :not-found; add 2 > fail 2 :error {error}; read nil > ok [1]"
+        ))
+    };
+    expect(&set(":not-found"), "", Weak, "writes fail with `not-found` too");
+    expect(&set(":busy"), "", Invalid, "");
+    let flag = |name| table(&format!("op,value,{name} put,1,true get,1,true get,,false"));
+    expect(&flag("Output.Success"), "", Refused, "found=Success");
+    expect(&flag("Output.Success"), "--columns found=Success", Invalid, "");
+    expect(&flag("success"), "", Weak, "status=success");
+    expect(&flag("success"), "--columns status=success", Plain, "");
+}
+
+#[test]
+fn tables_and_records_say_what_json_lines_do() {
+    let eventual = "--consistency eventual";
+    let set = table(r#"client,op,value,final a,add,p, a,add,q, b,read,['p'],true a,read,"['p','q']",true"#);
+    expect(&set, eventual, Invalid, "");
+    expect(&set.replace("['p']", r#""['q', 'p']""#), eventual, Plain, "");
+    expect(&table("op,value put,2.50 get,2.5"), "", Plain, "");
+    expect(
+        &table("op,value put,1.1 put,1.10 get,1.1"),
+        "",
+        Weak,
+        "one number",
+    );
+    expect(
+        &table(r#"op,value put,"p_" put,p get,"p_""#).replace('_', " "),
+        "",
+        Invalid,
+        "stale read",
+    );
+    let wide = [("put", 1, 1), ("put", 2, 2), ("get", 1, 3)].map(|(f, last, at)| {
+        format!(r#"{{"op":"{f}","value":9000000000000000000000{last},"start":{at}0,"end":{at}5}}"#)
+    });
+    expect(&wide.concat(), "", Invalid, "stale read");
+    expect(
+        &edn(r#"txn [[:append 4 "4"]] > ok [[:append 4 "4"]]; txn [[:r 4 nil]] > ok [[:r 4 [4]]]"#),
+        "",
+        Plain,
+        "types differ",
+    );
+}
+
+#[test]
+fn a_damaged_file_is_no_plain_pass() {
+    let text = |between: &str, end: &str| {
+        format!(
+            "0 :invoke :write 1\n0 :ok :write 1\n1 :invoke :write 12\n1 :info :write 12 it said:\n{between}\n0 :invoke :read nil\n0 :ok :read 1{end}"
+        )
+    };
+    expect(&text("\n{:type :ok :f :x}\n500 errors", "\n"), "", Plain, "");
+    expect(&text("#?2 :invoke :read nil", "\n"), "", Weak, "line 5");
+    expect(&text(":bob :invoke :read nil", "\n"), "", Weak, "line 5");
+    expect(&text("", ""), "", Weak, "cut short");
+    expect(&text("", "\nstray words\n"), "", Refused, "line 8");
+    let whole = edn("write 1 > ok 1; read nil > ok 1");
+    for (numbers, answer) in [([1, 2, 3, 4], Plain), ([1, 2, 5, 6], Weak)] {
+        let lines = || whole.lines().zip(numbers);
+        let indexed: Vec<_> = lines()
+            .map(|(line, n)| line.replace('}', &format!(" :index {n}}}\n")))
+            .collect();
+        let pasted: Vec<_> = lines().map(|(line, n)| format!("{n}: {line}\n")).collect();
+        let rows = numbers.map(|n| format!(" {n},{},7", if n == 1 { "put" } else { "get" }));
+        for text in [
+            indexed.concat(),
+            pasted.concat(),
+            table(&format!("n,op,value{}", rows.concat())),
+        ] {
+            expect(&text, "", answer, "");
+        }
+    }
+    let rows = table("op,value put,12 put,1 get,1");
+    expect(&rows, "", Plain, "");
+    expect(rows.trim_end(), "", Weak, "cut short");
+    expect(&format!("40,45,get,12\n{rows}"), "", Weak, "above the header");
+    let run = tempfile::tempdir().unwrap();
+    std::fs::write(run.path().join("plan.toml"), "workload = \"register\"").unwrap();
+    let [_, _, lines, ..] = everywhere(|_| String::new());
+    std::fs::write(run.path().join("history.jsonl"), &lines[..lines.len() - 9]).unwrap();
+    let said = printed(&partita(&["check"]).arg(run.path()).output().unwrap());
+    assert!(said.contains("weakly tested"), "{said}");
+}
