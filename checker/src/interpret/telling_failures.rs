@@ -22,13 +22,9 @@ pub(super) fn empty_collections(history: &mut History, functions: &[Function]) -
     };
     let failed = history.rows().filter(|it| it.outcome() != Outcome::Ok);
     let said = failed.filter_map(|it| Some((it.id(), words(it).filter(|it| is_empty_collection(it))?)));
-    let (mut found, others): (Vec<_>, Vec<_>) =
-        said.partition(|(id, _)| [take.name, "peek"].contains(&history.row(*id).f()));
-    // What is exhausted for an insertion too is not the collection.
-    let insertion = others
-        .iter()
-        .find(|(id, _)| history.row(*id).f() == functions[0].name);
-    found.retain(|(_, words)| insertion.is_none_or(|(_, other)| other != words));
+    let found: Vec<_> = said
+        .filter(|(id, _)| [take.name, "peek"].contains(&history.row(*id).f()))
+        .collect();
     for (id, _) in &found {
         history.restate(*id, Outcome::Ok, &Value::Null)?;
     }

@@ -183,7 +183,13 @@ pub(super) fn values(
         let says_more = |&it: &_| {
             let is_empty = matches!(part(it), Value::Null | Value::Int(0))
                 || matches!(part(it), Value::Str(text) if text.is_empty());
-            !is_empty && Row::input(it) != Row::output(it)
+            // A read of several registers names them, and so does its result.
+            let is_template = !is_result
+                && matches!(
+                    (Row::input(it), Row::output(it)),
+                    (Value::List(_), Value::List(_))
+                );
+            !is_empty && !is_template && Row::input(it) != Row::output(it)
         };
         let mut telling = rows().filter(says_more).peekable();
         if (f != "read" || !is_result) && telling.peek().is_some() && telling.all(is_passed_over) {

@@ -149,6 +149,23 @@ fn evidence_is_refused_until_the_user_settles_it() {
 }
 
 #[test]
+fn a_few_rows_prove_little() {
+    for (cells, found, answer) in [
+        (["1", "0", "1"], 7, Refused),
+        (["good", "clash", "good"], 7, Refused),
+        (["0", "1", "0"], 9, Weak),
+        (["7", "9", "7"], 9, Weak),
+        (["312", "280", "95"], 9, Plain),
+        (["af31", "9921", "bcde"], 9, Plain),
+        (["h1", "h2", "h1"], 7, Invalid),
+    ] {
+        let [a, b, c] = cells;
+        let rows = format!("client,op,key,value,zork a,put,x,7,{a} a,put,x,9,{b} b,get,x,{found},{c}");
+        expect(&table(&rows), "", answer, "`zork`");
+    }
+}
+
+#[test]
 fn what_stays_in_doubt_is_named() {
     for text in everywhere(|n| format!("\"RUN {n} ONCE\"")) {
         expect(&text, "", Weak, "ignore=");
@@ -290,6 +307,7 @@ fn failures_that_are_answers_count() {
         ))
     };
     expect(&queue(":empty"), "", Invalid, "is an answer");
+    expect(&queue(":exhausted"), "", Plain, "");
     expect(&queue(":empty-response"), "", Plain, "");
     let set = |error| {
         edn(&format!(

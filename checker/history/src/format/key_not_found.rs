@@ -143,6 +143,7 @@ pub fn is_no_such_key(error: &str, key: &str) -> bool {
 }
 
 /// Whether an error says that there was no item to take, and nothing else: `ErrEmpty` does, `empty response` does not.
+/// Nor does `exhausted`, which may be said of time or attempts.
 pub fn is_empty_collection(error: &str) -> bool {
     let is_subject = |word: &str| matches!(word, "queue" | "stack" | "deque" | "list" | "heap");
     let words = words(error);
@@ -152,7 +153,7 @@ pub fn is_empty_collection(error: &str) -> bool {
         .filter(|word| !is_subject(word) && !FILLERS.contains(word));
     matches!(
         rest.collect::<String>().trim_end_matches('s'),
-        "empty" | "exhausted" | "nosuchelement" | "noitem" | "nomessage"
+        "empty" | "nosuchelement" | "noitem" | "nomessage"
     )
 }
 

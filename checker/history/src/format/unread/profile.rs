@@ -215,7 +215,7 @@ impl<'a, 'h> Profile<'a, 'h> {
         Some(count)
     }
 
-    /// Whether each client counts its operations in it, from the same number.
+    /// Whether each client counts its operations in it, from the same number. One step may be chance.
     pub(super) fn counts_for_each_client(&self) -> bool {
         let samples = &self.member.samples;
         let Some(first) = samples[0].1.int() else {
@@ -225,7 +225,7 @@ impl<'a, 'h> Profile<'a, 'h> {
         samples.iter().all(|&(op, it)| {
             let next = next.entry(self.row(op).process()).or_insert(first);
             it.int() == Some(std::mem::replace(next, next.saturating_add(1)))
-        })
+        }) && samples.len() >= next.len() + 2
     }
 
     /// If it numbers all operations, mostly without a gap: how many gaps there are.
@@ -236,6 +236,13 @@ impl<'a, 'h> Profile<'a, 'h> {
         let mut steps = numbers.windows(2).map(|it| it[1].abs_diff(it[0]));
         let gaps = steps.clone().filter(|&it| it > 1).count();
         (matches!(numbers[0], 0..=2) && steps.all(|it| it > 0) && 2 * gaps < numbers.len()).then_some(gaps)
+    }
+
+    /// The least difference between two samples, if all are integers.
+    pub(super) fn least_distance(&self) -> Option<u64> {
+        let mut numbers: Vec<i64> = self.ok.iter().map(|it| it.1.int()).collect::<Option<_>>()?;
+        numbers.sort_unstable();
+        numbers.windows(2).map(|it| it[1].abs_diff(it[0])).min()
     }
 
     pub(super) fn agreement(&self) -> Agreement {

@@ -12,6 +12,8 @@ use Judgement::{Doubt, Evidence, Harmless};
 
 /// With fewer samples, the lack of a pattern shows nothing.
 const NOISE_SAMPLES_MIN: usize = 20;
+/// Numbers that are all so far apart count nothing in the history: they are ids or measurements.
+const SCATTERED_DISTANCE_MIN: u64 = 10;
 /// No test counts so far: a larger number is a clock or a random id.
 const COUNT_MAX: u64 = 1_000_000_000;
 
@@ -31,7 +33,7 @@ type Rule = fn(&Profile<'_, '_>) -> Option<Judgement>;
 
 /// The rules for what ok operations have. Small numbers equal values by chance, so exact explanations come before
 /// evidence, and loose ones after it.
-const RULES: [Rule; 10] = [
+const RULES: [Rule; 11] = [
     denies_success,
     is_constant_or_counts,
     stands_in_for_values,
@@ -39,6 +41,7 @@ const RULES: [Rule; 10] = [
     repeats_what_was_read,
     holds_values,
     sets_writes_apart,
+    marks_missed_writes,
     goes_with_function,
     says_who_where_or_when,
     is_noise,
@@ -168,13 +171,14 @@ fn stands_in_for_values(it: &Profile<'_, '_>) -> Option<Judgement> {
 
 /// A number that comes back with each value is its version or its offset, and has an order to keep.
 fn identifies_values(it: &Profile<'_, '_>) -> Option<Judgement> {
-    if !it.all(|datum| datum.int().is_some()) || it.is_constant() {
+    if !it.all(|datum| datum.int().is_some()) || it.is_constant() || is_circumstance(it) {
         return None;
     }
     let is_so = it.member.column == Some(Column::Version) || {
         let found = it.agreement();
         found.distinct >= 2
             && found.distinct == found.same
+            && !it.counts_for_each_client()
             && found.same >= 4 * found.different
             && !it.is_function_of(|row| it.operations.key(row))
             && !it.is_function_of(Row::process)
@@ -264,6 +268,37 @@ fn sets_writes_apart(it: &Profile<'_, '_>) -> Option<Judgement> {
         })
 }
 
+/// A word or a bit that no read has, nor any write that was seen, but a write that a read missed, is an outcome.
+fn marks_missed_writes(it: &Profile<'_, '_>) -> Option<Judgement> {
+    let is_mark = |datum: Datum| {
+        matches!(datum, Datum::Int(0 | 1)) || datum.text().is_some_and(|kind| kind != Text::Id)
+    };
+    if !it.all(is_mark) || it.is_unique() || is_circumstance(it) || it.is_function_of(Row::process) {
+        return None;
+    }
+    let operations = it.operations;
+    let entry = |row| (operations.key(row), operations.value(row).and_then(Datum::of));
+    let reads = || it.peers().filter(|&row| operations.is_read(row));
+    let seen: FxHashSet<_> = reads().map(entry).collect();
+    let due: FxHashSet<_> = reads()
+        .map(|row| (operations.key(row), operations.previous(row)))
+        .collect();
+    let usual: FxHashSet<Datum> = it
+        .ok()
+        .filter(|&(row, _)| seen.contains(&entry(row)))
+        .map(|(_, datum)| datum)
+        .collect();
+    let is_marked = it.ok().any(|(row, datum)| {
+        operations.f(row) == "write" && !usual.contains(&datum) && due.contains(&entry(row))
+    });
+    // Without keys, a word may be the key instead, which the model finds out.
+    (is_marked && usual.len() == 1 && (operations.has_keys || it.all(|datum| datum.int().is_some())))
+        .then_some(Evidence(
+            "it sets apart writes that nobody saw",
+            Some(Column::Status),
+        ))
+}
+
 /// What only some functions have is an argument or a result of theirs.
 fn goes_with_function(it: &Profile<'_, '_>) -> Option<Judgement> {
     let is_absent = match it.member.place {
@@ -294,7 +329,10 @@ fn goes_with_function(it: &Profile<'_, '_>) -> Option<Judgement> {
     // No model has a use for ids, remarks or measurements that are not among the values.
     let is_remark =
         |datum: Datum| matches!(datum, Datum::Decimal(_) | Datum::Text(_, Text::Id | Text::Phrase));
-    if it.all(is_remark) && it.member.place != Place::InArgument || is_circumstance(it) || it.is_duration() {
+    if it.all(is_remark) && it.member.place != Place::InArgument
+        || is_circumstance(it)
+        || it.is_duration() && !it.is_constant()
+    {
         return Some(Doubt(WITH_FUNCTION));
     }
     let are_values = it.set().next().is_some() && it.set().all(|(_, datum)| it.operations.is_given(datum));
@@ -323,11 +361,7 @@ fn says_who_where_or_when(it: &Profile<'_, '_>) -> Option<Judgement> {
         && !it.all(|datum| datum.int().is_some());
     let is_large = it.all(|datum| datum.int().is_some_and(|int| int.unsigned_abs() > COUNT_MAX));
     let is_id = it.all(|datum| !matches!(datum, Datum::Flag(_) | Datum::Text(_, Text::Phrase)))
-        && 2 * it
-            .ok()
-            .filter(|(_, datum)| datum.text() == Some(Text::Id))
-            .count()
-            > it.count();
+        && !it.all(|datum| datum.text() != Some(Text::Id));
     let is_so = is_circumstance(it)
         || is_measured
         || is_large
@@ -337,6 +371,7 @@ fn says_who_where_or_when(it: &Profile<'_, '_>) -> Option<Judgement> {
                 || it.is_function_of(Row::node)
                 || it.is_function_of(|row| it.operations.key(row))
                 || it.counts_for_each_client()
+|| it.is_unique() && it.least_distance() >= Some(SCATTERED_DISTANCE_MIN)
                 // A term or a phase, which changes much less often than a version.
                 || 4 * it.distinct() <= it.count() && it.setbacks(|_| ()) == Some(0));
     is_so.then_some(Harmless)
