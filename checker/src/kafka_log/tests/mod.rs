@@ -228,7 +228,11 @@ fn jepsens_histories_are_recognised_with_their_extra_fields() {
         {"process":0,"type":"ok","f":"poll","value":[["poll",{"9":[[0,1],[0,1]]}]],"rebalance-log":[{"keys":[9]}]}"#;
     for (name, text) in [("edn", edn), ("jsonl", json)] {
         let judged = |text: &str| {
-            let history = format::read(text.as_bytes(), format::find(name), &Options::default()).unwrap();
+            let options = Options {
+                columns: "ignore=note".parse().unwrap(),
+                ..Options::default()
+            };
+            let history = format::read(text.as_bytes(), format::find(name), &options).unwrap();
             let it = crate::interpret::interpret(history, None, None, &crate::Options::default()).unwrap();
             assert_eq!(it.model.name, NAME);
             found(&it.history)
