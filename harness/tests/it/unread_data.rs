@@ -219,7 +219,7 @@ fn an_unread_key_or_offset_raises_no_alarm() {
         "stale read",
     );
     expect(
-        &table("op,offset,value produce,0,p produce,1,q consume,0,p consume,1,q consume,0,p"),
+        &table("client,op,offset,value a,send,0,p a,send,1,q b,poll,0,p b,poll,1,q c,poll,0,p"),
         "",
         Refused,
         "`offset`",

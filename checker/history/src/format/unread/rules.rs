@@ -178,11 +178,11 @@ fn identifies_values(it: &Profile<'_, '_>) -> Option<Judgement> {
         let found = it.agreement();
         found.distinct >= 2
             && found.distinct == found.same
-            && !it.counts_for_each_client()
             && found.same >= 4 * found.different
             && !it.is_function_of(|row| it.operations.key(row))
             && !it.is_function_of(Row::process)
-            && !(it.is_echo() && it.ok().any(|(row, _)| it.operations.is_read(row)))
+            // Without reads, an offset is what tells a log from a queue, whatever else it equals.
+&& !((it.is_echo() || it.counts_for_each_client()) && it.ok().any(|(row, _)| it.operations.is_read(row)))
     };
     let has_reads = it.peers().any(|row| it.operations.is_read(row));
     is_so.then_some(Evidence(
