@@ -1,335 +1,11 @@
 //! Maps the names of CSV columns and JSON members to their meanings.
 
+mod known;
+
+use self::known::ALL;
 use super::time::Unit;
 
-/// What a column says.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Column {
-    Process,
-    Function,
-    Key,
-    /// Argument or result, whichever the function has.
-    Value,
-    Input,
-    Output,
-    /// What a compare-and-set wants to find.
-    Expected,
-    Start,
-    End,
-    /// From start to end.
-    Duration,
-    /// When an event was, where each row is one.
-    Time,
-    /// Whether an event is a call or a return; or else another name for the function or the outcome.
-    Type,
-    Status,
-    Error,
-    Node,
-    /// What a call and its return have in common.
-    Id,
-    /// True if nobody knows how it ended, as after a timeout.
-    Unknown,
-    /// False if a read found no such key.
-    Found,
-    /// How often the key had been written when the operation ended.
-    Version,
-    /// The version without which a write does nothing.
-    IfVersion,
-}
-
-/// How many there are.
-pub(super) const COLUMNS: usize = ALL.len();
-
-struct Entry {
-    column: Column,
-    /// Its name in `--columns`.
-    name: &'static str,
-    /// What it is for, in a note.
-    meaning: &'static str,
-    /// Its common names, in lower case and without separators, best first.
-    names: &'static [&'static str],
-}
-
-/// In the order of [`Column`].
-const ALL: [Entry; 20] = [
-    Entry {
-        column: Column::Process,
-        name: "process",
-        meaning: "client",
-        names: &[
-            "process",
-            "proc",
-            "processid",
-            "pid",
-            "client",
-            "clientid",
-            "cid",
-            "worker",
-            "workerid",
-            "thread",
-            "threadid",
-            "tid",
-            "session",
-            "sessionid",
-            "user",
-            "userid",
-            "actor",
-            "who",
-        ],
-    },
-    Entry {
-        column: Column::Function,
-        name: "f",
-        meaning: "function",
-        names: &[
-            "f",
-            "op",
-            "operation",
-            "function",
-            "func",
-            "fn",
-            "method",
-            "command",
-            "cmd",
-            "action",
-            "verb",
-            "optype",
-            "operationtype",
-            "opname",
-            "opcode",
-        ],
-    },
-    Entry {
-        column: Column::Key,
-        name: "key",
-        meaning: "key",
-        names: &["key", "k", "register", "object", "variable", "keyname"],
-    },
-    Entry {
-        column: Column::Value,
-        name: "value",
-        meaning: "value",
-        names: &["value", "val", "v"],
-    },
-    Entry {
-        column: Column::Input,
-        name: "input",
-        meaning: "argument",
-        names: &[
-            "input",
-            "arg",
-            "args",
-            "argument",
-            "arguments",
-            "param",
-            "params",
-            "parameter",
-            "parameters",
-            "in",
-            "request",
-            "req",
-            "written",
-            "newvalue",
-            "valuewritten",
-            "writevalue",
-            "new",
-            "to",
-        ],
-    },
-    Entry {
-        column: Column::Output,
-        name: "output",
-        meaning: "result",
-        names: &[
-            "output",
-            "result",
-            "out",
-            "response",
-            "resp",
-            "reply",
-            "answer",
-            "returnvalue",
-            "returnedvalue",
-            "valueread",
-            "readvalue",
-            "ret",
-        ],
-    },
-    Entry {
-        column: Column::Expected,
-        name: "expected",
-        meaning: "expected value",
-        names: &[
-            "expected",
-            "expect",
-            "oldvalue",
-            "old",
-            "from",
-            "compare",
-            "expectedvalue",
-        ],
-    },
-    Entry {
-        column: Column::Start,
-        name: "start",
-        meaning: "start",
-        names: &[
-            "start",
-            "started",
-            "begin",
-            "began",
-            "call",
-            "called",
-            "invoke",
-            "invoked",
-            "invocation",
-            "tstart",
-            "t0",
-        ],
-    },
-    Entry {
-        column: Column::End,
-        name: "end",
-        meaning: "end",
-        names: &[
-            "end",
-            "ended",
-            "return",
-            "returned",
-            "finish",
-            "finished",
-            "complete",
-            "completed",
-            "completion",
-            "stop",
-            "stopped",
-            "tend",
-            "t1",
-        ],
-    },
-    Entry {
-        column: Column::Duration,
-        name: "duration",
-        meaning: "duration",
-        names: &["duration", "latency", "elapsed", "took"],
-    },
-    Entry {
-        column: Column::Time,
-        name: "time",
-        meaning: "time",
-        names: &["time", "timestamp", "ts", "at", "when", "datetime"],
-    },
-    Entry {
-        column: Column::Type,
-        name: "type",
-        meaning: "type",
-        names: &["type", "kind", "event", "eventtype", "phase"],
-    },
-    Entry {
-        column: Column::Status,
-        name: "status",
-        meaning: "outcome",
-        names: &["status", "outcome", "ok", "success", "succeeded", "state"],
-    },
-    Entry {
-        column: Column::Error,
-        name: "error",
-        meaning: "error",
-        names: &["error", "err", "errormessage", "exception", "failure", "reason"],
-    },
-    Entry {
-        column: Column::Node,
-        name: "node",
-        meaning: "node",
-        names: &[
-            "node", "nodeid", "server", "serverid", "host", "endpoint", "replica",
-        ],
-    },
-    Entry {
-        column: Column::Id,
-        name: "id",
-        meaning: "number of the operation",
-        names: &["id", "opid", "operationid", "requestid", "callid"],
-    },
-    Entry {
-        column: Column::Unknown,
-        name: "unknown",
-        meaning: "flag that the outcome is unknown",
-        names: &[
-            "unknown",
-            "timedout",
-            "timeout",
-            "istimeout",
-            "indeterminate",
-            "ambiguous",
-        ],
-    },
-    Entry {
-        column: Column::Found,
-        name: "found",
-        meaning: "flag that the key was there",
-        names: &["found", "exists", "present"],
-    },
-    Entry {
-        column: Column::Version,
-        name: "version",
-        meaning: "version",
-        names: &["version"],
-    },
-    Entry {
-        column: Column::IfVersion,
-        name: "if-version",
-        meaning: "version that a write requires",
-        names: &["ifversion", "expectedversion"],
-    },
-];
-
-/// All columns, in their order.
-pub(super) fn all() -> impl Iterator<Item = Column> {
-    ALL.iter().map(|entry| entry.column)
-}
-
-impl Column {
-    fn entry(self) -> &'static Entry {
-        &ALL[self as usize]
-    }
-
-    /// What it says, in a note.
-    pub(super) fn meaning(self) -> &'static str {
-        self.entry().meaning
-    }
-
-    fn is_time(self) -> bool {
-        matches!(
-            self,
-            Column::Start | Column::End | Column::Duration | Column::Time
-        )
-    }
-
-    /// What is called so, in lower case and without separators; how well known the name is, the best being 0; and the
-    /// unit that it implies.
-    fn called(name: &str) -> Option<(Column, usize, Option<Unit>)> {
-        let known = |name: &str| {
-            ALL.iter().find_map(|entry| {
-                let rank = entry.names.iter().position(|known| *known == name)?;
-                Some((entry.column, rank))
-            })
-        };
-        if let Some((column, rank)) = known(name) {
-            return Some((column, rank, None));
-        }
-        // `start_time_ms`, `EndedAt`, `callTimestamp`, `latency (us)`.
-        let (rest, unit) = match Unit::at_end(name) {
-            Some((rest, unit)) => (rest, Some(unit)),
-            None => (name, None),
-        };
-        let shorter = ["timestamp", "time", "ts", "at"]
-            .iter()
-            .find_map(|end| rest.strip_suffix(end).filter(|rest| !rest.is_empty()));
-        let (column, rank) = known(rest).or_else(|| known(shorter?))?;
-        column.is_time().then_some((column, rank, unit))
-    }
-}
+pub(super) use self::known::{COLUMNS, Column, all};
 
 /// A name as it is compared: people write `client_id`, `ClientId` and `Client ID`.
 pub(super) fn plain(name: &str) -> String {
@@ -339,18 +15,35 @@ pub(super) fn plain(name: &str) -> String {
         .collect()
 }
 
+/// The name of a column that has none in the header, by its place from 0.
+pub(super) fn unnamed(place: usize) -> String {
+    format!("column{}", place + 1)
+}
+
 /// The user's mapping of columns: `--columns process=who,start=t_begin:us`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Columns {
     named: Vec<(Column, String, Option<Unit>)>,
     /// Those that mean nothing, whatever they are called: `ignore=revision`.
-    ignored: Vec<String>,
+    pub(super) ignored: Vec<String>,
 }
 
 impl Columns {
     /// Whether no column is mapped or ignored.
     pub fn is_empty(&self) -> bool {
         self.named.is_empty() && self.ignored.is_empty()
+    }
+
+    pub(super) fn ignoring(ignored: &[String]) -> Columns {
+        Columns {
+            named: Vec::new(),
+            ignored: ignored.to_vec(),
+        }
+    }
+
+    /// Whether the user said which column this is.
+    pub(super) fn names(&self, column: Column) -> bool {
+        self.named.iter().any(|(named, ..)| *named == column)
     }
 
     /// Whether any column is mapped.
@@ -367,12 +60,11 @@ impl Columns {
         found.map(|(column, ..)| column.entry().name)
     }
 
-    /// Whether this column is to be ignored. `Version` also matches `Input.Version`.
+    /// Whether this column is to be ignored. `Version` also matches `Input.Version`, and `debug` all that is in it.
     pub(super) fn ignores(&self, name: &str) -> bool {
-        let own = name.rsplit('.').next().unwrap_or(name);
-        self.ignored
-            .iter()
-            .any(|ignored| *ignored == plain(name) || *ignored == plain(own))
+        let outer = name.match_indices('.').map(|(at, _)| &name[..at]);
+        let mut names = name.split('.').chain(outer).chain([name]);
+        !self.ignored.is_empty() && names.any(|name| self.ignored.contains(&plain(name)))
     }
 }
 
@@ -456,7 +148,12 @@ impl Name {
             // A result's key is that of the argument.
             (
                 Some(Column::Output),
-                Column::Status | Column::Error | Column::Unknown | Column::Found | Column::Version,
+                Column::Status
+                | Column::Error
+                | Column::Unknown
+                | Column::Found
+                | Column::Version
+                | Column::Observed,
             ) => column,
             (Some(Column::Output), _) => return None,
             // The number of a request is one among many, and `Type` says which there are.
@@ -482,8 +179,6 @@ impl std::fmt::Display for Name {
 pub(super) struct Assignment {
     /// For each [`Column`], the place of its name and the unit that it implies.
     pub(super) places: [Option<(usize, Option<Unit>)>; COLUMNS],
-    /// The names differ from those of the first record, which the note on columns describes.
-    pub(super) has_new_names: bool,
     /// The user said which is the outcome.
     pub(super) is_status_explicit: bool,
 }
@@ -505,7 +200,7 @@ impl Assignment {
                 taken[place] = true;
             }
         }
-        let is_configured = |column| configured.named.iter().any(|(named, ..)| *named == column);
+        let is_configured = |column| configured.names(column);
         assignment.is_status_explicit = is_configured(Column::Status);
         let mut best = [usize::MAX; COLUMNS];
         for (place, name) in names.iter().enumerate().filter(|&(place, _)| !taken[place]) {
