@@ -107,7 +107,13 @@ pub(crate) fn target(named: &str) -> anyhow::Result<&'static dyn Target> {
         targets().find(|target| target.name() == name),
         Shipped::find(name),
     ) {
-        (Some(_), _) if variant.is_some() => bail!("target `{name}` has no variants: write `{name}` alone"),
+        // The variants of targets that are written in Rust are targets of their own, such as `etcd-leased`.
+        (Some(_), _) if variant.is_some() => {
+            match targets().find(|it| it.name() == named.replace(':', "-")) {
+                Some(target) => Ok(target),
+                None => bail!("target `{name}` has no variants of that name: write `{name}` alone"),
+            }
+        }
         (Some(target), _) => Ok(target),
         (None, Some(shipped)) => shipped.target(variant).map_err(anyhow::Error::msg),
         (None, None) => bail!(unknown("target", name, summaries().map(|(name, _)| name))),

@@ -128,6 +128,8 @@ pub fn for_eventual_consistency(workload: &'static dyn Workload) -> &'static dyn
 pub fn find(name: &str) -> Option<&'static dyn Workload> {
     let name = match name {
         "txn-list-append" => txn_append::TXN_APPEND.name,
+        // The name of its model. The model `list-append` is that of transactions.
+        "list" => list_append::LIST_APPEND.name,
         name => name,
     };
     ALL.iter().copied().find(|workload| workload.name() == name)

@@ -30,10 +30,10 @@ pub(crate) struct Limits {
     #[arg(long, default_value = "auto", value_parser = ["auto", "monitor", "search"])]
     engine: String,
     /// Time limit of the checker per file
-    #[arg(long, default_value = "60s", value_parser = units::duration)]
+    #[arg(long, alias = "checker-time", default_value = "60s", value_parser = units::duration)]
     time: Duration,
     /// Memory limit of the checker
-    #[arg(long, default_value = "4GiB", value_parser = units::bytes)]
+    #[arg(long, alias = "checker-memory", default_value = "4GiB", value_parser = units::bytes)]
     memory: u64,
 }
 

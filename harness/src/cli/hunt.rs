@@ -42,7 +42,7 @@ pub(super) struct Arguments {
     #[command(flatten)]
     given: Given,
     /// How long to hunt
-    #[arg(long, default_value = "30m", value_parser = units::duration)]
+    #[arg(long, alias = "time-budget", default_value = "30m", value_parser = units::duration)]
     time: Duration,
     /// How many clusters run at a time [default: one for every two cores; for our own servers, four per core]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use clap::CommandFactory as _;
 use clap_mangen::Man;
 use partita_checker::Verdict;
 
@@ -22,7 +21,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let mut command = super::Arguments::command();
+    let mut command = super::command();
     if let Some(directory) = &arguments.out {
         std::fs::create_dir_all(directory)
             .and_then(|()| clap_mangen::generate_to(command, directory))

@@ -16,6 +16,7 @@ mod completions;
 mod config_file;
 #[cfg(target_os = "linux")]
 mod doctor;
+mod help;
 #[cfg(target_os = "linux")]
 mod hunt;
 mod last_run;
@@ -99,14 +100,16 @@ pub(crate) struct Arguments {
 #[derive(Subcommand)]
 enum Verb {
     /// Run one test: a cluster under faults, a verdict, a report
-    Run(run::Arguments),
+    Run(Box<run::Arguments>),
     /// Check recorded histories
     Check(check::Arguments),
-    /// Test a node with the command line of Maelstrom; a link named `maelstrom` to this program does the same
+    /// Test a node with the command line of Maelstrom
+    ///
+    /// A link named `maelstrom` to this program does the same.
     Maelstrom(maelstrom::Arguments),
     /// Create a sample system of your own, or a node for Maelstrom, to start from
     New(new::Arguments),
-    /// Try a system of your own: start it, call each function once, and show what can be tested
+    /// Try a system of your own: call each function once, and show what can be tested
     CheckTarget(check_target::Arguments),
     /// Check a linearization that `check --witness` wrote
     Verify(verify::Arguments),
@@ -119,7 +122,7 @@ enum Verb {
     /// Write the report of a run again
     Report(report::Arguments),
     /// Search for a violation with many short runs under overlapping faults
-    Hunt(hunt::Arguments),
+    Hunt(Box<hunt::Arguments>),
     /// Run a matrix of tests (a night): many runs and one verdict
     Matrix(matrix::Arguments),
     /// Merge the shards of a matrix into one night
@@ -219,9 +222,14 @@ fn color(words: &[OsString]) -> clap::ColorChoice {
     choice.unwrap_or_default()
 }
 
+/// The command line as people see it.
+fn command() -> Command {
+    help::arranged(Arguments::command())
+}
+
 /// Parses a command line, with the defaults that the user has set.
 fn parse(words: &[OsString]) -> Result<Result<(Arguments, ArgMatches), clap::Error>, Failure> {
-    let command = Arguments::command();
+    let command = command();
     // A child process gets all its options from its parent.
     let is_internal = has(words, "--with-parent") || is_internal(words);
     let defaults = match is_internal || has(words, "--no-config") {
@@ -268,7 +276,7 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
         crate::run_subprocess::end_with(parent);
     }
     let done = match arguments.verb {
-        Verb::Run(arguments) => run::main(arguments),
+        Verb::Run(arguments) => run::main(*arguments),
         Verb::Check(arguments) => check::main(arguments).map_err(Failure::on_one_line),
         Verb::Maelstrom(arguments) => maelstrom::main(&arguments),
         Verb::New(arguments) => new::main(&arguments),
@@ -346,7 +354,7 @@ pub(crate) mod tests {
 
     #[test]
     fn help_names_every_verb() {
-        let command = <super::Arguments as clap::CommandFactory>::command();
+        let command = super::command();
         // Whatever terminal the test runs in.
         let help = command.term_width(100).render_help();
         insta::assert_snapshot!("help", help);

@@ -129,7 +129,8 @@ fn circumstances_are_harmless() {
 
 #[test]
 fn evidence_is_refused_until_the_user_settles_it() {
-    let members: [(fn(usize) -> String, &str); 6] = [
+    type Member = (fn(usize) -> String, &'static str);
+    let members: [Member; 6] = [
         (|n| only(n % 2 == 0 && n > 2, n - 2), "holds values"),
         (|n| only(n % 2 == 0, true), "with the function"),
         (|n| only(n == 8, "\"nx\""), "with the function"),

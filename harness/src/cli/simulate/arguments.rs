@@ -34,7 +34,7 @@ pub(in crate::cli) struct Arguments {
     /// Run this seed only
     #[arg(long)]
     pub(super) seed: Option<u64>,
-    /// Repeat the run that `--minimize` wrote to this file
+    /// Repeat the run that `partita shrink` wrote to this file
     #[arg(long, conflicts_with_all = ["seed", "nodes", "spares", "clients", "faulty", "calm", "defect"])]
     pub(super) scenario: Option<PathBuf>,
     /// Number of nodes at the start
@@ -84,7 +84,7 @@ pub(in crate::cli) struct Arguments {
     #[arg(long)]
     pub(super) jobs: Option<NonZeroUsize>,
     /// Start no further seed after this time
-    #[arg(long, value_parser = units::duration)]
+    #[arg(long, alias = "time-budget", value_parser = units::duration)]
     pub(super) time_limit: Option<Duration>,
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]
