@@ -1,15 +1,15 @@
 //! Chooses the model that fits a history.
 
 use partita_history::{History, Operation, Outcome, Value};
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::model_mismatch::ModelMismatch;
 use super::transaction_model_choice;
 use crate::eventual::checkers as eventual;
 use crate::input_error::InputError;
-use crate::models::grow_only_set;
 use crate::models::transaction::TXN;
 use crate::models::txn_rw_register::WRITES_FOLLOW_READS;
+use crate::models::{fenced_lock, grow_only_set};
 use crate::registry::{ALL, DEFAULT};
 use crate::specification::{Function, Model, Options};
 use crate::unreadable_results;
@@ -96,8 +96,11 @@ pub(super) fn choose(
     let set = fitting
         .iter()
         .find(|model| is_unread_set && model.name == grow_only_set::MODEL.name);
+    let fenced = fitting
+        .iter()
+        .find(|model| model.name == fenced_lock::MODEL.name && has_fencing_tokens(history, functions(model)));
     if named.is_none()
-        && let Some(best) = set.or(fitting.first())
+        && let Some(best) = set.or(fenced).or(fitting.first())
     {
         return Ok(best);
     }
@@ -120,6 +123,38 @@ pub(super) fn choose(
         nearest: knowing
             .find_map(|model| Some((model.name, unreadable(history, model, options).err()?.to_string()))),
     })
+}
+
+/// Whether acquires return numbers that grow for each lock, and releases hand them back. Ids of leases don't grow, and
+/// times are not handed back. A few exceptions are allowed, as they are the violations to find.
+fn has_fencing_tokens(history: &History, functions: &[Function]) -> bool {
+    const CASES_PER_EXCEPTION: usize = 10;
+    let is_rule = |cases: &[bool]| {
+        !cases.is_empty()
+            && CASES_PER_EXCEPTION * cases.iter().filter(|&&holds| !holds).count() <= cases.len()
+    };
+    let is_acquire = |f: &str| functions.iter().any(|it| it.name == "acquire" && it.is_called(f));
+    let (mut acquires, releases): (Vec<_>, Vec<_>) = history
+        .rows()
+        .filter(|it| it.outcome() == Outcome::Ok)
+        .partition(|it| is_acquire(it.f()));
+    // Those who wait for a lock need not get it in the order of their calls.
+    acquires.sort_by_key(|it| it.completed().map(|end| end.position));
+    let (mut last, mut granted, mut grows) = (FxHashMap::default(), FxHashSet::default(), Vec::new());
+    for it in acquires.into_iter().map(|it| it.operation()) {
+        let Value::Int(token) = *it.output else { continue };
+        // The model's tokens begin at 1, and the lock chooses them.
+        if token < 1 || it.input == it.output {
+            return false;
+        }
+        granted.insert((it.key, it.output));
+        grows.extend(last.insert(it.key, token).map(|before| before < token));
+    }
+    let handed_back: Vec<bool> = releases
+        .into_iter()
+        .map(|it| granted.contains(&(it.operation().key, it.input())))
+        .collect();
+    is_rule(&grows) && is_rule(&handed_back)
 }
 
 /// Whether reads return several `[key, value]`, and some of them what nobody wrote as it stands: as of registers that are

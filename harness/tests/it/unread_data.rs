@@ -393,3 +393,33 @@ fn a_damaged_file_is_no_plain_pass() {
     let said = printed(&partita(&["check"]).arg(run.path()).output().unwrap());
     assert!(said.contains("weakly tested"), "{said}");
 }
+
+#[test]
+fn tokens_that_grow_and_are_handed_back_mean_a_fenced_lock() {
+    let turns = |tokens: &[u32]| {
+        let turn = |it| format!("acquire nil > ok {it}; release {it} > ok {it}");
+        edn(&tokens.iter().map(turn).collect::<Vec<_>>().join(";"))
+    };
+    expect(&turns(&[1, 2, 5]), "", Plain, "fenced-lock");
+    expect(
+        &turns(&[1, 2, 3, 4, 5, 6, 4, 7, 8, 9, 10, 11]),
+        "",
+        Invalid,
+        "fenced-lock",
+    );
+    let lease_ids = turns(&[907, 112, 530, 245]);
+    expect(&lease_ids, "--columns ignore=acquire.result", Plain, "mutex");
+}
+
+#[test]
+fn the_parts_of_a_final_operation_are_final() {
+    use partita_history::{EventType, Value, format};
+
+    let text = edn("read nil > ok 1; final-read nil > ok 1; read nil > ok 1");
+    let history = format::read(text.as_bytes(), None, &format::Options::default()).unwrap();
+    let split = history
+        .split_operations(|_| Some(vec![("read", EventType::Ok, Value::Null); 2]))
+        .unwrap();
+    let finals: Vec<_> = (0..split.len()).filter(|&id| split.is_final(id)).collect();
+    assert_eq!(finals, [2, 3]);
+}
