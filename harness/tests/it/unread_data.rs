@@ -167,6 +167,39 @@ fn a_few_rows_prove_little() {
 }
 
 #[test]
+fn a_number_that_follows_the_state_is_no_noise() {
+    let mut rows = String::from("client,op,key,value,zork");
+    for item in 100..115 {
+        let left = if item == 107 { 5 } else { 0 };
+        rows += &format!(" a,enqueue,q,{item},1 a,dequeue,q,{item},{left}");
+    }
+    expect(&table(&rows), "", Weak, "rises and falls with the function");
+}
+
+#[test]
+fn rare_retries_and_what_an_ok_operation_observed_make_a_pass_weak() {
+    for (member, why) in [
+        ("retries", "few operations have"),
+        ("observed", "beside the result"),
+    ] {
+        let mut text = String::new();
+        for n in 0..60 {
+            let (old, new) = (100 + n / 3, 200 + n / 3);
+            let (f, value) = &[
+                ("write", format!("{old}")),
+                ("cas", format!("[{old} {new}]")),
+                ("read", format!("{new}")),
+            ][n % 3];
+            let more = only([9, 22, 30].contains(&n), format!(":{member} {}", 2 + n % 2));
+            let event = format!(":process 0 :f :{f} :value {value}");
+            text += &format!("{{:type :invoke {event}}}\n{{:type :ok {event} {more}}}\n");
+        }
+        expect(&text, "", Weak, why);
+        expect(&text, &format!("--columns ignore={member}"), Plain, "");
+    }
+}
+
+#[test]
 fn what_stays_in_doubt_is_named() {
     for text in everywhere(|n| format!("\"RUN {n} ONCE\"")) {
         expect(&text, "", Weak, "ignore=");

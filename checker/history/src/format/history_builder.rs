@@ -108,6 +108,7 @@ impl Builder {
         }
         self.history.ignored = self.columns.ignored;
         self.history.doubts.extend(self.missing.doubts());
+        super::unread::judge_observed(&mut self.history);
         self.unread.keep_first(self.history.len());
         self.unread
             .judge_columns(

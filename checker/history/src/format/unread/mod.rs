@@ -16,7 +16,7 @@ use self::profile::{Member, Profile};
 use self::rules::Judgement;
 use super::Columns;
 use super::columns::{Column, Name};
-use crate::{History, OpId, Value};
+use crate::{History, OpId, Outcome, Value};
 
 pub use self::profile::Place;
 
@@ -198,6 +198,8 @@ impl Unread {
                 keys.extend(rules::possible_key(&profile));
             }
         }
+        // What can be used comes first, or the only advice would be to ignore it.
+        evidence.sort_by_key(|(_, _, column)| !column.is_some_and(can_name));
         if let Some(&(member, why, column)) = evidence.first() {
             let name = &member.name;
             let remedy = match column.filter(|&it| can_name(it) && *name == member.root) {
@@ -256,6 +258,19 @@ pub(super) fn judge_surroundings(history: &mut History, members: &[(&str, Value)
         .map(|(name, _)| doubt(name, rules::HOLDS_VALUES))
         .collect();
     history.doubts.extend(doubts);
+}
+
+/// Models read `observed` only of operations that did not succeed.
+pub(super) fn judge_observed(history: &mut History) {
+    let name = Column::Observed.name();
+    let is_unread = history
+        .rows()
+        .any(|row| row.has_observed() && row.outcome() == Outcome::Ok);
+    if is_unread && !Columns::ignoring(&history.ignored).ignores(name) {
+        history
+            .doubts
+            .push(doubt(name, "it stands beside the result of an ok operation"));
+    }
 }
 
 fn doubt(name: &str, why: &str) -> String {

@@ -1,5 +1,7 @@
 //! The rules that judge a member that was not read. The first that applies decides.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::datum::{Datum, Text, says};
@@ -33,7 +35,7 @@ type Rule = fn(&Profile<'_, '_>) -> Option<Judgement>;
 
 /// The rules for what ok operations have. Small numbers equal values by chance, so exact explanations come before
 /// evidence, and loose ones after it.
-const RULES: [Rule; 11] = [
+const RULES: [Rule; 13] = [
     denies_success,
     is_constant_or_counts,
     stands_in_for_values,
@@ -42,8 +44,10 @@ const RULES: [Rule; 11] = [
     holds_values,
     sets_writes_apart,
     marks_missed_writes,
+    is_rare_count,
     goes_with_function,
     says_who_where_or_when,
+    follows_the_state,
     is_noise,
 ];
 
@@ -344,6 +348,17 @@ fn goes_with_function(it: &Profile<'_, '_>) -> Option<Judgement> {
     Some(Evidence(WITH_FUNCTION, column))
 }
 
+/// A small count that is left out when it is 0, as of retries, is too rare to show that it spares some function.
+fn is_rare_count(it: &Profile<'_, '_>) -> Option<Judgement> {
+    let mut functions = it.ok().chain(it.failed()).map(|(row, _)| row.f());
+    let first = functions.next()?;
+    let is_so = matches!(it.member.place, Place::Beside | Place::InRecord)
+        && it.all(|datum| matches!(datum, Datum::Int(1..=9)))
+        && 10 * it.count() <= it.peers().count()
+        && functions.any(|f| f != first);
+    is_so.then_some(Doubt("it is a small number that few operations have"))
+}
+
 /// Whether it is a column of ours for who, where or when, of which the record has one too many.
 fn is_circumstance(it: &Profile<'_, '_>) -> bool {
     matches!(
@@ -375,6 +390,28 @@ fn says_who_where_or_when(it: &Profile<'_, '_>) -> Option<Judgement> {
                 // A term or a phase, which changes much less often than a version.
                 || 4 * it.distinct() <= it.count() && it.setbacks(|_| ()) == Some(0));
     is_so.then_some(Harmless)
+}
+
+/// A number that each function mostly changes by a step of its own shows the object's state, as the length of a queue does.
+fn follows_the_state(it: &Profile<'_, '_>) -> Option<Judgement> {
+    let (mut last, mut steps) = (FxHashMap::default(), BTreeMap::<_, BTreeMap<i64, usize>>::new());
+    for (row, datum) in it.ok() {
+        let number = datum.int()?;
+        if let Some(before) = last.insert(it.operations.key(row), number) {
+            *steps
+                .entry(row.f())
+                .or_default()
+                .entry(number.wrapping_sub(before))
+                .or_default() += 1;
+        }
+    }
+    let usual = steps
+        .values()
+        .filter_map(|counts| counts.iter().max_by_key(|(_, count)| **count));
+    let (usual, counts): (BTreeSet<i64>, Vec<usize>) = usual.map(|(&step, &count)| (step, count)).unzip();
+    let is_mostly_so = 3 * counts.iter().sum::<usize>() > 2 * (it.count() - last.len());
+    (it.count() >= NOISE_SAMPLES_MIN && usual.len() > 1 && is_mostly_so)
+        .then_some(Doubt("it rises and falls with the function"))
 }
 
 /// What every operation has, whatever its function and its value, is a circumstance: a host, a size, a number of attempts.
