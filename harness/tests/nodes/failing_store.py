@@ -33,14 +33,15 @@ is_flawed = Path(data, "started").exists()
 Path(data, "started").touch()
 if is_flawed:
     Path(shared, "restarted").touch()
-position_at_start = log.stat().st_size
+# Well behind, also if a slow restart ends only with the load.
+stuck_position = log.stat().st_size // 2
 
 
 def perform(f, key, argument):
     if f == "position":
         if is_flawed and flaw == "no-position":
             return 500, "no replica here"
-        position = position_at_start if is_flawed and flaw == "lags" else log.stat().st_size
+        position = stuck_position if is_flawed and flaw == "lags" else log.stat().st_size
         return 200, {"position": position, "leads": name == "n1"}
     if flaw == "new-leader" and name != ("n1" if Path(shared, "restarted").exists() else "n2"):
         return 503, "not the leader"
