@@ -28,7 +28,7 @@ use partita_workloads::Workload;
 use crate::cli;
 use crate::own_executable;
 use crate::own_executable::quoted;
-use crate::plan::Options;
+use crate::plan::{RunRequest, node_names};
 use crate::run_subprocess::{self, Outcome};
 use crate::target_and_fault_lookup::{self, Added};
 
@@ -60,34 +60,46 @@ pub fn test(target: &'static dyn Target) -> Test {
 pub struct Test {
     target: &'static str,
     added: Added,
-    options: BTreeMap<String, String>,
+    options: BTreeMap<String, Setting>,
+}
+
+/// The last value that an option was given.
+enum Setting {
+    Nodes(usize),
+    Nemesis(Vec<String>),
+    TimeLimit(Duration),
+    Seed(u64),
+    Workload(&'static str),
+    /// As on the command line.
+    Text(String),
 }
 
 impl Test {
     /// How many nodes the cluster has.
     pub fn nodes(self, count: usize) -> Test {
-        self.option("nodes", count)
+        self.set("nodes", Setting::Nodes(count))
     }
 
     /// The faults, separated by commas, as in `partition,kill`.
     pub fn nemesis(self, faults: &str) -> Test {
-        self.option("nemesis", faults)
+        let faults = faults.split(',').map(str::to_owned).collect();
+        self.set("nemesis", Setting::Nemesis(faults))
     }
 
     /// How long clients work.
     pub fn time_limit(self, time: Duration) -> Test {
-        self.option("time-limit", format!("{}ms", time.as_millis()))
+        self.set("time-limit", Setting::TimeLimit(time))
     }
 
     /// The seed of everything random. Without one, each run draws its own.
     pub fn seed(self, seed: u64) -> Test {
-        self.option("seed", seed)
+        self.set("seed", Setting::Seed(seed))
     }
 
     /// A workload of your own. The built-in ones are chosen by name: `option("workload", "set")`.
     pub fn workload(mut self, workload: &'static dyn Workload) -> Test {
         self.added.workloads.push(workload);
-        self.option("workload", workload.name())
+        self.set("workload", Setting::Workload(workload.name()))
     }
 
     /// A model of your own, for a [workload](Test::workload) that names it.
@@ -109,9 +121,42 @@ impl Test {
     }
 
     /// Any other option of `partita run`, as in `option("rate", 50)`.
-    pub fn option(mut self, name: &str, value: impl fmt::Display) -> Test {
-        self.options.insert(name.to_owned(), value.to_string());
+    pub fn option(self, name: &str, value: impl fmt::Display) -> Test {
+        self.set(name, Setting::Text(value.to_string()))
+    }
+
+    fn set(mut self, name: &str, setting: Setting) -> Test {
+        self.options.insert(name.to_owned(), setting);
         self
+    }
+
+    fn request(&self) -> anyhow::Result<RunRequest> {
+        let (mut words, mut reserved) = (Vec::new(), Vec::new());
+        for (name, setting) in &self.options {
+            match setting {
+                Setting::Text(value) => words.push(format!("--{name}={value}")),
+                _ => reserved.push(name.as_str()),
+            }
+        }
+        let mut request = cli::run_options::parse(&words, &reserved)?;
+        self.target.clone_into(&mut request.target);
+        for setting in self.options.values() {
+            match *setting {
+                Setting::Nodes(count) => {
+                    let count = u16::try_from(count).context("too many nodes")?;
+                    request.nodes = Some(node_names(count.into()));
+                }
+                Setting::Nemesis(ref faults) => request.nemesis.clone_from(faults),
+                Setting::TimeLimit(time) => {
+                    let time = u64::try_from(time.as_millis()).context("the time limit is too long")?;
+                    request.time_limit_ms = Some(time);
+                }
+                Setting::Seed(seed) => request.seed = Some(seed),
+                Setting::Workload(name) => request.workload = Some(name.to_owned()),
+                Setting::Text(_) => {}
+            }
+        }
+        Ok(request)
     }
 
     /// Performs the run in a separate process. Everything that it starts ends with it, even if the test is killed.
@@ -139,24 +184,16 @@ impl Test {
         let test = test.context("call `run` in a `#[test]`, and not in a thread that it starts")?;
         let folder = folder(&program);
         let starter = starter(&folder, &program, test)?;
-        let given = self
-            .options
-            .iter()
-            .map(|(name, value)| format!("--{name}={value}"));
-        let words: Vec<_> = ["run".to_owned(), self.target.to_owned()]
-            .into_iter()
-            .chain(given)
-            .collect();
-        let options = Options::parse(&words)?;
+        let request = self.request()?;
         // Run through `/bin/sh`: another test that starts a process may briefly hold the new file open, and the kernel refuses
         // to execute a file that is open for writing.
         let mut command = run_subprocess::ours(Command::new("/bin/sh"), &[starter.as_os_str()]);
         command
-            .args(words)
+            .args(request.words())
             .arg("--json")
             .arg("--runs-dir")
             .arg(folder.join("runs"));
-        let outcome: Outcome = run_subprocess::json(command, run_subprocess::run_timeout(&options))?;
+        let outcome: Outcome = run_subprocess::json(command, run_subprocess::request_timeout(&request))?;
         if outcome.verdict == Verdict::HarnessFailure {
             bail!("{}", outcome.reason);
         }
@@ -221,7 +258,7 @@ fn fork_and_run(added: Added, mut words: Vec<OsString>) -> ! {
                       those of the allocator are safe to fork"
         )]
         match unsafe { fork() }.expect("a new process") {
-            ForkResult::Parent { child } => stand_by(child),
+            ForkResult::Parent { child } => exit_with(child),
             ForkResult::Child => run_subprocess::end_with(ours.cast_signed()),
         }
     }
@@ -230,7 +267,7 @@ fn fork_and_run(added: Added, mut words: Vec<OsString>) -> ! {
 }
 
 /// Waits for the child, and exits with its status.
-fn stand_by(child: Pid) -> ! {
+fn exit_with(child: Pid) -> ! {
     #[expect(unsafe_code, reason = "ignores a signal; no handler of ours is ever run")]
     // The terminal sends it to the child as well, which then ends early, with a verdict.
     let _ = unsafe { signal(Signal::SIGINT, SigHandler::SigIgn) };
@@ -278,5 +315,23 @@ impl fmt::Display for Run {
                 write!(f, "{reason}\n{command}\n{error}")
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    #[test]
+    fn the_last_value_of_an_option_counts_however_it_was_given() {
+        let test = super::test(partita_targets::find("zab").unwrap());
+        let test = test.nodes(5).option("nodes", 3).option("seed", 1).seed(2);
+        let test = test.nemesis("kill,pause").time_limit(Duration::from_millis(1500));
+        assert_eq!(
+            test.request().unwrap().words().join(" "),
+            "run zab --nodes 3 --nemesis kill,pause --time-limit 1500ms --seed 2"
+        );
+        let error = test.option("schedule", "a.toml").request().unwrap_err();
+        assert!(error.to_string().contains("cannot be used with"), "{error}");
     }
 }

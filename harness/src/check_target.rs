@@ -8,10 +8,9 @@ use partita_history::Outcome;
 use partita_targets::Completion;
 
 use crate::failure::{Failure, usage};
-use crate::plan::{self, Plan};
+use crate::plan::{AttachedNode, Placement, Plan, RunRequest, node_names, option_values};
 use crate::progress::OnInterrupt;
 use crate::run::broken_clients;
-use crate::run::deployment;
 use crate::run::directory::Location;
 use crate::run::program_fingerprints::Programs;
 use crate::run::setup::RunContext;
@@ -24,7 +23,7 @@ pub(crate) struct System {
     /// The definition of a system, as in ./mykv.toml, or the name of a target
     target: String,
     /// How many nodes [default: 3, or the usual number if nodes have roles]
-    #[arg(long)]
+    #[arg(long, value_parser = option_values::node_count)]
     nodes: Option<usize>,
     /// Try a cluster that already runs: its addresses or containers, as for `run`
     #[arg(
@@ -33,7 +32,7 @@ pub(crate) struct System {
         value_delimiter = ',',
         conflicts_with = "nodes"
     )]
-    attach: Vec<String>,
+    attach: Vec<AttachedNode>,
     /// The image of Partita from which agents join those containers [default: partita; for pods, none]
     #[arg(long, value_name = "IMAGE")]
     agent_image: Option<String>,
@@ -41,7 +40,7 @@ pub(crate) struct System {
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
     /// Another program for the target's nodes
-    #[arg(long)]
+    #[arg(long, value_parser = option_values::program())]
     binary: Option<PathBuf>,
     /// How nodes are connected
     #[arg(long, default_value = "auto", value_parser = ["auto", "netns", "switch", "proxy"])]
@@ -54,7 +53,7 @@ pub(crate) struct TargetCheck {
     pub(crate) seen: SmokeTest,
     /// A plan with every fault that is possible.
     pub(crate) possible: Plan,
-    complaints: String,
+    client_errors: String,
 }
 
 /// Starts the system without faults, and calls each of its functions.
@@ -66,38 +65,25 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     } else {
         target.usual_nodes()
     };
-    let nodes = system.nodes.unwrap_or(usual).to_string();
-    let binary = system.binary.as_ref().map(|path| path.display().to_string());
-    let plan = |nemesis: &str| {
-        let mut words = vec!["run", &system.target, "--network", &system.network];
-        words.extend(["--nemesis", nemesis]);
-        if system.attach.is_empty() {
-            words.extend(["--nodes", &nodes]);
-        }
-        words.extend(system.attach.iter().flat_map(|node| ["--attach", node]));
-        words.extend(
-            system
-                .agent_image
-                .iter()
-                .flat_map(|image| ["--agent-image", image]),
-        );
-        words.extend(system.context.iter().flat_map(|name| ["--context", name]));
-        words.extend(binary.iter().flat_map(|path| ["--binary", path]));
-        plan::Options::parse(words)
-            .and_then(Plan::new)
-            .map_err(Failure::Usage)
-    };
-    let calm = plan("none")?;
+    let plan = Plan::new(RunRequest {
+        target: system.target.clone(),
+        nodes: Some(node_names(system.nodes.unwrap_or(usual))),
+        attach: system.attach.clone(),
+        agent_image: system.agent_image.clone(),
+        context: system.context.clone(),
+        binary: system.binary.clone(),
+        network: system.network.clone(),
+        nemesis: Vec::new(),
+        ..RunRequest::default()
+    });
+    let plan = plan.map_err(Failure::Usage)?;
     let own: Vec<_> = target.faults().iter().map(|fault| fault.name).collect();
     // Asked first, as it reports what is wrong before anything starts.
-    let built_in = (calm.has_containers() || !deployment::of(&calm).is_shared()).then_some("all");
-    let faults: Vec<_> = built_in.into_iter().chain(own).collect();
-    let possible = if faults.is_empty() {
-        plan("none")?
-    } else {
-        plan(&faults.join(","))?
-    };
-    let plan = calm;
+    let built_in = (!matches!(plan.placement, Placement::Addresses(_))).then_some("all");
+    let faults = built_in.into_iter().chain(own).map(str::to_owned).collect();
+    let possible = plan
+        .varied(|request| request.nemesis = faults)
+        .map_err(Failure::Usage)?;
     let programs = Programs::locate(&plan).map_err(|failure| usage!(failure.message()))?;
     let folder = std::env::temp_dir().join(format!("partita-check-target-{}", std::process::id()));
     let sandbox = sandbox::enter(plan.sandbox_options()).map_err(|error| Failure::Harness(error.into()))?;
@@ -110,7 +96,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     })?;
     let seen = run.runtime.block_on(try_each_function::attempt(&run));
-    let complaints = complaints(&run.directory);
+    let client_errors = client_errors(&run.directory);
     // What can't be removed is in nobody's way.
     let _ = std::fs::remove_dir_all(&folder);
     let version = run.programs.first.version.clone();
@@ -118,18 +104,18 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         version,
         seen: seen?,
         possible,
-        complaints,
+        client_errors,
     })
 }
 
 impl TargetCheck {
     /// Valid, or an error with advice if an operation did not end as expected.
     pub(crate) fn verdict(&self) -> Result<Verdict, Failure> {
-        let (tried, complaints) = (&self.seen.tried, &self.complaints);
+        let (tried, client_errors) = (&self.seen.tried, &self.client_errors);
         match tried.iter().filter(|it| it.expected.is_some()).count() {
             0 => Ok(Verdict::Valid),
             wrong => Err(usage!(
-                "{wrong} of {} operations did not end as expected of a system without faults{}{complaints}",
+                "{wrong} of {} operations did not end as expected of a system without faults{}{client_errors}",
                 tried.len(),
                 advice(tried)
             )),
@@ -164,7 +150,7 @@ fn advice(tried: &[Attempt]) -> &'static str {
 }
 
 /// What the clients' programs complained of.
-fn complaints(run: &Path) -> String {
+fn client_errors(run: &Path) -> String {
     let Some(text) = broken_clients::client_stderr(run) else {
         return String::new();
     };

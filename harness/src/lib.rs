@@ -69,6 +69,8 @@ mod html_builder;
 #[cfg(target_os = "linux")]
 mod hunt;
 #[cfg(target_os = "linux")]
+mod maelstrom_repeat;
+#[cfg(target_os = "linux")]
 mod maelstrom_store;
 #[cfg(target_os = "linux")]
 mod matrix;

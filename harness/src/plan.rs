@@ -1,11 +1,12 @@
 //! The plan of a run: everything needed to repeat it.
 //!
-//! - [`options`]: what `partita run` was asked for, which is also what `plan.toml` holds.
-//! - [`target_defaults`]: the options whose defaults depend on the target, and which are [unset](option_sentinels) until then.
+//! - [`request`]: what was asked, which is also what `plan.toml` holds. [`option_values`], [`option_error`]: single options.
+//! - [`resolve`]: from a request to a [`Plan`]. [`target_defaults`]: the defaults that depend on the target.
+//! - [`placement`]: where the nodes are.
 //! - [`nodes`]: their number, names, arguments and latency.
 //! - [`checks`]: what judges the history. [`validate_thresholds`]: what judges its figures.
 //! - [`attach`]: a cluster that already runs, [written](attach_syntax) node by node. [`hosts`]: nodes on other machines.
-//! - [`command_line`]: from options back to a command line.
+//! - [`command_line`]: writes a request or a plan as a command line.
 //! - [`nemesis`]: the schedule drawn from the faults of `--nemesis`; [`schedule_tables`]: from the tables of `--schedule`, which
 //!   [`schedule_syntax`] parses.
 //! - [`nemesis_syntax`]: how faults are named. [`faults_by_role`]: faults that are aimed at a role.
@@ -22,12 +23,15 @@ mod fault_triggers;
 mod faults_by_role;
 mod file;
 mod flip_flop;
-pub(crate) mod hosts;
+mod hosts;
 mod nemesis;
 mod nemesis_syntax;
 mod nodes;
-mod option_sentinels;
-mod options;
+mod option_error;
+pub(crate) mod option_values;
+mod placement;
+mod request;
+mod resolve;
 mod schedule_syntax;
 mod schedule_tables;
 mod target_defaults;
@@ -36,6 +40,7 @@ mod validate_thresholds;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Deref;
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use partita_checker::Model;
@@ -44,28 +49,26 @@ use partita_history::History;
 use partita_nemesis::fault::{self, Failpoint, Fault};
 use partita_nemesis::sandbox::{NetworkChoice, NetworkKind, SandboxOptions};
 use partita_protocols::Defect;
-use partita_targets::{CommandFault, Reads, Target};
+use partita_targets::{CommandFault, Target};
 use partita_workloads::Workload;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 pub(crate) use self::attach_syntax::AttachedNode;
-pub(crate) use self::command_line::words;
 pub(crate) use self::nemesis::DRAWN_INTERVAL_MS;
 use self::nemesis::{Constraints, Obstacle};
 pub(crate) use self::nemesis_syntax::is_asked;
-pub(crate) use self::options::{OnViolation, Options, node_names, seed};
+pub(crate) use self::option_error::{OptionError, Problem};
+pub(crate) use self::option_values::{node_names, seed};
+pub(crate) use self::placement::Placement;
+pub(crate) use self::request::{OnViolation, RunRequest};
+pub(crate) use self::resolve::{fitting_workloads, missing_function};
 pub(crate) use self::schedule_syntax::ScheduleTable;
-use crate::name_lookup::{self, unknown};
-use crate::target_and_fault_lookup;
+pub(crate) use self::target_defaults::LONGEST_MS;
+use crate::failure::Failure;
+use crate::name_lookup::unknown;
 
 /// Few enough that a node that was away for some seconds needs a snapshot, at the default rate.
 const SNAPSHOT_ENTRIES: u64 = 500;
-/// More clients are surely a mistake.
-const CONCURRENCY_MAX: u32 = 1_000;
-/// More operations per second are surely a mistake.
-const RATE_MAX: f64 = 100_000.0;
-/// With a larger skew, nearly everything happens to one key.
-const KEY_SKEW_MAX: f64 = 100.0;
 /// More faults are surely a mistake. No set draws as many, even for the longest run.
 const FAULTS_MAX: usize = 100_000;
 /// The times of `--nemesis-interval`. Injecting and probing a fault takes longer than a shorter one.
@@ -73,39 +76,45 @@ pub(crate) const INTERVALS_MS: std::ops::RangeInclusive<u64> = 100..=3_600_000;
 /// A longer run is surely a mistake: 24 hours.
 const TIME_LIMIT_MS_MAX: u64 = 24 * 3600 * 1000;
 
-/// Validated options, with their names resolved to registered entries, and a schedule of faults.
-#[derive(Clone, Serialize)]
-#[serde(transparent)]
+const ON_THIS_MACHINE: Obstacle = |fault| fault.impossible();
+
+/// Reads the options of `partita run` that a user has written in a file, or for another command. Only `cli` has one.
+///
+/// `reserved` names the options that the caller sets itself, and `target` if it sets that. They are refused, as are those that
+/// exclude them. But faults add up: if `nemesis` is reserved, the result has just those that the user adds.
+pub(crate) type ParseOptions = fn(words: &[String], reserved: &[&str]) -> anyhow::Result<RunRequest>;
+
+/// A request that was validated and resolved: its names to registered entries, what it left open to values, and its faults to a
+/// schedule. An option that needs no resolving is read from the request, through `Deref`.
+#[derive(Clone)]
 pub(crate) struct Plan {
-    options: Options,
-    #[serde(skip)]
+    options: RunRequest,
+    pub(crate) placement: Placement,
+    pub(crate) nodes: Vec<String>,
+    pub(crate) time_limit_ms: u64,
+    pub(crate) concurrency: u32,
+    pub(crate) rate: f64,
+    pub(crate) operation_timeout_ms: u64,
+    pub(crate) seed: u64,
     pub(crate) target: &'static dyn Target,
-    #[serde(skip)]
     pub(crate) workload: &'static dyn Workload,
     /// The checks of the history at the level asked for: the workload's model, and then its extra checks.
-    #[serde(skip)]
     pub(crate) models: Vec<&'static Model>,
     /// The isolation level that clients ask for, if the target has any.
-    #[serde(skip)]
     pub(crate) isolation: Option<&'static str>,
-    #[serde(skip)]
     pub(crate) defect: Option<&'static Defect>,
-    #[serde(skip)]
     network: NetworkChoice,
     /// The entry of each of the planned faults.
-    #[serde(skip)]
     entries: Vec<&'static dyn Fault>,
     /// Whether the run adapts the times of the faults to the system. Times from a file or from `--nemesis-interval` are kept.
-    #[serde(skip)]
     pub(crate) is_paced: bool,
-    #[serde(skip)]
     pub(crate) unset: target_defaults::Unset,
 }
 
 impl Deref for Plan {
-    type Target = Options;
+    type Target = RunRequest;
 
-    fn deref(&self) -> &Options {
+    fn deref(&self) -> &RunRequest {
         &self.options
     }
 }
@@ -113,35 +122,74 @@ impl Deref for Plan {
 /// Tests make plans that no command line gives.
 #[cfg(test)]
 impl std::ops::DerefMut for Plan {
-    fn deref_mut(&mut self) -> &mut Options {
+    fn deref_mut(&mut self) -> &mut RunRequest {
         &mut self.options
     }
 }
 
 impl fmt::Debug for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.options.fmt(f)
+        self.to_request().fmt(f)
     }
 }
 
 impl PartialEq for Plan {
     fn eq(&self, other: &Plan) -> bool {
-        self.options == other.options
+        self.to_request() == other.to_request()
+    }
+}
+
+impl Serialize for Plan {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.to_request().serialize(serializer)
     }
 }
 
 impl Plan {
-    /// Checks the options, and draws the schedule.
+    /// Resolves a request, and draws the schedule. No other machine is asked which faults it allows.
     ///
     /// # Errors
     /// When something is unknown, out of range or impossible on this machine.
-    pub(crate) fn new(options: Options) -> anyhow::Result<Plan> {
-        Plan::draw(options, |fault| fault.impossible())
+    pub(crate) fn new(request: RunRequest) -> anyhow::Result<Plan> {
+        Plan::settled(request)?.draw(ON_THIS_MACHINE)
     }
 
-    fn draw(options: Options, obstacle: Obstacle) -> anyhow::Result<Plan> {
-        let mut plan = Plan::settled(options)?;
-        plan.options.pin_context();
+    /// Like [`Plan::new`], for a run in this process: it starts the agents on the hosts, if there are any.
+    pub(crate) fn for_run(request: RunRequest) -> Result<Plan, Failure> {
+        let plan = Plan::settled(request).map_err(Failure::Usage)?;
+        plan.with_agents()?.draw(ON_THIS_MACHINE).map_err(Failure::Usage)
+    }
+
+    /// The plan of a changed request, with its nodes in the same place.
+    pub(crate) fn varied(&self, change: impl FnOnce(&mut RunRequest)) -> anyhow::Result<Plan> {
+        let mut request = self.to_request();
+        change(&mut request);
+        let mut plan = Plan::settled(request)?;
+        plan.placement = self.placement.clone();
+        plan.draw(ON_THIS_MACHINE)
+    }
+
+    /// The request for exactly this plan, as `plan.toml` has it.
+    pub(crate) fn to_request(&self) -> RunRequest {
+        RunRequest {
+            nodes: Some(self.nodes.clone()),
+            time_limit_ms: Some(self.time_limit_ms),
+            concurrency: Some(self.concurrency),
+            rate: Some(self.rate),
+            operation_timeout_ms: Some(self.operation_timeout_ms),
+            seed: Some(self.seed),
+            ..self.options.clone()
+        }
+    }
+
+    /// The same plan with the faults that its seed draws.
+    fn redrawn(&self) -> anyhow::Result<Plan> {
+        self.clone().settle()?.draw(ON_THIS_MACHINE)
+    }
+
+    fn draw(self, obstacle: Obstacle) -> anyhow::Result<Plan> {
+        let mut plan = self;
+        plan.pin_context();
         let file = plan.options.schedule_file.take();
         let constraints = plan.constraints(obstacle);
         let drawn = if plan.schedule.is_empty() {
@@ -161,7 +209,7 @@ impl Plan {
             plan.schedule.is_empty() && plan.nemesis_interval_ms.is_none() && !plan.faults.is_empty();
         plan.entries = entries(&plan.options.faults, plan.target)?;
         if plan.schedule.is_empty() && plan.nemesis.iter().any(|name| name == failpoints::SET) {
-            failpoints::aim(plan.options.seed, &mut plan.options.faults, &plan.entries);
+            failpoints::aim(plan.seed, &mut plan.options.faults, &plan.entries);
         }
         Ok(plan)
     }
@@ -170,8 +218,13 @@ impl Plan {
     ///
     /// # Errors
     /// When something is unknown or out of range.
-    pub(crate) fn settled(options: Options) -> anyhow::Result<Plan> {
-        let mut plan = Plan::resolve(options)?;
+    pub(crate) fn settled(request: RunRequest) -> anyhow::Result<Plan> {
+        Plan::resolve(request)?.settle()
+    }
+
+    /// Fills in what a new plan records, and a stored one has as it is.
+    fn settle(self) -> anyhow::Result<Plan> {
+        let mut plan = self;
         let options = &mut plan.options;
         options.workload = Some(plan.workload.name().to_owned());
         if plan.target.is_ours() {
@@ -194,77 +247,25 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Finds the entries that the options name, and checks that they go together.
-    fn resolve(mut options: Options) -> anyhow::Result<Plan> {
-        let target = target_and_fault_lookup::target(&options.target)?;
-        check_own_faults(target)?;
-        attach::settle(&mut options, target)?;
-        hosts::settle(&mut options, target)?;
-        nodes::settle(&mut options, target)?;
-        let isolation = isolation(options.isolation.as_deref(), target)?;
-        options.isolation = isolation.map(str::to_owned);
-        let workload = workload(options.workload.as_deref(), target, !options.attach.is_empty())?;
-        let unset = target_defaults::settle(&mut options, target.run_defaults_for(workload.object()));
-        check_settings(&options, workload)?;
-        if options.reads == Reads::Local && !target.reads_locally() {
-            bail!(
-                "target `{}` has no local reads: leave out --reads local",
-                target.name()
-            );
-        }
-        let (workload, models) = checks::at_level(&mut options, workload, target)?;
-        let own_options = [
-            ("--snapshot-entries", options.snapshot_entries.is_some()),
-            ("--lease-reads", options.lease_reads),
-            ("--invariants", options.invariants),
-            ("--defect", options.defect.is_some()),
-        ];
-        if let Some((option, _)) = own_options.iter().find(|(_, given)| *given)
-            && !target.is_ours()
-        {
-            let ours = target_and_fault_lookup::targets().filter(|target| target.is_ours());
-            let ours: Vec<_> = ours.map(|target| target.name()).collect();
-            bail!(
-                "`{option}` is for our own servers ({}), not for `{}`",
-                ours.join(", "),
-                target.name()
-            );
-        }
-        if options.invariants && options.names_other_programs() {
-            bail!(
-                "only steps of nodes that this program runs can be checked: leave out --invariants, or --binary, --binary-b, --hosts and --attach"
-            );
-        }
-        let defect = options
-            .defect
-            .as_deref()
-            .map(|name| defect(name, target))
-            .transpose()?;
-        check_ranges(&options)?;
-        let plan = Plan {
-            target,
-            workload,
-            models,
-            isolation,
-            defect,
-            network: match options.attach.is_empty() {
-                true if !options.hosts.is_empty() => NetworkChoice::Switch,
-                true => options.network.parse().map_err(anyhow::Error::msg)?,
-                false => NetworkChoice::Attached,
-            },
-            entries: entries(&options.faults, target)?,
-            is_paced: false,
-            unset,
-            options,
-        };
-        plan.check_thresholds()?;
-        Ok(plan)
+    /// The name of the target with its variant, or the path of its definition.
+    pub(crate) fn target_as_named(&self) -> &str {
+        &self.options.target
+    }
+
+    /// May nodes run another program than the one that the target finds here?
+    pub(crate) fn names_other_programs(&self) -> bool {
+        self.binary.is_some() || self.binary_b.is_some() || !self.placement.is_local()
+    }
+
+    /// How long clients work.
+    pub(crate) fn time_limit(&self) -> Duration {
+        Duration::from_millis(self.time_limit_ms)
     }
 
     /// How long the load may last if the system sets the pace, in milliseconds.
     pub(crate) fn longest_ms(&self) -> u64 {
         match self.unset.time_limit {
-            true => target_defaults::LONGEST_MS.max(self.time_limit_ms),
+            true => LONGEST_MS.max(self.time_limit_ms),
             false => self.time_limit_ms,
         }
     }
@@ -294,12 +295,8 @@ impl Plan {
             target: self.target,
             network: self.network,
             has_other_program: self.binary_b.is_some(),
-            has_containers: self.has_containers(),
-            obstacle: if self.hosts.is_empty() {
-                obstacle
-            } else {
-                hosts::obstacle
-            },
+            placement: &self.placement,
+            obstacle,
         }
     }
 
@@ -308,7 +305,7 @@ impl Plan {
     /// # Errors
     /// When one was asked for by name and is not possible.
     pub(crate) fn kinds(&self) -> anyhow::Result<Vec<FaultKind>> {
-        let constraints = self.constraints(|fault| fault.impossible());
+        let constraints = self.constraints(ON_THIS_MACHINE);
         Ok(constraints.kinds(&self.nemesis)?.0)
     }
 
@@ -410,130 +407,6 @@ fn check_own_faults(target: &dyn Target) -> anyhow::Result<()> {
             target.name()
         ),
     }
-}
-
-/// A function that the workload needs and the target does not have. Without one, they fit together.
-pub(crate) fn missing_function(workload: &dyn Workload, target: &dyn Target) -> Option<&'static str> {
-    let offered = target.functions(workload.object());
-    let mut needed = workload.functions().iter().copied();
-    needed.find(|f| !offered.contains(f))
-}
-
-/// The workloads that may run without being named: those that fit the target. A compaction discards the history of all
-/// keys, so on an attached cluster they are only those that never compact.
-///
-/// # Errors
-/// When there is none.
-pub(crate) fn fitting_workloads(
-    target: &dyn Target,
-    is_attached: bool,
-) -> anyhow::Result<Vec<&'static dyn Workload>> {
-    let fitting = name_lookup::workloads().filter(|workload| missing_function(*workload, target).is_none());
-    let (compacting, others): (Vec<_>, Vec<_>) =
-        fitting.partition(|workload| is_attached && workload.functions().contains(&"compact"));
-    match (others.is_empty(), compacting.first()) {
-        (false, _) => Ok(others),
-        (true, None) => bail!("no workload fits target `{}`", target.name()),
-        (true, Some(workload)) => bail!(
-            "every workload that fits target `{}` compacts, which discards the history of all keys of the attached cluster: \
-             if that is fine, name one, such as `{}`",
-            target.name(),
-            workload.name()
-        ),
-    }
-}
-
-/// The workload asked for, or the first that fits the target.
-fn workload(
-    asked: Option<&str>,
-    target: &dyn Target,
-    is_attached: bool,
-) -> anyhow::Result<&'static dyn Workload> {
-    let Some(name) = asked else {
-        return Ok(fitting_workloads(target, is_attached)?[0]);
-    };
-    let workload = name_lookup::workload(name)?;
-    if let Some(missing) = missing_function(workload, target) {
-        bail!(
-            "workload `{name}` needs `{missing}` on a {}, which target `{}` does not have",
-            workload.object(),
-            target.name()
-        );
-    }
-    Ok(workload)
-}
-
-/// The isolation level asked for, or the default of a target that has any.
-fn isolation(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<Option<&'static str>> {
-    let known = target.isolations();
-    let Some(asked) = asked else {
-        return Ok(known.first().copied());
-    };
-    if known.is_empty() {
-        bail!(
-            "target `{}` has no isolation levels: leave out --isolation",
-            target.name()
-        );
-    }
-    let level = known.iter().copied().find(|level| *level == asked);
-    let what = format!("isolation level of target `{}`", target.name());
-    level
-        .map(Some)
-        .with_context(|| unknown(&what, asked, known.iter().copied()))
-}
-
-/// Refuses settings that the workload would ignore, and those out of range.
-fn check_settings(options: &Options, workload: &dyn Workload) -> anyhow::Result<()> {
-    let settings = options.settings();
-    let topology = options.topology.as_ref().map(|_| partita_workloads::TOPOLOGY);
-    if let Some(name) = settings
-        .given()
-        .chain(topology)
-        .find(|name| !workload.settings().contains(name))
-    {
-        let heeding = name_lookup::workloads().filter(|workload| workload.settings().contains(&name));
-        let heeding: Vec<_> = heeding.map(|workload| workload.name()).collect();
-        bail!(
-            "--{name} is for the workloads {}, not for `{}`",
-            heeding.join(", "),
-            workload.name()
-        );
-    }
-    match settings.key_skew {
-        Some(skew) if !(1.0..=KEY_SKEW_MAX).contains(&skew) => {
-            bail!("--key-skew {skew} is out of range: 1 to {KEY_SKEW_MAX}")
-        }
-        _ => Ok(()),
-    }
-}
-
-/// The defect of this name, if the target can have it.
-fn defect(name: &str, target: &dyn Target) -> anyhow::Result<&'static Defect> {
-    let fitting = || Defect::all().filter(|defect| defect.fits(target.name()));
-    fitting()
-        .find(|defect| defect.name == name)
-        .with_context(|| unknown("defect", name, fitting().map(|defect| defect.name)))
-}
-
-fn check_ranges(options: &Options) -> anyhow::Result<()> {
-    let concurrency = options.concurrency;
-    if !(1..=CONCURRENCY_MAX).contains(&concurrency) {
-        bail!("--concurrency {concurrency} is out of range: 1 to {CONCURRENCY_MAX}");
-    }
-    let rate = options.rate;
-    if !(0.0..=RATE_MAX).contains(&rate) {
-        bail!("--rate {rate} is out of range: 0 to {RATE_MAX}");
-    }
-    if options
-        .nemesis_interval_ms
-        .is_some_and(|interval| !INTERVALS_MS.contains(&interval))
-    {
-        bail!("--nemesis-interval is out of range: 100ms to 1h");
-    }
-    if !(1..=TIME_LIMIT_MS_MAX).contains(&options.time_limit_ms) {
-        bail!("--time-limit is out of range: more than 0, at most 24h");
-    }
-    Ok(())
 }
 
 #[cfg(test)]

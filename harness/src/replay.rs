@@ -71,9 +71,10 @@ pub(crate) fn replay(
     let plan = Plan::read(&file).map_err(Failure::Usage)?;
     let original = Original::read(&run).map_err(Failure::Usage)?;
     let words = ["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
+    let timeout = run_subprocess::run_timeout(&plan);
     let (mut counts, mut runs) = (Counts::default(), Vec::new());
     for number in 1..=times {
-        let outcome = run_subprocess::run_words(&words, &plan, runs_dir).unwrap_or_else(|error| Outcome {
+        let outcome = run_subprocess::run_words(&words, timeout, runs_dir).unwrap_or_else(|error| Outcome {
             verdict: Verdict::HarnessFailure,
             reason: format!("{error:#}"),
             ..Outcome::default()

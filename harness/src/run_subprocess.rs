@@ -20,17 +20,17 @@ use serde::de::DeserializeOwned;
 
 use crate::console::STEP_SUMMARY;
 use crate::own_executable;
-use crate::plan::{Options, Plan};
+use crate::plan::{LONGEST_MS, Plan, RunRequest};
 use crate::verdict::{CheckKind, EndReason};
 
 /// How long a run may take apart from its load and its checker: to start, to recover and to write its report.
-const BESIDE_LOAD: Duration = Duration::from_secs(180);
+const OVERHEAD: Duration = Duration::from_secs(180);
 /// The time allowed for the checker if the options are not known.
 const CHECKER_TIME: Duration = Duration::from_secs(60);
 /// How often to ask whether a child is still needed.
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 /// How much of a child's standard error is quoted, in bytes.
-const COMPLAINT_BYTES_MAX: usize = 4_000;
+const STDERR_BYTES_MAX: usize = 4_000;
 
 /// The members that are needed from the output of `partita run --json`.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -134,30 +134,35 @@ pub(crate) fn ours(mut command: Command, arguments: &[&OsStr]) -> Command {
 /// The timeout for a child with this much load and default options.
 pub(crate) fn timeout(load: Duration) -> Duration {
     load.saturating_mul(2)
-        .saturating_add(BESIDE_LOAD)
+        .saturating_add(OVERHEAD)
         .saturating_add(CHECKER_TIME)
 }
 
-/// The timeout for a run with these options.
-pub(crate) fn run_timeout(options: &Options) -> Duration {
-    // A run whose options are refused ends at once.
-    let Ok(plan) = Plan::settled(options.clone()) else {
-        return BESIDE_LOAD;
-    };
+/// The timeout for a run that makes its own plan of this request.
+pub(crate) fn request_timeout(request: &RunRequest) -> Duration {
+    match Plan::settled(request.clone()) {
+        Ok(plan) => run_timeout(&plan),
+        // The child may know a target that this process doesn't, as in a test.
+        Err(_) => timeout(Duration::from_millis(request.time_limit_ms.unwrap_or(LONGEST_MS))),
+    }
+}
+
+/// The timeout for a run with this plan.
+pub(crate) fn run_timeout(plan: &Plan) -> Duration {
     // Kubernetes may wait for five minutes before it restarts a container, and they may be restarted one by one.
-    let restarts = plan.containers().count() as u64 * 360_000;
+    let restarts = plan.placement.containers().len() as u64 * 360_000;
     let its_own = plan
         .checker_time_ms
         .saturating_add(plan.operation_timeout_ms)
         .saturating_add(restarts);
     Duration::from_millis(plan.longest_ms())
         .saturating_mul(2)
-        .saturating_add(BESIDE_LOAD)
+        .saturating_add(OVERHEAD)
         .saturating_add(Duration::from_millis(its_own))
 }
 
 /// Runs `partita run` as a child process and returns its result. `program` is [`partita`] or another build, and `words` is
-/// a command line that gives `options`. Once `is_needless` returns true, the run is interrupted.
+/// its command line. Once `is_cancelled` returns true, the run is interrupted.
 ///
 /// The calling thread must live as long as the run.
 ///
@@ -166,22 +171,22 @@ pub(crate) fn run_timeout(options: &Options) -> Duration {
 pub(crate) fn run_program(
     mut program: Command,
     words: &[impl AsRef<OsStr>],
-    options: &Options,
+    timeout: Duration,
     runs_dir: &Path,
-    is_needless: &dyn Fn() -> bool,
+    is_cancelled: &dyn Fn() -> bool,
 ) -> anyhow::Result<Outcome> {
     program.args(words).args(["--json", "--quiet", "--runs-dir"]);
     program.arg(runs_dir);
-    json_until(program, run_timeout(options), is_needless)
+    json_until(program, timeout, is_cancelled)
 }
 
 /// [`run_program`] with this program, to the end.
 pub(crate) fn run_words(
     words: &[impl AsRef<OsStr>],
-    options: &Options,
+    timeout: Duration,
     runs_dir: &Path,
 ) -> anyhow::Result<Outcome> {
-    run_program(partita()?, words, options, runs_dir, &|| false)
+    run_program(partita()?, words, timeout, runs_dir, &|| false)
 }
 
 /// [`run_program`] with this program, a plan, and more options.
@@ -189,7 +194,7 @@ pub(crate) fn run(
     plan: &Plan,
     runs_dir: &Path,
     options: &[&str],
-    is_needless: &dyn Fn() -> bool,
+    is_cancelled: &dyn Fn() -> bool,
 ) -> anyhow::Result<Outcome> {
     let cannot = || format!("can't write to `{}`", runs_dir.display());
     fs::create_dir_all(runs_dir).with_context(cannot)?;
@@ -198,7 +203,7 @@ pub(crate) fn run(
     fs::write(&file, toml::to_string(plan)?).with_context(cannot)?;
     let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
     words.extend(options.iter().map(OsStr::new));
-    let outcome = run_program(partita()?, &words, plan, runs_dir, is_needless);
+    let outcome = run_program(partita()?, &words, run_timeout(plan), runs_dir, is_cancelled);
     fs::remove_file(&file).with_context(cannot)?;
     outcome
 }
@@ -213,12 +218,12 @@ pub(crate) fn json<T: DeserializeOwned>(command: Command, timeout: Duration) -> 
     json_until(command, timeout, &|| false)
 }
 
-/// Like [`json`], but interrupts the command once `is_needless` returns true. It then heals its faults and ends, as
+/// Like [`json`], but interrupts the command once `is_cancelled` returns true. It then heals its faults and ends, as
 /// after Ctrl-C.
 fn json_until<T: DeserializeOwned>(
     mut command: Command,
     timeout: Duration,
-    is_needless: &dyn Fn() -> bool,
+    is_cancelled: &dyn Fn() -> bool,
 ) -> anyhow::Result<T> {
     let mut child = command
         .stdin(Stdio::null())
@@ -247,12 +252,12 @@ fn json_until<T: DeserializeOwned>(
     let mut is_interrupted = false;
     loop {
         let left = deadline.saturating_duration_since(std::time::Instant::now());
-        match results.recv_timeout(left.min(ASK_EVERY)) {
+        match results.recv_timeout(left.min(POLL_EVERY)) {
             Ok((number, bytes)) => printed[number] = bytes,
             Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) if !left.is_zero() => {
                 // A second signal would end it at once.
-                if !is_interrupted && is_needless() {
+                if !is_interrupted && is_cancelled() {
                     is_interrupted = kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGTERM).is_ok();
                 }
             }
@@ -266,15 +271,15 @@ fn json_until<T: DeserializeOwned>(
         }
     }
     let status = child.wait().context("can't get the exit status of the run")?;
-    let [out, complaint] = printed;
+    let [out, stderr] = printed;
     // A child without a result prints an error object instead.
     let refused = serde_json::from_slice::<Refused>(&out).is_ok();
     let result = (!refused).then(|| serde_json::from_slice(&out).ok()).flatten();
     result.ok_or_else(|| {
-        let complaint = String::from_utf8_lossy(&complaint);
-        let complaint = complaint.trim();
-        let from = complaint.ceil_char_boundary(complaint.len().saturating_sub(COMPLAINT_BYTES_MAX));
-        anyhow::anyhow!("{status}: {}", &complaint[from..])
+        let stderr = String::from_utf8_lossy(&stderr);
+        let stderr = stderr.trim();
+        let from = stderr.ceil_char_boundary(stderr.len().saturating_sub(STDERR_BYTES_MAX));
+        anyhow::anyhow!("{status}: {}", &stderr[from..])
     })
 }
 
@@ -290,6 +295,7 @@ pub(crate) fn end_with(parent: i32) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::tests::request;
 
     #[test]
     fn what_is_only_late_is_distinguished_from_what_is_wrong() {
@@ -320,13 +326,18 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", script]).current_dir(folder.path());
         let is_ready = || folder.path().join("ready").exists();
-        assert_eq!(json_until::<u32>(command, BESIDE_LOAD, &is_ready).unwrap(), 1);
+        assert_eq!(json_until::<u32>(command, OVERHEAD, &is_ready).unwrap(), 1);
     }
 
     #[test]
     fn a_checker_with_much_time_is_waited_for() {
-        let line = "run --time-limit 30s --operation-timeout 2s --checker-time 600s";
-        let options = Options::parse(line.split(' ')).unwrap();
-        assert_eq!(run_timeout(&options), Duration::from_secs(60 + 180 + 600 + 2));
+        let request = request("--time-limit 30s --operation-timeout 2s --checker-time 600s").unwrap();
+        assert_eq!(request_timeout(&request), Duration::from_secs(60 + 180 + 600 + 2));
+    }
+
+    #[test]
+    fn a_long_run_of_a_target_that_only_the_child_knows_is_waited_for() {
+        let request = request("my-store --time-limit 600s").unwrap();
+        assert_eq!(request_timeout(&request), Duration::from_secs(1200 + 180 + 60));
     }
 }

@@ -1,6 +1,6 @@
 //! Runs the trials of one bug: in virtual time, in real processes, or as hunts.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, bail};
@@ -16,7 +16,7 @@ use crate::files;
 use crate::hunt;
 use crate::hunt::run_episodes::Search;
 use crate::hunt::{Hunt, VARIED};
-use crate::plan::{self, OnViolation, Options, Plan, missing_function};
+use crate::plan::{self, OnViolation, Plan, RunRequest, missing_function};
 use crate::run_subprocess;
 
 /// The faults of a trial in real processes.
@@ -136,32 +136,33 @@ impl Experiment<'_> {
 
     /// One run, which ends at the first violation.
     fn run(&self, faults: Faults<'_>, seed: u64) -> anyhow::Result<Trial> {
-        let mut file = PathBuf::new();
         let mut options = match faults {
-            Faults::Named(name) | Faults::BesideHunt(name) => Options {
+            Faults::Named(name) | Faults::BesideHunt(name) => RunRequest {
                 invariants: matches!(faults, Faults::BesideHunt(_)),
                 nemesis: vec![name.to_owned()],
-                nodes: plan::node_names(self.settings.nodes),
+                nodes: Some(plan::node_names(self.settings.nodes)),
                 workload: self.workload().map(str::to_owned),
-                ..Options::default()
+                ..RunRequest::default()
             },
             Faults::Schedule(schedule) => {
-                file = self
+                let file = self
                     .directory
                     .join(format!("{}-{}.toml", schedule.protocol, schedule.defect));
                 files::save(&file, schedule.text)?;
-                Options {
-                    schedule_file: Some(file.clone()),
-                    ..schedule.options()?
+                RunRequest {
+                    schedule_file: Some(file),
+                    ..schedule.request()
                 }
             }
         };
         options.target = self.protocol.name().to_owned();
         options.defect = self.defect.map(|defect| defect.name.to_owned());
-        options.time_limit_ms = self.settings.time_limit.as_millis() as u64;
-        options.seed = seed;
+        options.time_limit_ms = Some(self.settings.time_limit.as_millis() as u64);
+        options.seed = Some(seed);
         options.on_violation = OnViolation::Stop;
-        let outcome = run_subprocess::run_words(&plan::words(&options, &file)?, &options, self.directory)
+        let timeout = run_subprocess::run_timeout(&Plan::settled(options.clone())?);
+        // Not as a plan file, whose faults have fixed times: a trial is paced as a user's run is.
+        let outcome = run_subprocess::run_words(&options.words(), timeout, self.directory)
             .with_context(|| format!("the run with seed {seed}"))?;
         if matches!(outcome.verdict, Verdict::Unknown | Verdict::HarnessFailure) {
             bail!(
@@ -188,12 +189,12 @@ impl Experiment<'_> {
     /// Trials that are hunts, and so choose their own faults.
     pub(super) fn by_hunts(&self) -> anyhow::Result<Row> {
         let (settings, protocol, defect) = (self.settings, self.protocol, self.defect);
-        let options = |seed| Options {
+        let options = |seed| RunRequest {
             target: protocol.name().to_owned(),
             defect: defect.map(|defect| defect.name.to_owned()),
-            nodes: plan::node_names(settings.nodes),
-            seed,
-            ..hunt::default_options()
+            nodes: Some(plan::node_names(settings.nodes)),
+            seed: Some(seed),
+            ..hunt::default_request()
         };
         // What this machine allows has to be found out before there are threads.
         Plan::new(options(0))?;
@@ -203,7 +204,7 @@ impl Experiment<'_> {
                 .directory
                 .join(format!("hunt-{}-{name}-{seed}", protocol.name()));
             let varied = VARIED.map(str::to_owned).into();
-            let mut hunt = Hunt::begin(&directory, options(seed), varied)?;
+            let mut hunt = Hunt::begin(&directory, hunt::plan(options(seed))?, varied)?;
             let search = Search {
                 time: settings.time_limit,
                 jobs: 1,

@@ -2,7 +2,7 @@
 
 use partita_checker::Verdict;
 
-use super::{Failure, print, print_json, say};
+use super::{Failure, print, print_json, run_options, say};
 use crate::compare::gather_results::Sides;
 use crate::compare::table;
 
@@ -18,7 +18,7 @@ pub(super) struct Arguments {
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let progress: fn(&str) = if arguments.json { |_| () } else { say };
-    let sides = arguments.sides.measure(progress, say)?;
+    let sides = arguments.sides.measure(run_options::parse, progress, say)?;
     let (base, others) = (&sides[0], &sides[1..]);
     if arguments.json {
         print_json(&table::json(base, others));

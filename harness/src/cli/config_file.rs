@@ -147,7 +147,7 @@ fn is(name: &str, option: &str) -> bool {
 }
 
 /// What an argument is called in the file.
-fn name_of(arg: &Arg) -> &str {
+pub(super) fn name_of(arg: &Arg) -> &str {
     arg.get_long().unwrap_or(arg.get_id().as_str())
 }
 

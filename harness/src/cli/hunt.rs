@@ -4,25 +4,27 @@ mod on_machines;
 mod output;
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::{Context, ensure};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
 use serde_json::json;
 
-use super::{Failure, last_run, print_json, say, units};
+use super::{Failure, last_run, print_json, run_options, say, units};
 use crate::console::json_result;
 use crate::files;
 use crate::hunt::directory::HuntDir;
 use crate::hunt::reproduce::{Reproduction, reproduce};
 use crate::hunt::run_episodes::Search;
+use crate::hunt::saved_state::Corpus;
 use crate::hunt::summary::HuntSummary;
-use crate::hunt::{self, EPISODE, FAULTS, Hunt};
+use crate::hunt::{self, EPISODE_SECONDS, FAULTS, Hunt};
 use crate::night::directory::RESULT;
 use crate::night::shard::Shard;
-use crate::plan::Options;
+use crate::plan::{Plan, RunRequest};
 use crate::progress::{self, Progress};
 use crate::remote::{Machines, send_results};
 use crate::run::directory;
@@ -31,7 +33,7 @@ use crate::run::program_fingerprints::Programs;
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
 #[command(mut_arg("nemesis", |arg| arg.default_value(FAULTS)))]
-#[command(mut_arg("time_limit_ms", |arg| arg.default_value(EPISODE).hide_default_value(false).help("How long clients work in each episode")))]
+#[command(mut_arg("time_limit_ms", |arg| arg.default_value(format!("{EPISODE_SECONDS}s")).hide_default_value(false).help("How long clients work in each episode")))]
 #[command(mut_arg("invariants", |arg| arg.hide(true)))]
 #[command(mut_arg("nemesis_interval_ms", |arg| arg.hide(true)))]
 #[command(mut_arg("nemesis_flip_flop", |arg| arg.hide(true)))]
@@ -74,7 +76,7 @@ pub(super) struct Arguments {
     #[arg(long, hide = true, requires = "shard", value_parser = units::duration)]
     linger: Option<Duration>,
     #[command(flatten)]
-    options: Options,
+    request: RunRequest,
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]
     json: bool,
@@ -118,33 +120,64 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     ended
 }
 
-fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let (options, time, json) = (arguments.options.clone(), arguments.time, arguments.json);
-    let options = match &arguments.plan {
-        Some(file) => hunt::options::like_run(file, options, &arguments.given.0).map_err(Failure::Usage)?,
-        None => options,
+/// What the command line asks for, with or without `--plan`.
+fn request(arguments: &Arguments) -> anyhow::Result<RunRequest> {
+    let (typed, given) = (arguments.request.clone(), &arguments.given.0);
+    let Some(file) = &arguments.plan else {
+        return Ok(typed);
     };
+    let run = run_options::command();
+    let mut ids = run.get_arguments().map(|arg| arg.get_id().as_str());
+    ensure!(
+        ids.all(|id| !given.contains(id) || ["nemesis", "time_limit_ms", "seed"].contains(&id)),
+        "--plan gives the options of `run`: beside it, give only --nemesis, --time-limit and --seed"
+    );
+    hunt::options::like_run(file, typed, given.contains("nemesis"))
+}
+
+/// The hunt in this directory, with its stored options.
+fn resume(directory: &Path) -> anyhow::Result<Hunt> {
+    let dir = HuntDir::resume(directory)?;
+    let request = run_options::parse_command(&dir.corpus.command)
+        .with_context(|| format!("the command of the hunt in `{}`", directory.display()))?;
+    Hunt::new(dir, Plan::new(request)?)
+}
+
+/// A shard of the hunt in the file `like`.
+fn begin_shard(directory: &Path, like: &Path, shard: Shard) -> anyhow::Result<Hunt> {
+    let about = || format!("`{}`", like.display());
+    let corpus = Corpus::parse(&std::fs::read_to_string(like).with_context(about)?).with_context(about)?;
+    let request = run_options::parse_command(&corpus.command)?;
+    Hunt::begin_shard(directory, request, corpus.varied, shard.number)
+}
+
+fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
+    let (given, time, json) = (&arguments.given.0, arguments.time, arguments.json);
+    let request = request(arguments).map_err(Failure::Usage)?;
     let hunt = match (&arguments.resume, arguments.like.as_ref().zip(arguments.shard)) {
-        (Some(directory), _) => Hunt::resume(directory),
-        (None, Some((like, shard))) => Hunt::begin_shard(&arguments.dir, like, shard.number),
+        (Some(directory), _) => resume(directory),
+        (None, Some((like, shard))) => begin_shard(&arguments.dir, like, shard),
         (None, None) => {
             // Bad options are reported before anything is written.
-            let names_faults = arguments.plan.is_some() || arguments.given.0.contains("nemesis");
+            let names_faults = arguments.plan.is_some() || given.contains("nemesis");
             let (jobs, are_remote) = (arguments.jobs.map(usize::from), arguments.machines.are_remote());
             let plan =
-                hunt::options::check(&options, names_faults, jobs, are_remote).map_err(Failure::Usage)?;
+                hunt::options::check(&request, names_faults, jobs, are_remote).map_err(Failure::Usage)?;
+            let (directory, varied) = (hunt::stamped(&arguments.dir), hunt::varied(&request, given));
             if are_remote {
-                let corpus = hunt::not_begun(options, &arguments.given.0).map_err(Failure::Usage)?;
-                return on_machines::main(arguments, &corpus, &hunt::stamped(&arguments.dir));
+                let corpus = hunt::initial_state(&plan, varied).map_err(Failure::Usage)?;
+                return on_machines::main(arguments, &corpus, &directory);
             }
             for (node, container) in Programs::locate(&plan)?.containers {
                 say(&format!("{node} is {container}"));
             }
-            Hunt::open(
-                &arguments.dir,
-                hunt::options::pinned(options, &plan),
-                &arguments.given.0,
-            )
+            if HuntDir::exists(&directory) {
+                let hunt = resume(&directory).map_err(Failure::Usage)?;
+                hunt.check_same(&directory, &plan, varied, given.contains("seed"))
+                    .map(|()| hunt)
+            } else {
+                Hunt::begin(&directory, plan, varied)
+            }
         }
     };
     let mut hunt = hunt.map_err(Failure::Usage)?.with_possible_faults()?;

@@ -14,7 +14,7 @@ use super::{Failure, check_target, print, print_json};
 use crate::consistency::Consistency;
 use crate::failure::usage;
 use crate::name_lookup::{self, LISTS};
-use crate::plan::{self, Plan};
+use crate::plan::{Plan, RunRequest};
 use crate::target_and_fault_lookup;
 
 /// Arguments of `list`.
@@ -73,7 +73,11 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 
 /// The workloads, faults and variants that a target has.
 fn offered(definition: &str) -> anyhow::Result<String> {
-    let possible = plan::Options::parse(["run", definition, "--nemesis", "all"]).and_then(Plan::new)?;
+    let possible = Plan::new(RunRequest {
+        target: definition.to_owned(),
+        nemesis: vec!["all".to_owned()],
+        ..RunRequest::default()
+    })?;
     let target = possible.target;
     let can = check_target::possibilities(target, &possible);
     let mut text = format!("{}: {}\n{can}", target.name(), target.summary());

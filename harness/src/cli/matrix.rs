@@ -1,5 +1,6 @@
 //! `partita matrix FILE.toml`: many runs, one verdict.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -8,18 +9,24 @@ use partita_checker::Verdict;
 
 use super::clean::remove_old;
 use super::terminal::{self, BOLD};
-use super::{Failure, print, print_json, say, simulate, units};
+use super::{Failure, print, print_json, run_options, say, simulate, units};
 use crate::console;
 use crate::failure::usage;
 use crate::files;
-use crate::matrix::{self, NightOptions, on_machines, scheduler};
-use crate::night::cell::CellResult;
+use crate::matrix::{self, NightOptions, Parsers, on_machines, scheduler};
+use crate::night::cell::{CellResult, Kind};
 use crate::night::directory::{Night, NightDir};
 use crate::night::summary::{NightSummary, json};
 use crate::night::{self, markdown};
+use crate::plan::RunRequest;
 use crate::remote::{Machines, Progress, send_results};
 use crate::run::retention::Retention;
 use crate::units::stamp;
+
+pub(crate) const PARSERS: Parsers = Parsers {
+    run: run_options::parse,
+    simulation: simulate::check,
+};
 
 /// Arguments of `matrix`.
 #[derive(clap::Args)]
@@ -63,7 +70,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             } else {
                 say as fn(&str)
             };
-            let night = matrix::plan(&arguments.night, simulate::check, warn).map_err(Failure::Usage)?;
+            let night = matrix::plan(&arguments.night, PARSERS, warn).map_err(Failure::Usage)?;
             let work = on_machines::work(machines, &arguments.night, &night).map_err(Failure::Usage)?;
             let job = machines.job(&work).map_err(Failure::Usage)?;
             if arguments.dry_run {
@@ -112,12 +119,23 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             dir.directory.display()
         ));
     }
-    scheduler::run_all(&mut dir, &|number, done| {
+    let requests = stored_requests(&dir);
+    scheduler::run_all(&mut dir, &requests, &|number, done| {
         if !arguments.json {
             say(&line(&format!("{}/{all}", number + 1), done));
         }
     })?;
     finish(arguments, &dir)
+}
+
+/// What the remaining runs of a night ask for. A run whose words are wrong says so itself, and fails only its own cell.
+fn stored_requests(dir: &NightDir) -> BTreeMap<usize, RunRequest> {
+    let request = |number: usize| {
+        let cell = &dir.night.cells[number];
+        let words = cell.tries.first().filter(|_| cell.kind == Kind::Run)?;
+        Some((number, run_options::parse_command(words).ok()?))
+    };
+    dir.to_do().into_iter().filter_map(request).collect()
 }
 
 fn finish(arguments: &Arguments, dir: &NightDir) -> Result<Verdict, Failure> {

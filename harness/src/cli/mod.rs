@@ -26,7 +26,7 @@ mod list;
 mod maelstrom;
 mod man;
 #[cfg(target_os = "linux")]
-mod matrix;
+pub(crate) mod matrix;
 #[cfg(target_os = "linux")]
 mod merge;
 #[cfg(not(target_os = "linux"))]
@@ -40,6 +40,8 @@ mod replay;
 mod report;
 #[cfg(target_os = "linux")]
 pub(crate) mod run;
+#[cfg(target_os = "linux")]
+pub(crate) mod run_options;
 #[cfg(target_os = "linux")]
 mod send_shard;
 mod serve;

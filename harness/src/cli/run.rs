@@ -13,8 +13,7 @@ use partita_reports::run::Summary;
 use super::{Failure, config_file, last_run, say, terminal};
 use crate::files;
 use crate::maelstrom_store::Store;
-use crate::plan::{Options, Plan, hosts};
-use crate::run::deployment;
+use crate::plan::{Plan, RunRequest};
 use crate::run::directory::Location;
 use crate::run::gossip_stats::Figures;
 use crate::run::phases;
@@ -25,7 +24,7 @@ use crate::run::setup::RunContext;
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     #[command(flatten)]
-    options: Options,
+    request: RunRequest,
     /// Run the plan in this file (the `plan.toml` of a run), with exactly its faults, instead of giving options
     #[arg(long, value_name = "FILE", conflicts_with = "planned")]
     plan: Option<PathBuf>,
@@ -49,10 +48,10 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             "--runs-dir must be valid UTF-8, as it is passed to the nodes"
         )));
     }
-    let plan = hosts::plan_with_agents(|| match &arguments.plan {
-        Some(path) => Plan::read(path),
-        None => Plan::new(arguments.options.clone()),
-    })?;
+    let plan = match &arguments.plan {
+        Some(path) => Plan::read_for_run(path)?,
+        None => Plan::for_run(arguments.request)?,
+    };
     let results = Results {
         runs_dir: &arguments.runs_dir,
         json: arguments.json,
@@ -125,7 +124,7 @@ fn announce(plan: &Plan, programs: &Programs, summary: &Summary, directory: &Pat
     for (node, container) in &programs.containers {
         say(&format!("{node} is {container}"));
     }
-    if deployment::of(plan).is_shared() && plan.nemesis.is_empty() {
+    if plan.placement.is_attached() && plan.nemesis.is_empty() {
         say(
             "no faults: a cluster that already runs gets only those that --nemesis names, and `standard` does not count",
         );

@@ -8,7 +8,7 @@ use anyhow::Context;
 use super::measurements::Side;
 use crate::failure::{Failure, usage};
 use crate::night::directory;
-use crate::plan::{DRAWN_INTERVAL_MS, Options, Plan};
+use crate::plan::{DRAWN_INTERVAL_MS, ParseOptions, Plan};
 use crate::run_subprocess;
 use crate::target_and_fault_lookup;
 
@@ -58,20 +58,28 @@ fn kind(word: &str) -> Result<Kind, Failure> {
 
 /// Whether a build has the option. One without it keeps the drawn times anyway.
 fn has_interval(build: &Command) -> bool {
-    let help = Command::new(build.get_program()).args(["run", "--help"]).output();
-    help.is_ok_and(|help| String::from_utf8_lossy(&help.stdout).contains(INTERVAL))
+    // An unknown option is refused before `--help` is reached.
+    let help = Command::new(build.get_program())
+        .args(["run", INTERVAL, "1s", "--help"])
+        .output();
+    help.is_ok_and(|help| help.status.success())
 }
 
 impl Sides {
     /// The results of each side. `progress` gets a line for each run, and `warn` one for each that fails.
-    pub(crate) fn measure(&self, progress: fn(&str), warn: fn(&str)) -> Result<Vec<Side>, Failure> {
+    pub(crate) fn measure(
+        &self,
+        parse: ParseOptions,
+        progress: fn(&str),
+        warn: fn(&str),
+    ) -> Result<Vec<Side>, Failure> {
         let kinds: Result<Vec<Kind>, _> = self.sides.iter().map(|word| kind(word)).collect();
         let mut kinds = kinds?;
         kinds.dedup();
         let read = match kinds[..] {
             [Kind::Run] => Side::of_run,
             [Kind::Night] => Side::of_night,
-            [kind] => return self.run(kind, progress, warn),
+            [kind] => return self.run(kind, parse, progress, warn),
             _ => {
                 return Err(usage!(
                     "can't compare different kinds: give only runs, only nights, only targets or only builds"
@@ -84,7 +92,14 @@ impl Sides {
 
     /// Runs every side with every seed. The order is reversed each time, so that a machine that becomes slower or faster
     /// favours no side.
-    fn run(&self, kind: Kind, progress: fn(&str), warn: fn(&str)) -> Result<Vec<Side>, Failure> {
+    fn run(
+        &self,
+        kind: Kind,
+        parse: ParseOptions,
+        progress: fn(&str),
+        warn: fn(&str),
+    ) -> Result<Vec<Side>, Failure> {
+        // The user's words go on unchanged, since another build may have other defaults.
         let words = |side: &str, seed: u64| {
             let mut words = vec!["run".to_owned()];
             words.extend((kind == Kind::Target).then(|| side.to_owned()));
@@ -92,9 +107,18 @@ impl Sides {
             words.extend(["--seed".to_owned(), seed.to_string()]);
             words
         };
+        let reserved: &[&str] = match kind {
+            Kind::Target => &["target", "seed"],
+            _ => &["seed"],
+        };
+        let mut request = parse(&self.options, reserved).map_err(Failure::Usage)?;
+        request.seed = Some(self.seed);
         let mut sides = Vec::new();
         for name in &self.sides {
-            let plan = Options::parse(words(name, self.seed)).and_then(Plan::new);
+            if kind == Kind::Target {
+                request.target.clone_from(name);
+            }
+            let plan = Plan::new(request.clone());
             sides.push((Side::new(name), plan.map_err(Failure::Usage)?));
         }
         let is_paced = sides.iter().any(|(_, plan)| plan.is_paced);
@@ -117,7 +141,8 @@ impl Sides {
                     words.extend([INTERVAL.to_owned(), format!("{DRAWN_INTERVAL_MS}ms")]);
                 }
                 let run = format!("{} with seed {seed}", side.name);
-                match run_subprocess::run_program(program, &words, plan, &self.runs_dir, &|| false) {
+                let timeout = run_subprocess::run_timeout(plan);
+                match run_subprocess::run_program(program, &words, timeout, &self.runs_dir, &|| false) {
                     Ok(outcome) => {
                         if let Err(error) = side.add_run(&format!("seed {seed}"), &outcome) {
                             warn(&format!("can't measure {run}: {error:#}"));

@@ -28,8 +28,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use anyhow::{Context, bail, ensure};
-use partita_nemesis::hosts::Host;
+use anyhow::{bail, ensure};
 use rand::RngExt;
 
 use self::directory::HuntDir;
@@ -38,20 +37,23 @@ pub(crate) use self::search_space::VARIED;
 use self::search_space::{SearchSpace, search_space};
 use crate::failure::Failure;
 use crate::own_executable::command;
-use crate::plan::{OnViolation, Options, Plan, hosts, node_names, words};
-use crate::run::deployment;
+use crate::plan::{OnViolation, Plan, RunRequest, node_names};
 use crate::units::stamp;
 
 /// The default faults: those that a correct server survives.
 pub(crate) const FAULTS: &str = "hard";
-/// The default length of an episode's load.
-pub(crate) const EPISODE: &str = "10s";
+/// The default length of an episode's load, in seconds.
+pub(crate) const EPISODE_SECONDS: u64 = 10;
 /// Clusters of our own servers for each core. Even an unoptimised build keeps up with that.
 const OURS_PER_CORE: usize = 4;
 
-/// The default options of a hunt.
-pub(crate) fn default_options() -> Options {
-    Options::parse(["run", "--nemesis", FAULTS, "--time-limit", EPISODE]).unwrap_or_default()
+/// What `partita hunt` alone asks for.
+pub(crate) fn default_request() -> RunRequest {
+    RunRequest {
+        nemesis: vec![FAULTS.to_owned()],
+        time_limit_ms: Some(EPISODE_SECONDS * 1000),
+        ..RunRequest::default()
+    }
 }
 
 /// How many clusters run at a time. One that gets too little of the machine only times out.
@@ -59,8 +61,7 @@ pub(crate) fn default_options() -> Options {
 /// # Errors
 /// When several are requested of a cluster that is attached.
 pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usize> {
-    let deployment = deployment::of(plan);
-    if deployment.is_shared() {
+    if plan.placement.is_attached() {
         ensure!(
             requested <= Some(1),
             "there is only one attached cluster: leave out --jobs"
@@ -70,7 +71,7 @@ pub(crate) fn jobs(requested: Option<usize>, plan: &Plan) -> anyhow::Result<usiz
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let default = match plan.target.is_ours() {
         // Our cores say nothing about theirs.
-        _ if deployment.has_agents() => 1,
+        _ if plan.placement.has_agents() => 1,
         true => OURS_PER_CORE * cores,
         false => cores / 2,
     };
@@ -88,105 +89,89 @@ pub(crate) struct Hunt {
     undecided: u64,
 }
 
-/// The options that all episodes have in common.
-fn common(options: Options) -> Options {
-    Options {
+/// The plan that all episodes have in common.
+pub(crate) fn plan(request: RunRequest) -> anyhow::Result<Plan> {
+    Plan::new(RunRequest {
         on_violation: OnViolation::Stop,
-        ..options
-    }
+        ..request
+    })
 }
 
-/// The state of a hunt with these options before its first episode. `given` names the options on the command line.
-pub(crate) fn not_begun(options: Options, given: &BTreeSet<String>) -> anyhow::Result<Corpus> {
-    let varied = varied(&options, given);
-    Ok(Corpus::new(words(&common(options), Path::new(""))?, varied))
+/// The state of a hunt before its first episode. It has the containers and the context that the plan found, so that a resumed
+/// hunt hits the same ones.
+pub(crate) fn initial_state(plan: &Plan, varied: BTreeSet<String>) -> anyhow::Result<Corpus> {
+    ensure!(
+        plan.fits_command_line(),
+        "the plan has a value that `partita run` refuses as an option, so the hunt could not be resumed: correct the plan"
+    );
+    Ok(Corpus::new(plan.shortest_request().words(), varied))
 }
 
 impl Hunt {
-    /// Begins a hunt like the one in this file, with a seed that depends on the shard's number.
-    pub(crate) fn begin_shard(directory: &Path, like: &Path, number: u64) -> anyhow::Result<Hunt> {
-        let about = || format!("`{}`", like.display());
-        let corpus =
-            Corpus::parse(&std::fs::read_to_string(like).with_context(about)?).with_context(about)?;
-        let mut options = Options::parse(&corpus.command)?;
-        options.seed = partita_generator::random(options.seed, &format!("shard {number}"))
-            .random::<u32>()
-            .into();
-        Hunt::begin(directory, options, corpus.varied)
+    /// Begins a shard of a hunt, with a seed that depends on its number.
+    pub(crate) fn begin_shard(
+        directory: &Path,
+        mut request: RunRequest,
+        varied: BTreeSet<String>,
+        number: u64,
+    ) -> anyhow::Result<Hunt> {
+        let of_shard = |seed| partita_generator::random(seed, &format!("shard {number}")).random::<u32>();
+        request.seed = request.seed.map(|seed| of_shard(seed).into());
+        Hunt::begin(directory, plan(request)?, varied)
     }
 
     /// The same hunt, with only the faults that are possible on its hosts.
     pub(crate) fn with_possible_faults(self) -> Result<Hunt, Failure> {
-        if self.plan.hosts.is_empty() {
+        if self.plan.placement.hosts().is_empty() {
             return Ok(self);
         }
-        // Each episode starts agents of its own. These only say which faults are possible.
-        hosts::plan_with_agents(|| Ok(self.plan.clone()))?;
-        hosts::connected().iter().for_each(Host::release);
-        let options = Options::parse(&self.dir.corpus.command).map_err(Failure::Usage)?;
-        Hunt::new(self.dir, options).map_err(Failure::Usage)
+        Hunt::new(self.dir, self.plan.with_possible_faults()?).map_err(Failure::Usage)
     }
 
-    /// Resumes the hunt in this directory if there is one, and begins a new one otherwise. `given` names the options on the
-    /// command line.
+    /// Checks that this hunt, which was found in `directory`, is the one that was asked for.
     ///
     /// # Errors
-    /// When the hunt there has other options, or as [`Hunt::begin`] and [`Hunt::resume`].
-    pub(crate) fn open(directory: &Path, options: Options, given: &BTreeSet<String>) -> anyhow::Result<Hunt> {
-        let (directory, mut varied) = (stamped(directory), varied(&options, given));
-        if !HuntDir::exists(&directory) {
-            return Hunt::begin(&directory, options, varied);
-        }
-        let hunt = Hunt::resume(&directory)?;
-        let corpus = &hunt.dir.corpus;
-        let (mut now, mut before) = (words(&common(options), Path::new(""))?, corpus.command.clone());
-        if !given.contains("seed") {
-            remove_seed(&mut now);
-            remove_seed(&mut before);
-        }
+    /// When it has other options.
+    pub(crate) fn check_same(
+        &self,
+        directory: &Path,
+        plan: &Plan,
+        mut varied: BTreeSet<String>,
+        is_seed_given: bool,
+    ) -> anyhow::Result<()> {
+        let corpus = &self.dir.corpus;
+        // As they are stored: a host name may have another address by now.
+        let words = |plan: &Plan| {
+            let seed = is_seed_given.then_some(plan.seed);
+            RunRequest {
+                seed,
+                ..plan.shortest_request()
+            }
+            .words()
+        };
         // Hunts of older versions never varied the workload, and are resumed that way.
         varied.retain(|name| name != "workload" || corpus.varied.contains(name));
-        if (now, &varied) != (before, &corpus.varied) {
+        if words(plan) != words(&self.plan) || varied != corpus.varied {
             bail!(
                 "the hunt in `{}` has other options (`{}`): name another --dir, or use --resume",
                 directory.display(),
                 command(&corpus.command)
             );
         }
-        Ok(hunt)
+        Ok(())
     }
 
     /// Begins a hunt in a new directory.
     ///
     /// # Errors
     /// When the directory can't be made, or as [`Hunt::new`].
-    pub(crate) fn begin(
-        directory: &Path,
-        options: Options,
-        varied: BTreeSet<String>,
-    ) -> anyhow::Result<Hunt> {
-        let options = common(options);
-        let command = words(&options, Path::new(""))?;
-        let dir = HuntDir::create(directory, Corpus::new(command, varied))?;
-        Hunt::new(dir, options)
-    }
-
-    /// Resumes the hunt in a directory.
-    ///
-    /// # Errors
-    /// When there is none, or it can't run here.
-    pub(crate) fn resume(directory: &Path) -> anyhow::Result<Hunt> {
-        let dir = HuntDir::resume(directory)?;
-        let options = Options::parse(&dir.corpus.command);
-        let options =
-            options.with_context(|| format!("the command of the hunt in `{}`", directory.display()))?;
-        Hunt::new(dir, options)
+    pub(crate) fn begin(directory: &Path, plan: Plan, varied: BTreeSet<String>) -> anyhow::Result<Hunt> {
+        Hunt::new(HuntDir::create(directory, initial_state(&plan, varied)?)?, plan)
     }
 
     /// # Errors
-    /// When the options make no sense, or ask for something impossible.
-    fn new(dir: HuntDir, options: Options) -> anyhow::Result<Hunt> {
-        let plan = Plan::new(options)?;
+    /// When the plan asks for something that no episode can have.
+    pub(crate) fn new(dir: HuntDir, plan: Plan) -> anyhow::Result<Hunt> {
         let space = search_space(&plan, &dir.corpus.varied)?;
         Ok(Hunt {
             dir,
@@ -196,20 +181,20 @@ impl Hunt {
         })
     }
 
-    /// The options of the episode with this number.
-    fn options(&self, schedule: &Schedule, number: u64) -> Options {
+    /// The request of the episode with this number.
+    fn request(&self, schedule: &Schedule, number: u64) -> RunRequest {
         let purpose = format!("run {number}");
         let mut rng = partita_generator::random(self.plan.seed, &purpose);
-        let mut options = Options {
-            concurrency: schedule.concurrency,
-            rate: schedule.rate,
+        let mut options = RunRequest {
+            concurrency: Some(schedule.concurrency),
+            rate: Some(schedule.rate),
             snapshot_entries: schedule.snapshot_entries,
-            time_limit_ms: schedule.time_limit_ms.unwrap_or(self.plan.time_limit_ms),
+            time_limit_ms: schedule.time_limit_ms.or(Some(self.plan.time_limit_ms)),
             faults: schedule.faults.clone(),
             invariants: self.plan.target.is_ours() && !self.plan.names_other_programs(),
             // Short enough to type.
-            seed: rng.random::<u32>().into(),
-            ..Options::clone(&self.plan)
+            seed: Some(rng.random::<u32>().into()),
+            ..self.plan.to_request()
         };
         if schedule.workload.is_some() {
             options.workload.clone_from(&schedule.workload);
@@ -218,8 +203,8 @@ impl Hunt {
             // Its clients are meant to do little, and don't starve.
             options.min_ok.get_or_insert(1);
         }
-        if options.nodes.len() != schedule.nodes {
-            options.nodes = node_names(schedule.nodes);
+        if self.plan.nodes.len() != schedule.nodes {
+            options.nodes = Some(node_names(schedule.nodes));
         }
         options.name_faults();
         options
@@ -238,12 +223,11 @@ impl Hunt {
 }
 
 /// The options that a hunt varies: those that neither the command line nor `partita.toml` sets.
-fn varied(options: &Options, given: &BTreeSet<String>) -> BTreeSet<String> {
-    let default = Options::default();
+pub(crate) fn varied(options: &RunRequest, given: &BTreeSet<String>) -> BTreeSet<String> {
     let is_set = |name: &str| match name {
-        "nodes" => !options.nodes.is_empty(),
-        "concurrency" => options.concurrency != default.concurrency,
-        "rate" => options.rate != default.rate,
+        "nodes" => options.nodes.is_some(),
+        "concurrency" => options.concurrency.is_some(),
+        "rate" => options.rate.is_some(),
         "workload" => options.workload.is_some(),
         _ => options.snapshot_entries.is_some(),
     };
@@ -251,12 +235,6 @@ fn varied(options: &Options, given: &BTreeSet<String>) -> BTreeSet<String> {
         .into_iter()
         .filter(|name| !given.contains(*name) && !is_set(name));
     varied.map(str::to_owned).collect()
-}
-
-fn remove_seed(words: &mut Vec<String>) {
-    if let Some(at) = words.iter().position(|word| word == "--seed") {
-        words.drain(at..words.len().min(at + 2));
-    }
 }
 
 /// Replaces `TIME` at the end of the directory's name, as in the default one, with the time.

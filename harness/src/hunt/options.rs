@@ -1,19 +1,17 @@
 //! Which options of `run` a hunt takes, and how it takes them from a run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{bail, ensure};
-use clap::Command;
 
 use super::search_space::check_failpoints;
-use crate::plan::{Options, Plan};
-use crate::run::deployment;
+use crate::plan::{Plan, RunRequest};
 
 /// The plan of these options, if a hunt can have them. `names_faults`: the user chose the faults. `are_remote`: it is to run on
 /// other machines.
 pub(crate) fn check(
-    options: &Options,
+    options: &RunRequest,
     names_faults: bool,
     jobs: Option<usize>,
     are_remote: bool,
@@ -23,45 +21,30 @@ pub(crate) fn check(
             "a hunt makes its own schedules: leave out --schedule, --nemesis-interval and --nemesis-flip-flop, or use `partita run`"
         );
     }
-    let plan = Plan::new(options.clone())?;
+    let plan = super::plan(options.clone())?;
     super::jobs(jobs, &plan)?;
     ensure!(
-        names_faults || !plan.has_containers(),
+        names_faults || !plan.placement.has_containers(),
         "containers that already run get only the faults that you name: add --nemesis"
     );
     check_failpoints(&plan)?;
-    let deployment = deployment::of(&plan);
-    if are_remote && (deployment.is_shared() || deployment.has_agents()) {
+    if are_remote && !plan.placement.is_local() {
         bail!("each shard needs clusters of its own: leave out --attach and --hosts");
     }
     if are_remote {
-        partita_targets::check_has_nodes(&options.target).map_err(anyhow::Error::msg)?;
+        partita_targets::check_has_nodes(plan.target_as_named()).map_err(anyhow::Error::msg)?;
     }
     Ok(plan)
 }
 
-/// The options with the containers and the context that the plan found, so that all episodes hit the same ones.
-pub(crate) fn pinned(mut options: Options, plan: &Plan) -> Options {
-    if plan.has_containers() {
-        options.attach.clone_from(&plan.attach);
-    }
-    options.context.clone_from(&plan.context);
-    options
-}
-
 /// The options of the run with this plan. The faults, the length of an episode and the seed may be given beside it.
-pub(crate) fn like_run(file: &Path, typed: Options, given: &BTreeSet<String>) -> anyhow::Result<Options> {
-    let options = <Options as clap::Args>::augment_args(Command::new("run"));
-    let mut ids = options.get_arguments().map(|arg| arg.get_id().as_str());
-    if ids.any(|id| given.contains(id) && !["nemesis", "time_limit_ms", "seed"].contains(&id)) {
-        bail!("--plan gives the options of `run`: beside it, give only --nemesis, --time-limit and --seed");
-    }
-    let run = Options::clone(&*Plan::read(file)?);
-    Ok(Options {
-        nemesis: match (given.contains("nemesis"), run.nemesis.is_empty()) {
+pub(crate) fn like_run(file: &Path, typed: RunRequest, names_faults: bool) -> anyhow::Result<RunRequest> {
+    let run = Plan::read(file)?.to_request();
+    Ok(RunRequest {
+        nemesis: match (names_faults, run.nemesis.is_empty()) {
             (true, _) => typed.nemesis,
             // Not a hunt's own default, which would kill nodes that never promised to keep files.
-            (false, true) => Options::default().nemesis,
+            (false, true) => RunRequest::default().nemesis,
             (false, false) => run.nemesis.clone(),
         },
         time_limit_ms: typed.time_limit_ms,

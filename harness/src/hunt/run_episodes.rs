@@ -16,7 +16,6 @@ use super::coverage::observe;
 use super::saved_state::{Corpus, EpisodeResult, Schedule, StoredViolation};
 use super::{Hunt, random_schedule};
 use crate::plan::Plan;
-use crate::run::deployment;
 use crate::run::{directory, message_diagram};
 use crate::run_subprocess::{self, Outcome};
 use crate::verdict::EndReason;
@@ -145,13 +144,13 @@ impl Search<'_> {
             drop(now);
             let recorded = planned.and_then(|(number, schedule, plan)| {
                 let ended = episode(&plan, runs, &is_found);
-                let is_needless = is_found();
+                let is_cancelled = is_found();
                 let mut now = locked(shared);
                 now.running -= 1;
                 match ended {
                     Ok(ended) => now.record(schedule, plan, ended, self.on_episode),
                     // An episode that is cancelled while it starts has no result, but is not broken.
-                    Err(_) if is_needless => Ok(None),
+                    Err(_) if is_cancelled => Ok(None),
                     Err(error) => now.broke(number, error, self.on_episode).map(|()| None),
                 }
             });
@@ -184,10 +183,10 @@ impl Search<'_> {
     }
 
     /// Is there a violation again when the same is tried a few times?
-    fn fails_again(&self, plan: &Plan, runs: &Path, is_needless: &dyn Fn() -> bool) -> bool {
+    fn fails_again(&self, plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> bool {
         (0..LATE_TRIES).any(|_| {
-            let again = (!(self.is_over)() && !is_needless())
-                .then(|| run_subprocess::run(plan, runs, &[], is_needless));
+            let again = (!(self.is_over)() && !is_cancelled())
+                .then(|| run_subprocess::run(plan, runs, &[], is_cancelled));
             again.is_some_and(|again| again.is_ok_and(|outcome| outcome.verdict == Verdict::Invalid))
         })
     }
@@ -202,7 +201,7 @@ impl Shared<'_> {
             false => self.number,
         };
         let schedule = random_schedule::next(&hunt.dir.corpus, &hunt.space, hunt.plan.seed, number);
-        let plan = Plan::of(hunt.options(&schedule, number)).context("the hunt drew an invalid schedule")?;
+        let plan = Plan::of(hunt.request(&schedule, number)).context("the hunt drew an invalid schedule")?;
         self.number += 1;
         self.running += 1;
         Ok((number, schedule, plan))
@@ -217,7 +216,7 @@ impl Shared<'_> {
     ) -> anyhow::Result<()> {
         self.broken += 1;
         // An agent was lost, or a container ended by itself: this episode may have had a violation.
-        self.hunt.undecided += u64::from(deployment::of(&self.hunt.plan).has_agents());
+        self.hunt.undecided += u64::from(self.hunt.plan.placement.has_agents());
         if number == FIRST {
             self.first_broke += 1;
             self.is_first_due = self.first_broke == 1;
@@ -275,8 +274,8 @@ fn locked<'a, 'b>(shared: &'a Mutex<Shared<'b>>) -> MutexGuard<'a, Shared<'b>> {
 }
 
 /// Runs an episode.
-fn episode(plan: &Plan, runs: &Path, is_needless: &dyn Fn() -> bool) -> anyhow::Result<Finished> {
-    let outcome = run_subprocess::run(plan, runs, &["--keep-data"], is_needless)?;
+fn episode(plan: &Plan, runs: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<Finished> {
+    let outcome = run_subprocess::run(plan, runs, &["--keep-data"], is_cancelled)?;
     if outcome.verdict == Verdict::HarnessFailure {
         bail!("{}", outcome.reason);
     }

@@ -6,8 +6,7 @@ use anyhow::{Context, bail};
 use partita_nemesis::fault::{self, Fault};
 
 use crate::name_lookup;
-use crate::plan::{Options, Plan, failpoints, node_names};
-use crate::run::deployment;
+use crate::plan::{Plan, failpoints, node_names};
 
 /// Factors for the number of clients and for the rate. The default load finds the most bugs.
 const CLIENTS: [f64; 4] = [1.0, 1.0, 0.3, 3.0];
@@ -82,18 +81,18 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         && !are_named
         && !plan.has_twins()
         && plan.target.roles().is_empty()
-        && !deployment::of(plan).is_shared()
+        && !plan.placement.is_attached()
         && usual >= NODES[0];
     if may_resize {
         sizes.extend(NODES);
     }
     let cluster = |nodes: usize| -> anyhow::Result<(usize, Vec<PossibleFault>)> {
-        let mut options = Options::clone(plan);
-        options.faults.clear();
-        if nodes != usual {
-            options.nodes = node_names(nodes);
-        }
-        let faults = Plan::new(options)?.kinds()?.into_iter().map(|kind| {
+        let resized = plan.varied(|request| {
+            if nodes != usual {
+                request.nodes = Some(node_names(nodes));
+            }
+        });
+        let faults = resized?.kinds()?.into_iter().map(|kind| {
             let fault = fault::find_with(plan.target.faults(), &kind.name).context("an unknown fault")?;
             Ok(PossibleFault {
                 fault,
@@ -122,8 +121,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
     // Planning fails for a workload that does not fit the target or the options.
     let others = others.filter(|workload| {
         let workload = Some(workload.name().to_owned());
-        let options = Options::clone(plan);
-        Plan::new(Options { workload, ..options }).is_ok()
+        plan.varied(|request| request.workload = workload).is_ok()
     });
     Ok(SearchSpace {
         workloads: others.map(|workload| workload.name().to_owned()).collect(),

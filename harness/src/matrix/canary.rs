@@ -10,7 +10,6 @@
 //! options = "--time-limit 25s"
 //! ```
 
-use anyhow::Context;
 use partita_generator::random;
 use partita_protocols::{Defect, ProtocolKind};
 use rand::seq::SliceRandom;
@@ -20,7 +19,7 @@ use toml::Spanned;
 use super::toml_line_numbers::Source;
 use crate::name_lookup::unknown;
 use crate::night::cell::{Cell, Expected, Kind};
-use crate::plan::{Options, Plan};
+use crate::plan::{OnViolation, Plan, RunRequest};
 
 /// A single run may miss a bug, because the effect of a fault depends on its timing.
 const RUNS: u64 = 4;
@@ -28,8 +27,8 @@ const RUNS: u64 = 4;
 const SEEDS: u64 = 400;
 /// No night has time for more runs.
 const RUNS_MAX: u64 = 1_000;
-/// The time limit of a run whose options have none.
-const TIME_LIMIT: &str = "--time-limit 25s";
+/// The time limit of a run whose options have none, in milliseconds.
+const TIME_LIMIT_MS: u64 = 25_000;
 /// The longest time that a simulated seed takes on a busy machine, in milliseconds.
 const SEED_MS: u64 = 100;
 /// The bugs for nights whose file has no canaries: runs find them within seconds.
@@ -75,7 +74,11 @@ pub(super) fn of_every_night(cells: &[Cell], seed: u64) -> Vec<Cell> {
     };
     let mut canaries = vec![simulation(PROTOCOL_OF_EVERY_NIGHT, defect, SEEDS, "", seed)];
     if cells.iter().any(|cell| cell.kind == Kind::Run) {
-        canaries.push(run(PROTOCOL_OF_EVERY_NIGHT, defect, RUNS, "", seed));
+        let common = RunRequest {
+            nemesis: Vec::new(),
+            ..RunRequest::default()
+        };
+        canaries.push(run(PROTOCOL_OF_EVERY_NIGHT, defect, RUNS, "", &common, seed));
     }
     canaries
 }
@@ -121,13 +124,20 @@ pub(super) fn of_file(
     }
     // Each table has its own seed, so that they don't all draw the same defects.
     defects.shuffle(&mut random(seed, &format!("canaries {number}")));
+    let reserved = ["target", "defect", "workload", "nemesis", "on-violation", "seed"];
+    let common = (!it.simulated)
+        .then(|| source.request(span.clone(), &it.options, &reserved))
+        .transpose()?;
+    let in_table = |error: anyhow::Error| source.error(span.clone(), &format!("{error:#}"));
     for defect in defects.into_iter().take(draw) {
-        let mut cell = if it.simulated {
-            simulation(protocol, defect, tries, &it.options, seed)
+        let mut cell = if let Some(common) = &common {
+            Plan::new(request_of_try(protocol, defect, common, seed, 0)).map_err(in_table)?;
+            run(protocol, defect, tries, &it.options, common, seed)
         } else {
-            run(protocol, defect, tries, &it.options, seed)
+            let cell = simulation(protocol, defect, tries, &it.options, seed);
+            (source.parsers.simulation)(&cell.tries[0]).map_err(in_table)?;
+            cell
         };
-        check(source, &cell).map_err(|error| source.error(span.clone(), &format!("{error:#}")))?;
         // Two tables may draw the same defect.
         if cells.iter().any(|other| other.name == cell.name) {
             cell.group += &format!(" (table {number})");
@@ -143,44 +153,48 @@ fn named(name: &str, options: &str) -> String {
     format!("{name} {}", options.trim()).trim_end().to_owned()
 }
 
-/// Checks the arguments of a canary.
-fn check(source: &Source<'_>, cell: &Cell) -> anyhow::Result<()> {
-    let arguments = cell.tries.first().context("there are no tries")?;
-    match cell.kind {
-        Kind::Run => Options::parse(arguments).and_then(Plan::new).map(|_| ()),
-        Kind::Simulation => (source.check_simulation)(arguments),
+/// What the try with this number asks for. `common` has the options of its table.
+fn request_of_try(
+    protocol: &str,
+    defect: &Defect,
+    common: &RunRequest,
+    seed: u64,
+    number: u64,
+) -> RunRequest {
+    let faults = real_faults(defect);
+    // One fault at a time finds the bug sooner than all together.
+    let mut nemesis = vec![faults[(number as usize) % faults.len()].to_owned()];
+    nemesis.extend_from_slice(&common.nemesis);
+    RunRequest {
+        target: protocol.to_owned(),
+        defect: Some(defect.name.to_owned()),
+        workload: Some(defect.workload.to_owned()),
+        nemesis,
+        time_limit_ms: common.time_limit_ms.or(Some(TIME_LIMIT_MS)),
+        on_violation: OnViolation::Stop,
+        seed: Some(seed.wrapping_add(number) & (i64::MAX as u64)),
+        ..common.clone()
     }
 }
 
-fn run(protocol: &str, defect: &'static Defect, tries: u64, options: &str, seed: u64) -> Cell {
-    let faults = real_faults(defect);
-    let limit = if options.contains("--time-limit") {
-        ""
-    } else {
-        TIME_LIMIT
-    };
-    let one_try = |number: u64| -> Vec<String> {
-        // One fault at a time finds the bug sooner than all together.
-        let fault = faults[(number as usize) % faults.len()];
-        let seed = seed.wrapping_add(number) & (i64::MAX as u64);
-        let line = format!(
-            "run {protocol} --defect {} --workload {} --nemesis {fault} --on-violation stop --seed {seed} {limit} {options}",
-            defect.name, defect.workload
-        );
-        line.split_whitespace().map(str::to_owned).collect()
-    };
+/// `common` is what `options` ask for.
+fn run(
+    protocol: &str,
+    defect: &'static Defect,
+    tries: u64,
+    options: &str,
+    common: &RunRequest,
+    seed: u64,
+) -> Cell {
+    let one_try = |number| request_of_try(protocol, defect, common, seed, number).words();
     let name = named(&format!("canary {protocol} {}", defect.name), options);
     let tries: Vec<_> = (0..tries).map(one_try).collect();
-    // Cells of a file are checked afterwards, with better errors.
-    let parsed = tries
-        .first()
-        .and_then(|words| Options::parse(words).and_then(Plan::settled).ok());
     Cell {
         group: name.clone(),
         name,
         kind: Kind::Run,
         target: protocol.to_owned(),
-        load_ms: parsed.map_or(0, |plan| plan.time_limit_ms),
+        load_ms: common.time_limit_ms.unwrap_or(TIME_LIMIT_MS),
         tries,
         canary: Some(Expected {
             defect: defect.name.to_owned(),

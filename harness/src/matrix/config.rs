@@ -30,11 +30,11 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::canary::{self, Canaries};
-use super::toml_line_numbers::{CheckSimulation, Source};
+use super::toml_line_numbers::{Parsers, Source};
 use crate::name_lookup::{self, unknown};
 use crate::night::cell::{Cell, Kind};
 use crate::night::shard::Shard;
-use crate::plan::{Options, Plan, fitting_workloads};
+use crate::plan::{Plan, RunRequest, fitting_workloads};
 use crate::target_and_fault_lookup;
 use crate::units;
 
@@ -104,13 +104,9 @@ pub(crate) fn parse(
     text: &str,
     seed: u64,
     shard: Option<Shard>,
-    check_simulation: CheckSimulation,
+    parsers: Parsers,
 ) -> anyhow::Result<Matrix> {
-    let source = &Source {
-        path,
-        text,
-        check_simulation,
-    };
+    let source = &Source { path, text, parsers };
     let contents: Contents = toml::from_str(text).with_context(|| format!("`{}`", path.display()))?;
     let time_budget = match &contents.time_budget {
         Some(time) => {
@@ -181,6 +177,8 @@ fn of_runs(
             return Err(source.error(span, &format!("`{what}` is empty, so nothing is run")));
         }
     }
+    let reserved = ["target", "workload", "nemesis", "seed"];
+    let common = source.request(span, &runs.options, &reserved)?;
     for target in &runs.targets {
         // A definition lies beside the file that names it.
         let named = if partita_targets::is_definition(target.get_ref()) {
@@ -191,9 +189,7 @@ fn of_runs(
         };
         let found = target_and_fault_lookup::target(&named)
             .map_err(|wrong| source.error(target.span(), &format!("{wrong:#}")))?;
-        let options = Options::parse(["run", &named].into_iter().chain(runs.options.split_whitespace()));
-        let is_started =
-            options.is_ok_and(|options| options.attach.is_empty()) && found.attached().is_empty();
+        let is_started = common.attach.is_empty() && found.attached().is_empty();
         if is_started {
             partita_targets::check_has_nodes(&named).map_err(|why| source.error(target.span(), &why))?;
         }
@@ -203,6 +199,7 @@ fn of_runs(
                 let mut group = Vec::new();
                 for number in 0..runs.seeds {
                     let seed = of_night(seed, runs.seeds).wrapping_add(number);
+                    // A night stores the options as the user wrote them, so that they are equal on all machines.
                     let mut arguments: Vec<String> = ["run", &named, "--workload", workload, "--nemesis"]
                         .map(str::to_owned)
                         .into();
@@ -213,9 +210,16 @@ fn of_runs(
                         let at = at.clone();
                         move |error: anyhow::Error| source.error(at, &format!("{error:#}"))
                     };
-                    let options = Options::parse(&arguments).map_err(wrong(&span))?;
-                    Plan::settled(options.clone()).map_err(wrong(&at))?;
-                    let plan = Plan::new(options).map_err(wrong(&faults.span()))?;
+                    let listed = set.split(',').map(str::to_owned);
+                    let request = RunRequest {
+                        target: named.clone(),
+                        workload: Some(workload.to_owned()),
+                        nemesis: listed.chain(common.nemesis.clone()).collect(),
+                        seed: Some(seed),
+                        ..common.clone()
+                    };
+                    Plan::settled(request.clone()).map_err(wrong(&at))?;
+                    let plan = Plan::new(request).map_err(wrong(&faults.span()))?;
                     let options = match runs.options.trim() {
                         "" => String::new(),
                         options => format!(" {options}"),
@@ -298,8 +302,8 @@ fn of_simulations(
                 line.split_whitespace().map(str::to_owned).collect()
             };
             let arguments = words(*workload);
-            (source.check_simulation)(&arguments).map_err(|error| {
-                let is_fine_without = (source.check_simulation)(&words(None)).is_ok();
+            (source.parsers.simulation)(&arguments).map_err(|error| {
+                let is_fine_without = (source.parsers.simulation)(&words(None)).is_ok();
                 let at = workload.filter(|_| is_fine_without).unwrap_or(protocol);
                 source.error(at.span(), &format!("{error:#}"))
             })?;

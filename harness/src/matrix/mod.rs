@@ -28,7 +28,7 @@ use crate::plan;
 use crate::run::{directory, program_fingerprints};
 use crate::target_and_fault_lookup;
 use crate::units;
-use toml_line_numbers::CheckSimulation;
+pub(crate) use toml_line_numbers::Parsers;
 
 /// The plan that runs on any machine.
 const BUILT_IN: &str = include_str!("../../nightly.toml");
@@ -68,15 +68,15 @@ impl NightOptions {
 }
 
 /// Expands the matrix into the cells of a new night. `warn` gets a line for each system that is left out.
-pub(crate) fn plan(options: &NightOptions, check: CheckSimulation, warn: fn(&str)) -> anyhow::Result<Night> {
+pub(crate) fn plan(options: &NightOptions, parsers: Parsers, warn: fn(&str)) -> anyhow::Result<Night> {
     let (seed, path, own) = (options.seed, options.path(), options.text()?);
     let text = own.as_deref().unwrap_or(BUILT_IN);
-    let mut matrix = config::parse(path, text, seed, options.shard, check)?;
+    let mut matrix = config::parse(path, text, seed, options.shard, parsers)?;
     let mut plan = crc32fast::Hasher::new();
     plan.update(text.as_bytes());
     if own.is_none() {
         // Machines that leave out different systems don't run the same plan, whichever shard has those cells.
-        for (target, why) in missing(&config::parse(path, text, seed, None, check)?.cells) {
+        for (target, why) in missing(&config::parse(path, text, seed, None, parsers)?.cells) {
             warn(&format!("left out: {why}"));
             matrix.cells.retain(|cell| !is_run_of(cell, &target));
             plan.update(target.as_bytes());

@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use crate::night::cell::{Attempt, Cell, CellResult, Kind};
 use crate::own_executable::command;
-use crate::plan::Options;
+use crate::plan::RunRequest;
 use crate::run::directory;
 use crate::run_subprocess::{self};
 use crate::units;
@@ -30,18 +30,23 @@ struct Violation {
     what: String,
 }
 
-/// Runs a cell; none if it was interrupted before it had a result.
+/// Runs a cell; none if it was interrupted before it had a result. `request` is that of its first try, if it is a run.
 ///
 /// A failed cell is repeated `retries` times, to see how often it fails. `keep` is called with its result before each retry,
 /// and `before` is that result if the retry was interrupted. A canary is tried until it is caught.
 pub(crate) fn run_cell(
     cell: &Cell,
+    request: Option<&RunRequest>,
     runs: &Path,
     retries: u32,
     before: Option<CellResult>,
     keep: &dyn Fn(CellResult),
 ) -> Option<CellResult> {
     let began = Instant::now();
+    let timeout = match request {
+        Some(request) => run_subprocess::request_timeout(request),
+        None => run_subprocess::timeout(Duration::from_millis(cell.load_ms)),
+    };
     let (mut attempts, spent) = before.map_or((Vec::new(), 0.0), |it| (it.attempts, it.seconds));
     let judge = |attempts: &[Attempt], unfinished: bool| CellResult {
         unfinished,
@@ -49,7 +54,7 @@ pub(crate) fn run_cell(
     };
     if let Some(expected) = &cell.canary {
         for words in &cell.tries {
-            let attempt = attempt(cell, words, runs)?;
+            let attempt = attempt(cell, words, timeout, runs)?;
             let is_caught = expected.is_met_by(&attempt.findings);
             attempts.push(attempt);
             if is_caught {
@@ -60,7 +65,7 @@ pub(crate) fn run_cell(
         let whole = try_again(
             &mut attempts,
             retries,
-            || attempt(cell, words, runs),
+            || attempt(cell, words, timeout, runs),
             |so_far| {
                 keep(judge(so_far, true));
             },
@@ -95,10 +100,10 @@ fn try_again(
     true
 }
 
-fn attempt(cell: &Cell, words: &[String], runs: &Path) -> Option<Attempt> {
+fn attempt(cell: &Cell, words: &[String], timeout: Duration, runs: &Path) -> Option<Attempt> {
     let ended = match cell.kind {
-        Kind::Run => run(cell, words, runs),
-        Kind::Simulation => simulation(cell, words).map(Some),
+        Kind::Run => run(cell, words, timeout, runs),
+        Kind::Simulation => simulation(words, timeout).map(Some),
     };
     ended.unwrap_or_else(|error| {
         Some(Attempt {
@@ -110,8 +115,8 @@ fn attempt(cell: &Cell, words: &[String], runs: &Path) -> Option<Attempt> {
     })
 }
 
-fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Attempt>> {
-    let outcome = run_subprocess::run_words(words, &Options::parse(words)?, runs)?;
+fn run(cell: &Cell, words: &[String], timeout: Duration, runs: &Path) -> anyhow::Result<Option<Attempt>> {
+    let outcome = run_subprocess::run_words(words, timeout, runs)?;
     // A violation found before the interruption counts.
     if outcome.ended == EndReason::Interrupted && outcome.verdict != Verdict::Invalid {
         return Ok(None);
@@ -139,10 +144,9 @@ fn run(cell: &Cell, words: &[String], runs: &Path) -> anyhow::Result<Option<Atte
     }))
 }
 
-fn simulation(cell: &Cell, words: &[String]) -> anyhow::Result<Attempt> {
+fn simulation(words: &[String], timeout: Duration) -> anyhow::Result<Attempt> {
     let mut child = run_subprocess::partita()?;
     child.args(words).args(["--json", "--quiet"]);
-    let timeout = run_subprocess::timeout(Duration::from_millis(cell.load_ms));
     let simulated: Simulated = run_subprocess::json(child, timeout)?;
     let mut findings: Vec<_> = simulated
         .violations

@@ -1,12 +1,13 @@
 //! Runs the cells: in which order, how many at a time, and until when.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Instant;
 
 use super::run_cell::run_cell;
 use crate::night::cell::{CellResult, Kind};
 use crate::night::directory::NightDir;
+use crate::plan::RunRequest;
 
 /// Cores that a cluster and its controller need, so that clusters don't disturb each other's timing.
 const CORES_A_RUN: usize = 4;
@@ -17,13 +18,18 @@ pub(crate) fn jobs_by_default() -> usize {
     (cores / CORES_A_RUN).max(1)
 }
 
-/// Runs all remaining cells and stores their results; `finished` is called with each.
+/// Runs all remaining cells and stores their results; `finished` is called with each. `requests` has what the runs ask for, by the
+/// numbers of their cells.
 ///
 /// A simulation uses every core, so nothing runs beside it.
 ///
 /// # Errors
 /// When the result of a cell can't be stored.
-pub(crate) fn run_all(dir: &mut NightDir, finished: &dyn Fn(usize, &CellResult)) -> anyhow::Result<()> {
+pub(crate) fn run_all(
+    dir: &mut NightDir,
+    requests: &BTreeMap<usize, RunRequest>,
+    finished: &dyn Fn(usize, &CellResult),
+) -> anyhow::Result<()> {
     let deadline = dir.time_left().and_then(|left| Instant::now().checked_add(left));
     let mut to_do: VecDeque<usize> = dir.to_do().into();
     while let Some(&first) = to_do.front() {
@@ -37,13 +43,14 @@ pub(crate) fn run_all(dir: &mut NightDir, finished: &dyn Fn(usize, &CellResult))
             Kind::Run => dir.night.jobs,
             Kind::Simulation => 1,
         };
-        run_batch(dir, batch, jobs, deadline, finished)?;
+        run_batch(dir, requests, batch, jobs, deadline, finished)?;
     }
     Ok(())
 }
 
 fn run_batch(
     dir: &mut NightDir,
+    requests: &BTreeMap<usize, RunRequest>,
     batch: VecDeque<usize>,
     jobs: usize,
     deadline: Option<Instant>,
@@ -69,9 +76,8 @@ fn run_batch(
                     }
                     // The receiver may have stopped.
                     let keep = |done| drop(sender.send((number, done)));
-                    if let Some(done) =
-                        run_cell(&cells[number], runs, retries, before.get(&number).cloned(), &keep)
-                    {
+                    let (request, before) = (requests.get(&number), before.get(&number).cloned());
+                    if let Some(done) = run_cell(&cells[number], request, runs, retries, before, &keep) {
                         keep(done);
                     }
                 }

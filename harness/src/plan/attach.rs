@@ -9,39 +9,21 @@ use partita_nemesis::containers::{Access, Cli, Name};
 use partita_targets::Target;
 
 use super::attach_syntax::AttachedNode;
-use super::{Options, Plan, nemesis_syntax};
+use super::{Placement, Plan, RunRequest, nemesis_syntax};
 
-impl Options {
-    /// The nodes that are attached as containers: all or none.
-    pub(crate) fn containers(&self) -> impl Iterator<Item = (&String, &Name)> {
-        self.attach.iter().filter_map(|attached| match attached {
-            AttachedNode::Container(node, name) => Some((node, name)),
-            _ => None,
-        })
-    }
-
+impl Plan {
     /// Fixes the context, so that later runs of this plan hit the same containers even if the user has switched to another.
     pub(super) fn pin_context(&mut self) {
-        if self.context.is_none() {
-            let current = self
-                .containers()
-                .next()
-                .and_then(|(_, name)| Cli::current_context(name.engine()));
-            self.context = current;
+        if let (None, [(_, name), ..]) = (&self.context, self.placement.containers()) {
+            self.options.context = Cli::current_context(name.engine());
         }
     }
 
-    pub(crate) fn has_containers(&self) -> bool {
-        self.containers().next().is_some()
-    }
-}
-
-impl Plan {
     /// Says so if links between containers are cut for long. TCP may then stay silent for as long again, and we can't shorten that.
     pub(crate) fn long_cut_of_containers(&self) -> Option<String> {
-        let cuts = self
-            .planned()
-            .filter(|(fault, _)| self.has_containers() && fault.on_containers() == Some(Access::Network));
+        let cuts = self.planned().filter(|(fault, _)| {
+            self.placement.has_containers() && fault.on_containers() == Some(Access::Network)
+        });
         let longest = cuts
             .map(|(_, planned)| Duration::from_millis(planned.for_ms))
             .max()?;
@@ -65,20 +47,21 @@ impl Plan {
 ///
 /// # Errors
 /// When the target or another option does not go with that.
-pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Result<()> {
+pub(super) fn settle(options: &mut RunRequest, target: &dyn Target) -> anyhow::Result<Option<Placement>> {
     if options.attach.is_empty() {
-        let defined = target.attached().iter().cloned();
-        options.attach = defined
-            .map(|(node, address)| AttachedNode::Address {
-                node,
-                address,
-                host: None,
-            })
-            .collect();
+        options.attach = defined(target);
     }
     select(&mut options.attach, options.context.as_deref())?;
-    let engines = BTreeSet::from_iter(options.containers().map(|(_, name)| name.engine()));
-    match options.containers().count() {
+    let (mut containers, mut addresses) = (Vec::new(), Vec::new());
+    for attached in options.attach.iter().cloned() {
+        match attached {
+            AttachedNode::Container(node, name) => containers.push((node, name)),
+            AttachedNode::Address { node, address, .. } => addresses.push((node, address)),
+            AttachedNode::Selector(_) => {}
+        }
+    }
+    let engines = BTreeSet::from_iter(containers.iter().map(|(_, name)| name.engine()));
+    match containers.len() {
         0 if options.agent_image.is_some() || options.context.is_some() => {
             bail!("--agent-image and --context are for nodes that are attached as containers: leave them out")
         }
@@ -91,7 +74,7 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
                 "pods need --agent-image: an image of this Partita that the cluster can pull (docs/containers.md)"
             )
         }
-        _ if options.attach.is_empty() => return Ok(()),
+        _ if options.attach.is_empty() => return Ok(None),
         _ => {}
     }
     if !target.can_be_attached() {
@@ -105,8 +88,8 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
         ("--binary", options.binary.is_some()),
         ("--binary-b", options.binary_b.is_some()),
         ("--defect", options.defect.is_some()),
-        ("--network", options.network != Options::default().network),
-        ("--tcp", options.tcp != Options::default().tcp),
+        ("--network", options.network != RunRequest::default().network),
+        ("--tcp", options.tcp != RunRequest::default().tcp),
     ];
     if let Some((option, _)) = for_own_clusters.iter().find(|(_, given)| *given) {
         bail!("`{option}` is for clusters that Partita starts, and this one already runs: leave it out");
@@ -117,10 +100,25 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
         .map(|attached| attached.node().to_owned())
         .collect();
     check_names(&nodes)?;
-    options.nodes = nodes;
+    options.nodes = Some(nodes);
     // It is the default, and what is not ours gets only faults that were named.
     options.nemesis.retain(|asked| asked != nemesis_syntax::DEFAULT);
-    Ok(())
+    Ok(Some(match containers.is_empty() {
+        true => Placement::Addresses(addresses),
+        false => Placement::Containers(containers),
+    }))
+}
+
+/// The nodes that the target's definition attaches.
+pub(super) fn defined(target: &dyn Target) -> Vec<AttachedNode> {
+    let defined = target.attached().iter().cloned();
+    defined
+        .map(|(node, address)| AttachedNode::Address {
+            node,
+            address,
+            host: None,
+        })
+        .collect()
 }
 
 /// Replaces each selector by the containers that it finds, which are named by their positions.
@@ -151,7 +149,7 @@ mod tests {
         assert!(plan.faults.is_empty() && plan.nemesis.is_empty() && plan.left_out.is_empty());
         let text = toml::to_string(&plan).unwrap();
         assert!(text.contains("\"db-2=127.0.0.1:2479\""), "{text}");
-        assert_eq!(toml::from_str::<Options>(&text).unwrap(), *plan);
+        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
         let command = plan.command(std::path::Path::new("plan.toml"));
         assert_eq!(
             command,
@@ -177,8 +175,8 @@ mod tests {
         let plan = asked(&format!("{line} --nemesis hard")).unwrap();
         assert!(plan.left_out["power-cut"].contains("did not start") && !plan.left_out.contains_key("loss"));
         assert_eq!(
-            toml::from_str::<Options>(&toml::to_string(&plan).unwrap()).unwrap(),
-            *plan
+            toml::from_str::<RunRequest>(&toml::to_string(&plan).unwrap()).unwrap(),
+            plan.to_request()
         );
         assert_eq!(
             plan.command(std::path::Path::new("plan.toml")),

@@ -5,13 +5,13 @@ use partita_checker::{InitialState, Model, ObjectLevel};
 use partita_targets::Target;
 use partita_workloads::Workload;
 
-use super::{Options, Plan};
+use super::{Plan, RunRequest};
 use crate::consistency::Consistency;
 use crate::name_lookup;
 
 /// The workload and its checks at the level asked for. Without one, the target's default is filled in if it concerns the workload.
 pub(super) fn at_level(
-    options: &mut Options,
+    options: &mut RunRequest,
     workload: &'static dyn Workload,
     target: &dyn Target,
 ) -> anyhow::Result<(&'static dyn Workload, Vec<&'static Model>)> {

@@ -1,110 +1,257 @@
-//! Turns options back into a command line that repeats the run.
+//! Writes a request as a command line, and a plan as the shortest one that repeats it.
 
-use std::path::Path;
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
 
-use anyhow::Context;
-use clap::CommandFactory;
-use toml::{Table, Value};
+use clap::ValueEnum;
+use partita_protocols::Defect;
+use partita_targets::TOPOLOGIES;
 
-use super::options::RunCommand;
-use super::{Options, Plan, node_names};
+use super::option_values::{KEY_COUNTS, READ_PERCENTS, TXN_LENGTHS, WRITES_PER_KEY, program_path};
+use super::target_defaults::Defaults;
+use super::{
+    Plan, RunRequest, SNAPSHOT_ENTRIES, attach, fitting_workloads, nemesis_syntax, node_names, nodes,
+};
+use crate::consistency::Consistency;
 use crate::own_executable::command;
 
 impl Plan {
     /// The command that repeats the run. `file` is the `plan.toml` that holds this plan.
     pub(crate) fn command(&self, file: &Path) -> String {
-        let repeats = |words: &Vec<String>| {
-            let again = Options::parse(words).and_then(Plan::new);
-            again.is_ok_and(|again| again == *self)
-        };
-        let words = words(&self.unset.left_out(self), file).ok().filter(repeats);
         // A plan that was edited, or made on another machine, may have faults that its options don't give here.
-        let words = words.unwrap_or_else(|| vec!["run".into(), "--plan".into(), file.display().to_string()]);
-        command(&words)
+        if !self.is_as_drawn() || !self.fits_command_line() {
+            return command(&["run".into(), "--plan".into(), file.display().to_string()]);
+        }
+        let mut request = self.shortest_request();
+        request.schedule_file = (!self.schedule.is_empty()).then(|| file.to_owned());
+        command(&request.words())
+    }
+
+    /// The request that leaves out every option whose default gives this plan, and the faults that were drawn.
+    pub(crate) fn shortest_request(&self) -> RunRequest {
+        let (target, is_attached) = (self.target, self.placement.is_attached());
+        let mut request = self.to_request();
+        request.faults.clear();
+        request.left_out.clear();
+        if request.attach == attach::defined(target) {
+            request.attach.clear();
+        }
+        request
+            .nodes
+            .take_if(|names| is_attached || *names == nodes::usual(target, &self.placement));
+        let fitting = fitting_workloads(target, is_attached);
+        request
+            .workload
+            .take_if(|name| fitting.is_ok_and(|fitting| fitting[0].name() == *name));
+        let level = target.run_defaults().consistency;
+        omit(&mut request.consistency, level.and_then(|name| name.parse().ok()));
+        request
+            .isolation
+            .take_if(|level| target.isolations().first() == Some(&level.as_str()));
+        if !self.schedule.is_empty() || is_attached && self.nemesis.is_empty() {
+            request.nemesis = RunRequest::default().nemesis;
+        }
+        let defaults = Defaults::new(&request, target.run_defaults_for(self.workload.object()));
+        omit(&mut request.nemesis_interval_ms, defaults.nemesis_interval_ms);
+        omit(&mut request.concurrency, Some(defaults.concurrency));
+        omit(
+            &mut request.operation_timeout_ms,
+            Some(defaults.operation_timeout_ms),
+        );
+        // These two hold strictly once they are given, so a value equal to our own default stays.
+        request
+            .time_limit_ms
+            .take_if(|time| self.unset.time_limit || Some(*time) == defaults.time_limit_ms);
+        request
+            .rate
+            .take_if(|rate| self.unset.rate || Some(*rate) == defaults.rate);
+        omit(&mut request.snapshot_entries, Some(SNAPSHOT_ENTRIES));
+        request.lease_reads &= !self.defect.is_some_and(Defect::needs_leases);
+        request
     }
 }
 
-/// The words of a command line that gives these options, `run` first. `file` holds the `[[schedule]]` tables, if there are any.
-///
-/// An option is left out if the words before it already imply its value. Otherwise it is written in the first spelling that
-/// clap reads back as that value.
-///
-/// # Errors
-/// When the options are refused, or one has a value that no command line can give.
-pub(crate) fn words(options: &Options, file: &Path) -> anyhow::Result<Vec<String>> {
-    let table = |options: Options| -> anyhow::Result<Table> {
-        let mut plan = Plan::settled(options)?;
-        plan.options.faults.clear();
-        let mut table = Table::try_from(&plan)?;
-        // A value that is given holds strictly, so it is not the same as an equal default.
-        for key in plan.unset.keys() {
-            table.remove(key);
+fn omit<T: PartialEq>(option: &mut Option<T>, default: Option<T>) {
+    if *option == default {
+        *option = None;
+    }
+}
+
+impl RunRequest {
+    /// Whether a command line can give all its values. An edited `plan.toml` may have others.
+    pub(crate) fn fits_command_line(&self) -> bool {
+        let counts = [
+            (self.txn_length, TXN_LENGTHS),
+            (self.read_percent, READ_PERCENTS),
+            (self.key_count, KEY_COUNTS),
+            (self.max_writes_per_key, WRITES_PER_KEY),
+        ];
+        let is_kept = |path: &PathBuf| program_path(path.clone()).is_ok_and(|parsed| parsed == *path);
+        let has_interval = self.nemesis_flip_flop || self.nemesis_interval_ms.is_some();
+        (counts.iter()).all(|(count, range)| count.is_none_or(|count| range.contains(&count.into())))
+            && self.snapshot_entries != Some(0)
+            && self
+                .topology
+                .as_deref()
+                .is_none_or(|name| TOPOLOGIES.contains(&name))
+            && self.binary.iter().chain(&self.binary_b).all(is_kept)
+            && !self.hosts.iter().any(|host| host.contains(','))
+            && (self.schedule.is_empty() || !has_interval)
+    }
+
+    /// The words of the command line that asks for the same, `run` first.
+    pub(crate) fn words(&self) -> Vec<String> {
+        // Without `..`, so that a new option does not compile until it is written.
+        let RunRequest {
+            format: _,
+            target,
+            attach,
+            agent_image,
+            context,
+            hosts,
+            nodes,
+            node_names,
+            node_args,
+            latency_ms,
+            latency_dist,
+            workload,
+            txn_length,
+            read_percent,
+            key_skew,
+            key_count,
+            max_writes_per_key,
+            topology,
+            min_ok,
+            consistency,
+            reads,
+            isolation,
+            schedule_file,
+            nemesis,
+            nemesis_flip_flop,
+            nemesis_interval_ms,
+            time_limit_ms,
+            concurrency,
+            rate,
+            operation_timeout_ms,
+            network,
+            tcp,
+            defect,
+            snapshot_entries,
+            lease_reads,
+            invariants,
+            binary,
+            binary_b,
+            availability,
+            max_msgs_per_op,
+            max_median_latency_ms,
+            max_stable_latency_ms,
+            checker_time_ms,
+            checker_memory_bytes,
+            on_violation,
+            seed,
+            left_out: _,
+            schedule: _,
+            faults: _,
+        } = self;
+        let default = RunRequest::default();
+        let mut words = Words(vec!["run".to_owned(), target.clone()]);
+        words.list("attach", attach);
+        words.value("agent-image", agent_image.as_ref());
+        words.value("context", context.as_ref());
+        words.list("hosts", hosts);
+        match nodes {
+            Some(names) if *names != self::node_names(names.len()) => words.list("node-names", names),
+            numbered => words.value("nodes", numbered.as_ref().map(Vec::len)),
         }
-        Ok(table)
-    };
-    let wanted = table(options.clone())?;
-    let mut words = vec!["run".to_owned(), options.target.clone()];
-    let are_named = !options.nodes.is_empty() && options.nodes != node_names(options.nodes.len());
-    for argument in RunCommand::command().get_arguments() {
-        // Two options give the nodes.
-        let key = match argument.get_id().as_str() {
-            "nodes" if are_named => continue,
-            "node_names" => "nodes",
-            key => key,
-        };
-        let implied = |words: &[String]| {
-            let given = Options::parse(words).and_then(table);
-            given.is_ok_and(|given| given.get(key) == wanted.get(key))
-        };
-        if implied(&words) {
-            continue;
+        words.list("node-names", node_names);
+        for argument in node_args {
+            // This option takes the next word even if that begins with a dash.
+            words.0.extend(["--node-arg".to_owned(), argument.clone()]);
         }
-        let name = argument.get_long().map(|name| format!("--{name}"));
-        if key == "node_args" {
-            let repeated = options
-                .node_args
-                .iter()
-                .map(|word| [name.clone(), Some(word.clone())]);
-            words.extend(repeated.flatten().flatten());
-            continue;
+        words.time("latency", unless(*latency_ms, default.latency_ms));
+        words.choice("latency-dist", latency_dist);
+        words.value("workload", workload.as_ref());
+        words.value("txn-length", *txn_length);
+        words.value("read-percent", *read_percent);
+        words.value("key-skew", *key_skew);
+        words.value("key-count", *key_count);
+        words.value("max-writes-per-key", *max_writes_per_key);
+        words.value("topology", topology.as_ref());
+        words.value("min-ok", *min_ok);
+        words.value("consistency", consistency.map(Consistency::name));
+        words.choice("reads", reads);
+        words.value("isolation", isolation.as_ref());
+        words.value("schedule", schedule_file.as_deref().map(Path::display));
+        if nemesis.is_empty() {
+            words.list("nemesis", &[nemesis_syntax::NONE]);
+        } else if *nemesis != default.nemesis {
+            words.list("nemesis", nemesis);
         }
-        // Pods are refused without the image of their agents, and the image without containers.
-        let image = (options.agent_image.iter())
-            .filter(|_| key == "attach")
-            .flat_map(|image| ["--agent-image".to_owned(), image.clone()]);
-        let longer = spellings(wanted.get(key), file).into_iter().find_map(|value| {
-            let option = name.iter().cloned().chain(value).chain(image.clone());
-            let longer: Vec<_> = words.iter().cloned().chain(option).collect();
-            implied(&longer).then_some(longer)
+        words.flag("nemesis-flip-flop", *nemesis_flip_flop);
+        words.time("nemesis-interval", *nemesis_interval_ms);
+        words.time("time-limit", *time_limit_ms);
+        words.value("concurrency", *concurrency);
+        words.value("rate", *rate);
+        words.time("operation-timeout", *operation_timeout_ms);
+        words.value("network", unless(network, &default.network));
+        words.choice("tcp", tcp);
+        words.value("defect", defect.as_ref());
+        words.value("snapshot-entries", *snapshot_entries);
+        words.flag("lease-reads", *lease_reads);
+        words.flag("invariants", *invariants);
+        words.value("binary", binary.as_deref().map(Path::display));
+        words.value("binary-b", binary_b.as_deref().map(Path::display));
+        words.value("availability", *availability);
+        words.value("max-msgs-per-op", *max_msgs_per_op);
+        words.time("max-median-latency", *max_median_latency_ms);
+        words.time("max-stable-latency", *max_stable_latency_ms);
+        words.time("checker-time", unless(*checker_time_ms, default.checker_time_ms));
+        words.value(
+            "checker-memory",
+            unless(*checker_memory_bytes, default.checker_memory_bytes),
+        );
+        words.choice("on-violation", on_violation);
+        words.value("seed", *seed);
+        words.0
+    }
+}
+
+fn unless<T: PartialEq>(value: T, default: T) -> Option<T> {
+    (value != default).then_some(value)
+}
+
+/// A command line. An option without a value adds nothing to it.
+struct Words(Vec<String>);
+
+impl Words {
+    fn flag(&mut self, option: &str, is_set: bool) {
+        self.0.extend(is_set.then(|| format!("--{option}")));
+    }
+
+    fn value(&mut self, option: &str, value: Option<impl Display>) {
+        match value.map(|value| value.to_string()) {
+            // As a word of its own, it would be taken for an option.
+            Some(value) if value.starts_with('-') => self.0.push(format!("--{option}={value}")),
+            Some(value) => self.0.extend([format!("--{option}"), value]),
+            None => {}
+        }
+    }
+
+    fn list(&mut self, option: &str, items: &[impl ToString]) {
+        let items = Vec::from_iter(items.iter().map(ToString::to_string));
+        self.value(option, (!items.is_empty()).then(|| items.join(",")));
+    }
+
+    fn time(&mut self, option: &str, milliseconds: Option<u64>) {
+        let text = milliseconds.map(|time| match time % 1000 {
+            0 => format!("{}s", time / 1000),
+            _ => format!("{time}ms"),
         });
-        words = longer.with_context(|| format!("no command line gives this value of `{key}`"))?;
+        self.value(option, text);
     }
-    Ok(words)
-}
 
-/// The ways in which a value of `plan.toml` may be written on a command line; `None` is a flag, which has no value.
-fn spellings(value: Option<&Value>, file: &Path) -> Vec<Option<String>> {
-    match value {
-        None | Some(Value::Boolean(_)) => vec![None],
-        Some(Value::String(text)) => vec![Some(text.clone())],
-        Some(Value::Integer(number)) => {
-            let seconds = (number % 1000 == 0).then(|| format!("{}s", number / 1000));
-            let mut spellings = vec![format!("{number}ms"), number.to_string()];
-            spellings.splice(..0, seconds);
-            spellings.into_iter().map(Some).collect()
-        }
-        // TOML would write 100.0.
-        Some(Value::Float(number)) => vec![Some(number.to_string())],
-        Some(Value::Array(items)) => {
-            let names: Vec<_> = items.iter().filter_map(Value::as_str).collect();
-            let spellings = [
-                names.join(","),
-                items.len().to_string(),
-                "none".into(),
-                file.display().to_string(),
-            ];
-            spellings.map(Some).into()
-        }
-        Some(other) => vec![Some(other.to_string())],
+    fn choice<T: ValueEnum + Default + PartialEq>(&mut self, option: &str, value: &T) {
+        let value = unless(value, &T::default()).and_then(T::to_possible_value);
+        self.value(option, value.as_ref().map(|value| value.get_name()));
     }
 }

@@ -97,7 +97,7 @@ pub(super) fn aim(seed: u64, schedule: &mut [PlannedFault], faults: &[&'static d
 mod tests {
     use super::*;
     use crate::plan::tests::{asked, scheduled};
-    use crate::plan::{Options, Plan};
+    use crate::plan::{Plan, RunRequest};
 
     #[test]
     fn only_the_set_aims_outages_and_its_plan_can_be_read_again() {
@@ -116,7 +116,7 @@ mod tests {
         }
         assert!(plan.disk_faults().contains("kill"));
         let text = toml::to_string(&plan).unwrap();
-        assert_eq!(toml::from_str::<Options>(&text).unwrap(), *plan);
+        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
     }
 
     #[test]
@@ -128,7 +128,7 @@ mod tests {
             "after fsync 2 of *.wal".parse().ok()
         );
         let text = toml::to_string(&plan).unwrap();
-        assert_eq!(toml::from_str::<Options>(&text).unwrap(), *plan);
+        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
         for (target, when, expected) in [
             ("raft", "after sync", "expected `write`, `fsync` or `rename`"),
             ("nats", "after fsync during snapshot", "has no known call"),

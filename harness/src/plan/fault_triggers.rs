@@ -4,7 +4,6 @@ use anyhow::{Context, bail};
 use partita_generator::faults::When;
 use partita_generator::settings::{Settings, Value};
 use partita_nemesis::fault::Failpoint;
-use partita_nemesis::sandbox::NetworkChoice;
 
 use super::nemesis::Constraints;
 use super::schedule_syntax::Condition;
@@ -31,7 +30,7 @@ impl Constraints<'_> {
         let Some(failpoint) = Failpoint::of(settings) else {
             return Ok(());
         };
-        if self.network == NetworkChoice::Attached {
+        if self.placement.is_attached() {
             bail!("a failpoint needs nodes that Partita starts, on its own disks: leave it out");
         }
         if let Some(cause) = failpoint.cause() {

@@ -58,7 +58,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use crate::plan::tests::{asked, refused};
-    use crate::plan::{Options, Plan};
+    use crate::plan::{Plan, RunRequest};
 
     #[test]
     fn a_fault_is_aimed_at_a_role_in_the_shapes_that_fit_its_nodes() {
@@ -82,7 +82,7 @@ mod tests {
             let shapes = BTreeSet::from_iter(plan.faults.iter().map(|fault| fault.shape.as_str()));
             assert_eq!(Vec::from_iter(shapes).join(" "), expected);
             assert_eq!(plan.no_time(), None);
-            let stored = Options::parse_file(&toml::to_string(&plan).unwrap()).unwrap();
+            let stored = RunRequest::parse_file(&toml::to_string(&plan).unwrap()).unwrap();
             assert_eq!(Plan::of(stored).unwrap(), plan);
         }
         for (rest, why) in [

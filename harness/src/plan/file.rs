@@ -8,8 +8,9 @@ use partita_generator::faults::PlannedFault;
 use partita_nemesis::fault::Set;
 use serde::Deserialize;
 
-use super::options::FORMAT;
-use super::{FAULTS_MAX, Options, Plan};
+use super::request::FORMAT;
+use super::{FAULTS_MAX, ON_THIS_MACHINE, Plan, RunRequest};
+use crate::failure::Failure;
 use crate::target_and_fault_lookup;
 
 /// The faults that joined sets after plans were first stored: one list for each release that added some.
@@ -17,12 +18,12 @@ use crate::target_and_fault_lookup;
 /// Nothing in a plan tells them from faults that it had no time for, or that were taken out, and those must still be missed.
 const JOINED_SETS: &[&[&str]] = &[&["compact", "defragment", "slow-consumer"]];
 
-impl Options {
+impl RunRequest {
     /// Parses a `plan.toml` without validating it.
     ///
     /// # Errors
     /// When it is not a plan (with the line), or has another format.
-    pub(super) fn parse_file(text: &str) -> anyhow::Result<Options> {
+    pub(super) fn parse_file(text: &str) -> anyhow::Result<RunRequest> {
         /// What every plan has.
         #[derive(Deserialize)]
         struct Head {
@@ -35,6 +36,16 @@ impl Options {
         let head: Head = toml::from_str(text)?;
         check_format(head.format)?;
         Ok(toml::from_str(text)?)
+    }
+
+    /// Reads a `plan.toml`. A definition lies beside it.
+    fn read(path: &Path) -> anyhow::Result<RunRequest> {
+        let mut request = RunRequest::parse_file(&std::fs::read_to_string(path)?)?;
+        if partita_targets::is_definition(&request.target) {
+            let definition = path.with_file_name(&request.target);
+            request.target = std::path::absolute(definition)?.display().to_string();
+        }
+        Ok(request)
     }
 
     /// Asks for the faults that are planned, and for no others, so that no other counts as not exercised.
@@ -55,31 +66,41 @@ impl Plan {
     /// # Errors
     /// When the file can't be read, is not a plan (with the line), or asks for something impossible.
     pub(crate) fn read(path: &Path) -> anyhow::Result<Plan> {
-        let context = || format!("`{}`", path.display());
-        let text = std::fs::read_to_string(path).with_context(context)?;
-        let mut options = Options::parse_file(&text).with_context(context)?;
-        if partita_targets::is_definition(&options.target) {
-            let definition = path.with_file_name(&options.target);
-            options.target = std::path::absolute(definition)?.display().to_string();
-        }
-        Plan::of(options).with_context(context)
+        let plan = RunRequest::read(path).and_then(Plan::of);
+        plan.with_context(|| format!("`{}`", path.display()))
     }
 
-    /// A plan with the faults that are in these options. They need not be those that the seed draws, but the command line
+    /// Like [`Plan::read`], for a run in this process: it starts the agents on the hosts, if there are any.
+    pub(crate) fn read_for_run(path: &Path) -> Result<Plan, Failure> {
+        let read = || {
+            let plan = RunRequest::read(path)
+                .and_then(Plan::resolve)
+                .map_err(Failure::Usage)?;
+            plan.with_agents()?.with_given_faults().map_err(Failure::Usage)
+        };
+        read().map_err(|failure| match failure {
+            Failure::Usage(error) => Failure::Usage(error.context(format!("`{}`", path.display()))),
+            failure => failure,
+        })
+    }
+
+    /// A plan with the faults that are in this request. They need not be those that the seed draws, but the command line
     /// must be able to ask for each.
     ///
     /// # Errors
     /// When something is unknown, out of range or impossible on this machine.
-    pub(crate) fn of(options: Options) -> anyhow::Result<Plan> {
-        check_format(options.format)?;
+    pub(crate) fn of(request: RunRequest) -> anyhow::Result<Plan> {
+        Plan::resolve(request)?.with_given_faults()
+    }
+
+    fn with_given_faults(mut self) -> anyhow::Result<Plan> {
         // Refuses whatever the command line refuses.
-        let drawn = Plan::new(options.clone())?;
-        let mut plan = Plan::resolve(options)?;
-        plan.check_faults()?;
-        if plan != drawn {
-            plan.leave_out_newer_faults();
+        let drawn = self.redrawn()?;
+        self.check_faults()?;
+        if self != drawn {
+            self.leave_out_newer_faults();
         }
-        Ok(plan)
+        Ok(self)
     }
 
     /// A plan that names no fault of a release, not even as left out, is older, and its sets did not ask for them.
@@ -100,14 +121,14 @@ impl Plan {
         }
     }
 
-    fn check_faults(&self) -> anyhow::Result<()> {
+    pub(super) fn check_faults(&self) -> anyhow::Result<()> {
         if self.faults.len() > FAULTS_MAX {
             bail!(
                 "a plan may have at most {FAULTS_MAX} faults, and this one has {}",
                 self.faults.len()
             );
         }
-        let constraints = self.constraints(|fault| fault.impossible());
+        let constraints = self.constraints(ON_THIS_MACHINE);
         let mut ids = BTreeSet::new();
         for (fault, planned) in self.planned() {
             let PlannedFault { id, shape, .. } = planned;
@@ -129,7 +150,7 @@ impl Plan {
 
     /// Are the faults those that the seed draws? Then the options alone give the plan.
     pub(crate) fn is_as_drawn(&self) -> bool {
-        Plan::new(self.options.clone()).is_ok_and(|drawn| drawn == *self)
+        self.redrawn().is_ok_and(|drawn| drawn == *self)
     }
 }
 
@@ -160,7 +181,7 @@ fn late(planned: &PlannedFault, load_ms: u64) -> Option<String> {
 mod tests {
     use partita_generator::settings::Value;
 
-    use super::super::tests::plan;
+    use super::super::tests::{plan, request};
     use super::*;
 
     fn read(plan: &Plan) -> anyhow::Result<Plan> {
@@ -192,8 +213,8 @@ mod tests {
             missed.map(|(name, _)| name.to_owned()).collect()
         };
         for set in ["hard", "all"] {
-            let line = format!("run etcd --nemesis {set} --time-limit 900s --seed 7");
-            let mut plan = Plan::new(Options::parse(line.split(' ')).unwrap()).unwrap();
+            let line = format!("etcd --nemesis {set} --time-limit 900s --seed 7");
+            let mut plan = Plan::new(request(&line).unwrap()).unwrap();
             plan.faults.retain(|it| it.fault != "compact");
             assert_eq!(missed(&plan), ["compact"], "a plan of today");
             plan.faults.retain(|it| !JOINED_SETS[0].contains(&&*it.fault));
@@ -213,13 +234,13 @@ mod tests {
 
     #[test]
     fn what_can_not_be_is_refused_with_the_reason() {
-        let refused = |change: fn(&mut Options)| {
+        let refused = |change: fn(&mut Plan)| {
             let mut wrong = plan("kill");
             change(&mut wrong);
             format!("{:#}", read(&wrong).unwrap_err())
         };
         assert!(refused(|plan| plan.format = 9).contains("is a plan of format 9"));
-        assert!(refused(|plan| plan.target = "x".into()).contains("unknown target `x`"));
+        assert!(refused(|plan| plan.options.target = "x".into()).contains("unknown target `x`"));
         assert!(refused(|plan| plan.faults[0].fault = "x".into()).contains("unknown fault `x`"));
         assert!(refused(|plan| plan.faults[0].shape = "x".into()).contains("unknown shape of `kill`"));
         let of_settings = refused(|plan| {
@@ -265,7 +286,7 @@ mod tests {
         );
         let endless = written(&with(2_000, i64::MAX as u64));
         assert!(endless.contains("would end at "), "{endless}");
-        let just_in_time = Options::parse_file(&with(2_000, 6_000));
+        let just_in_time = RunRequest::parse_file(&with(2_000, 6_000));
         just_in_time.and_then(Plan::of).unwrap();
     }
 
@@ -277,7 +298,7 @@ mod tests {
         assert!(error.contains("two faults have the id 0"), "{error}");
         let mut many = plan("kill");
         many.faults = vec![many.faults[0].clone(); FAULTS_MAX + 1];
-        let error = Plan::of(Options::clone(&many)).unwrap_err().to_string();
+        let error = Plan::of(many.to_request()).unwrap_err().to_string();
         assert_eq!(
             error,
             "a plan may have at most 100000 faults, and this one has 100001"

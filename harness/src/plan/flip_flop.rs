@@ -10,7 +10,7 @@ use partita_nemesis::fault;
 use rand::RngExt;
 use rand::seq::SliceRandom;
 
-use super::Options;
+use super::Plan;
 
 /// Jepsen's default interval, in milliseconds.
 pub(super) const INTERVAL_MS: u64 = 10_000;
@@ -18,8 +18,8 @@ pub(super) const INTERVAL_MS: u64 = 10_000;
 const PARTITIONS: [&str; 4] = ["isolate-one", "minority-third", "halves", "majorities-ring"];
 
 /// Faults that were asked for by name are independent of each other. Those of sets take turns, as they would be too many at once.
-pub(super) fn draw(options: &Options, kinds: Vec<FaultKind>) -> Vec<PlannedFault> {
-    let named: BTreeSet<_> = options
+pub(super) fn draw(plan: &Plan, kinds: Vec<FaultKind>) -> Vec<PlannedFault> {
+    let named: BTreeSet<_> = plan
         .nemesis
         .iter()
         .map(|it| super::nemesis_syntax::named(it))
@@ -30,7 +30,7 @@ pub(super) fn draw(options: &Options, kinds: Vec<FaultKind>) -> Vec<PlannedFault
         let is_named = asked.clone().next().is_some();
         if kind.name == "partition" && asked.all(|(_, shape)| shape.is_none()) {
             let is_possible = |shape: &&str| {
-                let nodes = options.nodes.len();
+                let nodes = plan.nodes.len();
                 let lacks = |it| fault::why_unsupported_shape(it, shape, nodes, false);
                 fault::find(&kind.name).and_then(lacks).is_none()
             };
@@ -50,7 +50,7 @@ pub(super) fn draw(options: &Options, kinds: Vec<FaultKind>) -> Vec<PlannedFault
         }
     }
     tracks.push(of_sets);
-    let mut faults: Vec<_> = tracks.iter().flat_map(|kinds| track(options, kinds)).collect();
+    let mut faults: Vec<_> = tracks.iter().flat_map(|kinds| track(plan, kinds)).collect();
     faults.sort_by_key(|fault| fault.at_ms);
     for (id, fault) in (0..).zip(&mut faults) {
         fault.id = id;
@@ -58,14 +58,14 @@ pub(super) fn draw(options: &Options, kinds: Vec<FaultKind>) -> Vec<PlannedFault
     faults
 }
 
-fn track(options: &Options, kinds: &[FaultKind]) -> Vec<PlannedFault> {
+fn track(plan: &Plan, kinds: &[FaultKind]) -> Vec<PlannedFault> {
     let Some(first) = kinds.first() else {
         return Vec::new();
     };
-    let mut rng = random(options.seed, &format!("flip-flop {}", first.name));
+    let mut rng = random(plan.seed, &format!("flip-flop {}", first.name));
     let (load_ms, longest) = (
-        options.time_limit_ms,
-        2 * options.nemesis_interval_ms.unwrap_or(INTERVAL_MS),
+        plan.time_limit_ms,
+        2 * plan.nemesis_interval_ms.unwrap_or(INTERVAL_MS),
     );
     // Unlike Jepsen's, a run always has a fault that is long enough to matter, and the cluster works before it.
     let least = FIRST_MS.min(load_ms / 4).min(longest / 2);
@@ -102,14 +102,14 @@ fn track(options: &Options, kinds: &[FaultKind]) -> Vec<PlannedFault> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::Plan;
+    use crate::plan::tests::request;
 
     fn faults(line: &str) -> Vec<PlannedFault> {
-        let line = format!("run maelstrom --nemesis-flip-flop {line}");
-        let plan = Plan::new(Options::parse(line.split(' ')).unwrap()).unwrap();
+        let line = format!("maelstrom --nemesis-flip-flop {line}");
+        let plan = Plan::new(request(&line).unwrap()).unwrap();
         assert_eq!(plan.no_time(), None, "{line}");
         // As `replay` reads it.
-        Plan::of(Options::clone(&plan)).unwrap().faults.clone()
+        Plan::of(plan.to_request()).unwrap().faults.clone()
     }
 
     #[test]

@@ -1,26 +1,20 @@
 //! The option `--hosts`: the machines of the nodes, and the faults that they allow.
 
-use std::sync::OnceLock;
-
 use anyhow::bail;
-use partita_nemesis::fault::Fault;
 use partita_nemesis::hosts::{self, Host};
 use partita_targets::Target;
 
-use super::{Options, Plan, node_names};
+use super::{ON_THIS_MACHINE, Placement, Plan, RunRequest};
 use crate::failure::Failure;
 use crate::own_executable;
 
-/// A plan is drawn many times, also in the sandbox, from where no machine can be asked.
-static CONNECTED: OnceLock<Vec<Host>> = OnceLock::new();
-
-/// Gives each host a node, unless their number was given.
+/// Where the nodes are that Partita starts.
 ///
 /// # Errors
 /// When the target or another option does not go with other machines.
-pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Result<()> {
+pub(super) fn placement(options: &RunRequest, target: &dyn Target) -> anyhow::Result<Placement> {
     if options.hosts.is_empty() {
-        return Ok(());
+        return Ok(Placement::Local);
     }
     if options
         .hosts
@@ -38,34 +32,41 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     if !["auto", "switch"].contains(&options.network.as_str()) {
         bail!("other machines are joined by the switch: leave out --network");
     }
-    if options.nodes.is_empty() {
-        options.nodes = node_names(options.hosts.len());
+    Ok(Placement::Hosts {
+        destinations: options.hosts.clone(),
+        agents: Vec::new(),
+    })
+}
+
+impl Plan {
+    /// Starts the agents on the hosts, if there are any. They say which faults are possible there.
+    pub(super) fn with_agents(mut self) -> Result<Plan, Failure> {
+        if !self.placement.hosts().is_empty() {
+            // A mistake in the faults is reported before any machine is asked.
+            self.redrawn()
+                .and_then(|_| self.check_faults())
+                .map_err(Failure::Usage)?;
+        }
+        if let Placement::Hosts { destinations, agents } = &mut self.placement {
+            let connected = hosts::connect(
+                destinations,
+                &self.nodes,
+                &own_executable::path()?,
+                self.options.tcp,
+            );
+            *agents = connected.map_err(anyhow::Error::msg)?;
+        }
+        Ok(self)
     }
-    Ok(())
-}
 
-/// Makes a plan. If it has hosts, this starts their agents, and makes it again with the faults that all of them allow.
-pub(crate) fn plan_with_agents(make: impl Fn() -> anyhow::Result<Plan>) -> Result<Plan, Failure> {
-    let plan = make().map_err(Failure::Usage)?;
-    if plan.hosts.is_empty() {
-        return Ok(plan);
+    /// The plan with only the faults that its hosts allow, for a process whose runs start agents of their own.
+    pub(crate) fn with_possible_faults(self) -> Result<Plan, Failure> {
+        let plan = self.with_agents()?;
+        if let Placement::Hosts { agents, .. } = &plan.placement {
+            agents.iter().for_each(Host::release);
+        }
+        plan.draw(ON_THIS_MACHINE).map_err(Failure::Usage)
     }
-    let connected = hosts::connect(&plan.hosts, &plan.nodes, &own_executable::path()?, plan.tcp);
-    let connected = connected.map_err(anyhow::Error::msg)?;
-    CONNECTED.get_or_init(|| connected);
-    make().map_err(Failure::Usage)
-}
-
-/// The host of each node.
-pub(crate) fn connected() -> &'static [Host] {
-    CONNECTED.get().map_or(&[], Vec::as_slice)
-}
-
-/// Why a host can't have a fault. A process that only starts runs need not ask them.
-pub(super) fn obstacle(fault: &dyn Fault) -> Option<String> {
-    // The clients are on this machine.
-    let here = fault.needs_connections().then(|| fault.impossible()).flatten();
-    here.or_else(|| connected().iter().find_map(|host| host.why_not(fault.name())))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use partita_nemesis::sandbox::{NetworkChoice, NetworkKind};
 use partita_targets::{Capability, Target};
 
 use super::nemesis_syntax::{DEFAULT, NONE, named};
-use super::{FAULTS_MAX, Options, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown};
+use super::{FAULTS_MAX, Placement, Plan, TIME_LIMIT_MS_MAX, faults_by_role, flip_flop, unknown};
 
 /// Why the default has no kills for a target whose nodes need not be durable.
 const SPARED: &str = "these nodes need not keep files; if yours do, say --nemesis standard,kill";
@@ -33,7 +33,7 @@ pub(super) struct Constraints<'a> {
     /// The network as asked for.
     pub(super) network: NetworkChoice,
     pub(super) has_other_program: bool,
-    pub(super) has_containers: bool,
+    pub(super) placement: &'a Placement,
     pub(super) obstacle: Obstacle,
 }
 
@@ -47,21 +47,19 @@ pub(super) struct Drawn {
 
 /// Draws a schedule from the faults asked for: `kill` in all its shapes, `kill:leader` in one, `partition:n1>n2+n3`
 /// over these links, or a set of faults. With `--nemesis-interval` it has the same faults, closer together or further apart.
-pub(super) fn draw(options: &Options, constraints: &Constraints<'_>) -> anyhow::Result<Drawn> {
-    let (mut kinds, left_out) = constraints.kinds(&options.nemesis)?;
-    if options.nemesis_flip_flop {
-        if options.time_limit_ms / options.nemesis_interval_ms.unwrap_or(1) * kinds.len() as u64
-            > FAULTS_MAX as u64
+pub(super) fn draw(plan: &Plan, constraints: &Constraints<'_>) -> anyhow::Result<Drawn> {
+    let (mut kinds, left_out) = constraints.kinds(&plan.nemesis)?;
+    if plan.nemesis_flip_flop {
+        if plan.time_limit_ms / plan.nemesis_interval_ms.unwrap_or(1) * kinds.len() as u64 > FAULTS_MAX as u64
         {
             bail!(TOO_MANY);
         }
-        let faults = flip_flop::draw(options, kinds);
+        let faults = flip_flop::draw(plan, kinds);
         return Ok(Drawn { faults, left_out });
     }
-    if options.nemesis_interval_ms.is_none() && !constraints.target.is_ours() {
+    if plan.nemesis_interval_ms.is_none() && !constraints.target.is_ours() {
         let has_shapes = |name: &str| {
-            options
-                .nemesis
+            plan.nemesis
                 .iter()
                 .any(|asked| matches!(named(asked), (fault, Some(_)) if fault == name))
         };
@@ -70,13 +68,13 @@ pub(super) fn draw(options: &Options, constraints: &Constraints<'_>) -> anyhow::
             .filter(|kind| !has_shapes(&kind.name))
             .for_each(favour_the_leader);
     }
-    let interval = options.nemesis_interval_ms.unwrap_or(DRAWN_INTERVAL_MS);
-    let after_first = options.time_limit_ms.saturating_sub(FIRST_MS) * DRAWN_INTERVAL_MS / interval;
-    let load_ms = options.time_limit_ms.min(FIRST_MS) + after_first;
+    let interval = plan.nemesis_interval_ms.unwrap_or(DRAWN_INTERVAL_MS);
+    let after_first = plan.time_limit_ms.saturating_sub(FIRST_MS) * DRAWN_INTERVAL_MS / interval;
+    let load_ms = plan.time_limit_ms.min(FIRST_MS) + after_first;
     if load_ms > TIME_LIMIT_MS_MAX {
         bail!(TOO_MANY);
     }
-    let mut faults = faults::draw(options.seed, &kinds, load_ms, &fault::hits_leader);
+    let mut faults = faults::draw(plan.seed, &kinds, load_ms, &fault::hits_leader);
     for fault in &mut faults {
         fault.at_ms = FIRST_MS + (fault.at_ms - FIRST_MS) * interval / DRAWN_INTERVAL_MS;
         fault.for_ms = fault.for_ms * interval / DRAWN_INTERVAL_MS;
@@ -107,8 +105,10 @@ impl Constraints<'_> {
             NetworkChoice::Attached => Some(NetworkKind::Attached),
         };
         match network.filter(|kind| !fault.networks().contains(kind)) {
-            Some(_) if self.has_containers && fault.on_containers().is_some() => {}
-            Some(_) if self.has_containers => return Some("Partita did not start these containers".into()),
+            Some(_) if self.placement.has_containers() && fault.on_containers().is_some() => {}
+            Some(_) if self.placement.has_containers() => {
+                return Some("Partita did not start these containers".into());
+            }
             Some(network) => return Some(fault::why_unsupported_network(fault, network)),
             None => {}
         }
@@ -139,7 +139,23 @@ impl Constraints<'_> {
             Some(_) if !fault.runs_twins() => None,
             _ => fault::why_no_shape(fault, self.nodes.len(), self.target.has_leader()),
         };
-        of_all_shapes.or_else(|| (self.obstacle)(fault).filter(|_| !self.has_containers))
+        of_all_shapes.or_else(|| self.obstacle_at_nodes(fault))
+    }
+
+    /// Why the machines of the nodes can't inject a fault, as far as that is known.
+    fn obstacle_at_nodes(&self, fault: &dyn Fault) -> Option<String> {
+        match self.placement {
+            Placement::Local | Placement::Addresses(_) => (self.obstacle)(fault),
+            Placement::Containers(_) => None,
+            Placement::Hosts { agents, .. } => {
+                // The clients are on this machine.
+                let here = fault
+                    .needs_connections()
+                    .then(|| (self.obstacle)(fault))
+                    .flatten();
+                here.or_else(|| agents.iter().find_map(|host| host.why_not(fault.name())))
+            }
+        }
     }
 
     /// The faults that the target takes out of a set: a default run demands only what the system's makers promise.

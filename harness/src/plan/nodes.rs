@@ -7,7 +7,7 @@ use anyhow::bail;
 use partita_nemesis::check_names;
 use partita_targets::{ClusterOptions, LatencyDistribution, Role, Target};
 
-use super::{AttachedNode, Options, Plan, node_names};
+use super::{AttachedNode, OptionError, Placement, Plan, Problem, RunRequest, node_names};
 
 /// A larger cluster of servers is surely a mistake.
 const SERVERS_MAX: usize = 9;
@@ -20,7 +20,11 @@ const LATENCY_MS_MAX: u64 = 3_600_000;
 ///
 /// # Errors
 /// When there are too many, a name can't be used, or an option is not for this target.
-pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Result<()> {
+pub(super) fn settle(
+    options: &mut RunRequest,
+    target: &dyn Target,
+    placement: &Placement,
+) -> anyhow::Result<Vec<String>> {
     let for_relayed = [
         ("--node-names", !options.node_names.is_empty()),
         ("--node-arg", !options.node_args.is_empty()),
@@ -40,17 +44,18 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
     if options.latency_ms > LATENCY_MS_MAX {
         bail!("--latency is out of range: at most 1h");
     }
-    if !options.node_names.is_empty() {
-        options.nodes = std::mem::take(&mut options.node_names);
-    } else if options.nodes.is_empty() {
-        options.nodes = node_names(target.usual_nodes());
-    }
-    let (count, most) = (
-        options.nodes.len(),
-        if is_relayed { RELAYED_MAX } else { SERVERS_MAX },
-    );
+    let nodes = match &options.nodes {
+        _ if !options.node_names.is_empty() => std::mem::take(&mut options.node_names),
+        Some(nodes) if !nodes.is_empty() => nodes.clone(),
+        _ => usual(target, placement),
+    };
+    let (count, most) = (nodes.len(), if is_relayed { RELAYED_MAX } else { SERVERS_MAX });
     if count > most {
-        bail!("--nodes {count} is out of range: 1 to {most}");
+        let problem = Problem::TooMany { count, most };
+        bail!(OptionError {
+            option: "nodes",
+            problem
+        });
     }
     let sizes = Role::sizes(target.roles());
     if !sizes.contains(&count) {
@@ -63,18 +68,22 @@ pub(super) fn settle(options: &mut Options, target: &dyn Target) -> anyhow::Resu
         bail!("the roles of `{name}` need {how} {least} nodes, not {count}: change --nodes");
     }
     if is_relayed {
-        check_names(&options.nodes)?;
-        if let Some(name) = options
-            .nodes
-            .iter()
-            .find(|name| partita_targets::is_reserved_name(name))
-        {
+        check_names(&nodes)?;
+        if let Some(name) = nodes.iter().find(|name| partita_targets::is_reserved_name(name)) {
             bail!("`{name}` is the name of a client or a service: give the node another");
         }
-    } else if options.attach.is_empty() && options.nodes != node_names(count) {
+    } else if !placement.is_attached() && nodes != node_names(count) {
         bail!("the nodes must be {}", node_names(count).join(", "));
     }
-    Ok(())
+    Ok(nodes)
+}
+
+/// The nodes that Partita starts unless others are asked for: one on each host, or the target's usual number.
+pub(super) fn usual(target: &dyn Target, placement: &Placement) -> Vec<String> {
+    node_names(match placement {
+        Placement::Hosts { destinations, .. } => destinations.len(),
+        _ => target.usual_nodes(),
+    })
 }
 
 impl Plan {
@@ -119,7 +128,7 @@ mod tests {
             "--nodes 100",
         ] {
             let plan = asked(&format!("maelstrom {given} --nemesis none")).unwrap();
-            let stored = Options::parse_file(&toml::to_string(&plan).unwrap()).unwrap();
+            let stored = RunRequest::parse_file(&toml::to_string(&plan).unwrap()).unwrap();
             assert_eq!(Plan::of(stored).unwrap(), plan);
             let command = plan.command(Path::new("plan.toml")).replace('\'', "");
             assert_eq!(

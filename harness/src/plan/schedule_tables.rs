@@ -14,7 +14,7 @@ use super::fault_triggers::{self};
 use super::nemesis::{Constraints, Drawn};
 use super::schedule_syntax::Length;
 use super::schedule_syntax::{ScheduleTable, TableOrder};
-use super::{FAULTS_MAX, Options};
+use super::{FAULTS_MAX, RunRequest};
 
 /// A file with such tables only.
 #[derive(Deserialize)]
@@ -43,7 +43,7 @@ impl ScheduleTable {
         let whole: toml::Table = toml::from_str(text)?;
         if whole.contains_key("format") {
             let options =
-                Options::parse_file(text).context("as it has a `format`, it must be a whole plan.toml")?;
+                RunRequest::parse_file(text).context("as it has a `format`, it must be a whole plan.toml")?;
             return Ok(options.schedule);
         }
         let file: Result<File, _> = toml::from_str(text);
@@ -249,7 +249,7 @@ mod tests {
         assert_eq!(plan.nemesis, ["partition:halves", "kill:leader", "pause:n2"]);
         assert_eq!(plan.asked().len(), 3);
         let text = toml::to_string(&plan).unwrap();
-        assert_eq!(toml::from_str::<Options>(&text).unwrap(), *plan);
+        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
         // A plan is a file with tables, too.
         assert_eq!(ScheduleTable::parse(&text).unwrap(), plan.schedule);
     }

@@ -1,6 +1,7 @@
 //! Plans: what is refused, and what repeats them.
 
 mod options;
+mod reproduce;
 mod settings;
 mod twins;
 
@@ -15,8 +16,17 @@ pub(crate) fn asked(line: &str) -> anyhow::Result<Plan> {
 }
 
 pub(super) fn asked_where(line: &str, obstacle: Obstacle) -> anyhow::Result<Plan> {
-    let options = Options::parse(["run"].into_iter().chain(line.split_whitespace()))?;
-    Plan::draw(Options { seed: 7, ..options }, obstacle)
+    let request = RunRequest {
+        seed: Some(7),
+        ..request(line)?
+    };
+    Plan::settled(request)?.draw(obstacle)
+}
+
+/// What the words after `partita run` ask for.
+pub(crate) fn request(line: &str) -> anyhow::Result<RunRequest> {
+    let words = Vec::from_iter(line.split_whitespace().map(str::to_owned));
+    crate::cli::run_options::parse(&words, &[])
 }
 
 /// The plan of a command line with `--schedule` and a file with this text.
@@ -43,7 +53,7 @@ fn plans_are_read_back_from_toml() {
     assert!(!plan.faults.is_empty());
     assert_file_is_documented(&plan);
     let text = toml::to_string(&plan).unwrap();
-    assert_eq!(toml::from_str::<Options>(&text).unwrap(), *plan);
+    assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
 }
 
 fn assert_file_is_documented(plan: &Plan) {
@@ -57,22 +67,22 @@ fn stored_plans_mean_what_they_did() {
     for (text, line) in [
         (
             include_str!("tests/stored/options.toml"),
-            "run raft --defect unanswered-leases --snapshot-entries 50 --reads local --nodes 3 --network switch \
+            "raft --defect unanswered-leases --snapshot-entries 50 --reads local --nodes 3 --network switch \
              --tcp default --nemesis kill:leader,pause --concurrency 4 --rate 100 --time-limit 6s \
              --operation-timeout 250ms --on-violation stop --seed 5",
         ),
         (
             include_str!("tests/stored/schedule.toml"),
-            "run viewstamped --workload set --nodes 3 --network switch --time-limit 12s --seed 6",
+            "viewstamped --workload set --nodes 3 --network switch --time-limit 12s --seed 6",
         ),
     ] {
-        let stored = Options::parse_file(text).unwrap();
-        let asked = Options {
+        let stored = RunRequest::parse_file(text).unwrap();
+        let asked = RunRequest {
             schedule: stored.schedule.clone(),
-            ..Options::parse(line.split_whitespace()).unwrap()
+            ..request(line).unwrap()
         };
-        let plan = Plan::draw(asked, |_| None).unwrap();
-        assert_eq!(*plan, stored);
+        let plan = Plan::settled(asked).unwrap().draw(|_| None).unwrap();
+        assert_eq!(plan.to_request(), stored);
         let written = toml::Table::try_from(&plan).unwrap();
         let before: toml::Table = toml::from_str(text).unwrap();
         assert_eq!(written, before);
@@ -82,12 +92,9 @@ fn stored_plans_mean_what_they_did() {
 #[test]
 fn a_plan_written_by_hand_may_leave_out_what_has_a_default() {
     let text = "format = 1\ntarget = \"zab\"\nseed = 7\nrate = 20.0\n";
-    let plan = Options::parse_file(text).unwrap();
-    assert_eq!(
-        plan,
-        Options::parse("run zab --seed 7 --rate 20".split(' ')).unwrap()
-    );
-    let error = Options::parse_file("format = 1\ntarget = \"zab\"\n").unwrap_err();
+    let plan = RunRequest::parse_file(text).unwrap();
+    assert_eq!(plan, request("zab --seed 7 --rate 20").unwrap());
+    let error = RunRequest::parse_file("format = 1\ntarget = \"zab\"\n").unwrap_err();
     assert!(error.to_string().contains("missing field `seed`"), "{error}");
 }
 
@@ -237,11 +244,10 @@ pub(super) fn command(plan: &Plan) -> String {
 #[test]
 fn the_command_says_what_differs_from_the_defaults() {
     assert_eq!(command(&plan("standard")), "partita run raft --seed 7");
-    let options = Options {
+    let options = RunRequest {
         binary: Some("/tmp/a b".into()),
-        ..Options::clone(
-            &asked("raft --nemesis none --rate 99.5 --time-limit 20s --operation-timeout 250ms").unwrap(),
-        )
+        ..request("raft --nemesis none --rate 99.5 --time-limit 20s --operation-timeout 250ms --seed 7")
+            .unwrap()
     };
     assert_eq!(
         command(&Plan::new(options).unwrap()),

@@ -4,15 +4,6 @@ use anyhow::bail;
 
 use super::Plan;
 
-/// `--availability`: `total`, or a share.
-pub(super) fn share(text: &str) -> Result<f64, String> {
-    match text.parse() {
-        Ok(share) if (0.0..=1.0).contains(&share) => Ok(share),
-        _ if text == "total" => Ok(1.0),
-        _ => Err("expected `total`, or a share from 0 to 1".into()),
-    }
-}
-
 impl Plan {
     /// Whether the run measures how long elements take to reach every node.
     pub(crate) fn has_stable_latencies(&self) -> bool {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::Context;
 
 use crate::files::{DYING, create_unique, point_latest, remove};
-use crate::plan::{Options, Plan};
+use crate::plan::{Plan, RunRequest};
 use crate::units::stamp;
 
 /// The definition of the target, if it has one.
@@ -52,7 +52,7 @@ pub(crate) fn create(
     if let Some(definition) = plan.target.definition() {
         fs::write(directory.join(DEFINITION), definition).with_context(cannot)?;
     }
-    let text = plan_text(plan, Options::clone(plan))?;
+    let text = plan_text(plan, plan.to_request())?;
     let mut file = File::create_new(directory.join("plan.toml")).with_context(cannot)?;
     file.write_all(text.as_bytes())
         .and_then(|()| file.lock())
@@ -63,7 +63,7 @@ pub(crate) fn create(
 }
 
 /// `plan.toml` with these options.
-fn plan_text(plan: &Plan, mut options: Options) -> anyhow::Result<String> {
+fn plan_text(plan: &Plan, mut options: RunRequest) -> anyhow::Result<String> {
     // The run keeps its own copy of the definition, in case the original changes.
     if plan.target.definition().is_some() {
         DEFINITION.clone_into(&mut options.target);
@@ -75,7 +75,7 @@ fn plan_text(plan: &Plan, mut options: Options) -> anyhow::Result<String> {
 ///
 /// # Errors
 /// When it can't be written.
-pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: Options) -> anyhow::Result<()> {
+pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: RunRequest) -> anyhow::Result<()> {
     let (new, path) = (run.join(".plan.toml"), run.join("plan.toml"));
     let text = plan_text(plan, carried_out)?;
     let replace = || {

@@ -65,7 +65,7 @@ pub(super) fn is_invalid(live: &LiveCluster, online: &OnlineChecker) -> bool {
 
 /// With `--on-violation stop`, completes soon after the run is certainly invalid. A shared cluster must recover regardless.
 async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) {
-    if run.plan.on_violation != OnViolation::Stop || run.deployment.is_shared() {
+    if run.plan.on_violation != OnViolation::Stop || run.plan.placement.is_attached() {
         return std::future::pending().await;
     }
     let ended = async {

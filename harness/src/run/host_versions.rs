@@ -21,7 +21,7 @@ pub(super) fn record(run: &RunContext<'_>, cluster: &Cluster, observed: &mut Obs
     let Some(question) = question(run) else { return };
     let printed = cluster.outputs_of(&question);
     let mut hosts: BTreeMap<Option<&str>, BTreeSet<&str>> = BTreeMap::new();
-    for (printed, host) in printed.iter().zip(run.plan.hosts.iter().cycle()) {
+    for (printed, host) in printed.iter().zip(run.plan.placement.hosts().iter().cycle()) {
         let version = printed.as_ref().and_then(|printed| printed.trim().lines().next());
         hosts.entry(version).or_default().insert(host);
     }
@@ -42,7 +42,7 @@ pub(super) fn record(run: &RunContext<'_>, cluster: &Cluster, observed: &mut Obs
 /// The command that prints the version; none if the hosts run a copy of the controller's program.
 fn question(run: &RunContext<'_>) -> Option<CommandSpec> {
     let (plan, programs) = (run.plan, &run.programs);
-    if plan.hosts.is_empty()
+    if plan.placement.hosts().is_empty()
         || plan
             .binary
             .as_deref()

@@ -31,7 +31,8 @@ pub(super) async fn follow_checksums(
 ) {
     let mut progress = ReplicaProgress::new(run.plan.nodes.iter());
     let mut pause = PERIOD;
-    while !run.deployment.is_shared() && (followed.is_none() || !live.status.progress().shows_followers) {
+    while !run.plan.placement.is_attached() && (followed.is_none() || !live.status.progress().shows_followers)
+    {
         sleep(pause).await;
         pause = PAUSE_MAX.min(pause * 2);
         if note_checksums(&live.status, &live.recorder, &mut progress)
@@ -74,7 +75,7 @@ pub(super) async fn inspect(
         run.target.recovery_limit()
     };
     let (behind, is_stuck) = wait(run, live, followed, limit).await;
-    if !run.deployment.is_shared() {
+    if !run.plan.placement.is_attached() {
         let limit = if behind.is_empty() {
             SAME_POSITION_LIMIT
         } else {
@@ -110,7 +111,7 @@ async fn wait(
     // Goals never rise, because some systems keep writing by themselves. They fall if a new leader counts anew.
     let mut goals = [u64::MAX; 2];
     loop {
-        if !run.deployment.is_shared() {
+        if !run.plan.placement.is_attached() {
             note_checksums(&live.status, &live.recorder, &mut by_checksum).await;
         }
         let by_status = live.status.progress();

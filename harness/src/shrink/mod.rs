@@ -25,7 +25,7 @@ pub(crate) use self::time_budget::TimeBudget;
 use crate::console::json_result;
 use crate::files;
 use crate::own_executable::command;
-use crate::plan::{OnViolation, Options, Plan};
+use crate::plan::{OnViolation, Plan, RunRequest};
 use crate::run_subprocess::{self, Outcome};
 use crate::statistics::wilson;
 use crate::verdict::EndReason;
@@ -191,9 +191,9 @@ pub(crate) fn shrink(
         violated_ms: plan.time_limit_ms,
         reported_late: false,
     };
-    let first = Options {
+    let first = RunRequest {
         on_violation: OnViolation::Stop,
-        ..Options::clone(plan)
+        ..plan.to_request()
     };
     if !search.improves("the run as it was", Plan::of(first)?)? {
         return Ok(None);
@@ -281,7 +281,7 @@ impl Search<'_> {
         }
         while self.best.concurrency > 1
             && self.change(&format!("half of {} clients", self.best.concurrency), |plan| {
-                plan.concurrency = plan.concurrency.div_ceil(2)
+                plan.concurrency = plan.concurrency.map(|clients| clients.div_ceil(2))
             })?
         {}
         while self.best.rate > plan_reductions::RATE_MIN
@@ -296,11 +296,11 @@ impl Search<'_> {
         Ok(())
     }
 
-    fn change(&mut self, what: &str, change: impl FnOnce(&mut Options)) -> anyhow::Result<bool> {
-        let mut candidate = Options::clone(&self.best);
+    fn change(&mut self, what: &str, change: impl FnOnce(&mut RunRequest)) -> anyhow::Result<bool> {
+        let mut candidate = self.best.to_request();
         change(&mut candidate);
         candidate.name_faults();
-        if candidate == *self.best {
+        if candidate == self.best.to_request() {
             return Ok(false);
         }
         // Some changes are not possible, such as fewer nodes than the shape of a fault needs.

@@ -1,6 +1,6 @@
 //! Changes that make a plan smaller.
 
-use crate::plan::Options;
+use crate::plan::RunRequest;
 
 /// With fewer operations per second, a run hardly finds anything.
 pub(super) const RATE_MIN: f64 = 20.0;
@@ -8,12 +8,13 @@ pub(super) const RATE_MIN: f64 = 20.0;
 const AFTERWARDS_MS: u64 = 2_000;
 
 /// Ends the load soon after this time, and removes later faults.
-pub(super) fn end_after(plan: &mut Options, violated_ms: u64) {
-    if violated_ms + AFTERWARDS_MS < plan.time_limit_ms {
-        plan.time_limit_ms = violated_ms + AFTERWARDS_MS;
-        expect_few_operations(plan);
+pub(super) fn end_after(plan: &mut RunRequest, violated_ms: u64) {
+    let end = violated_ms + AFTERWARDS_MS;
+    if plan.time_limit_ms.is_some_and(|limit| limit <= end) {
+        return;
     }
-    let end = plan.time_limit_ms;
+    plan.time_limit_ms = Some(end);
+    expect_few_operations(plan);
     plan.faults.retain(|fault| fault.at_ms < end);
     for fault in &mut plan.faults {
         fault.for_ms = fault.for_ms.min(end - fault.at_ms);
@@ -21,19 +22,21 @@ pub(super) fn end_after(plan: &mut Options, violated_ms: u64) {
 }
 
 /// Halves the rate of operations, down to [`RATE_MIN`].
-pub(super) fn halve_rate(plan: &mut Options) {
-    plan.rate = (plan.rate / 2.0).max(RATE_MIN);
+pub(super) fn halve_rate(plan: &mut RunRequest) {
+    plan.rate = plan.rate.map(|rate| (rate / 2.0).max(RATE_MIN));
     expect_few_operations(plan);
 }
 
 /// A small plan has too few operations for the usual minimum, so it could never pass once the bug is fixed.
-fn expect_few_operations(plan: &mut Options) {
+fn expect_few_operations(plan: &mut RunRequest) {
     plan.min_ok = Some(plan.min_ok.map_or(1, |least| least.min(1)));
 }
 
 /// Reduces the number of nodes.
-pub(super) fn with_nodes(plan: &mut Options, nodes: usize) {
-    plan.nodes.truncate(nodes);
+pub(super) fn with_nodes(plan: &mut RunRequest, nodes: usize) {
+    if let Some(names) = &mut plan.nodes {
+        names.truncate(nodes);
+    }
 }
 
 #[cfg(test)]
@@ -44,24 +47,24 @@ mod tests {
 
     #[test]
     fn a_plan_with_fewer_operations_can_still_pass() {
-        let after = |change: fn(&mut Options)| {
-            let mut small = plan("kill");
+        let after = |change: fn(&mut RunRequest)| {
+            let mut small = plan("kill").to_request();
             change(&mut small);
             small.min_ok
         };
         assert_eq!(after(|plan| end_after(plan, 2_000)), Some(1));
         assert_eq!(after(halve_rate), Some(1));
-        assert_eq!(after(|plan| end_after(plan, plan.time_limit_ms)), None);
+        assert_eq!(after(|plan| end_after(plan, plan.time_limit_ms.unwrap())), None);
     }
 
     #[test]
     fn a_smaller_plan_can_be_run() {
-        let mut small = plan("kill");
+        let mut small = plan("kill").to_request();
         end_after(&mut small, 8_000);
         with_nodes(&mut small, 3);
         small.faults.truncate(1);
         small.name_faults();
-        Plan::of(Options::clone(&small)).unwrap();
+        let mut small = Plan::of(small).unwrap();
         assert_eq!(
             (small.time_limit_ms, small.nodes.len(), small.nemesis.len()),
             (10_000, 3, 1)
@@ -74,6 +77,6 @@ mod tests {
         );
         small.faults.clear();
         small.name_faults();
-        Plan::of(Options::clone(&small)).unwrap();
+        Plan::of(small.to_request()).unwrap();
     }
 }

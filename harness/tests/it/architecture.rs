@@ -231,6 +231,53 @@ fn sources_are_of_a_size_that_a_person_can_hold_in_mind() {
     assert!(long.is_empty(), "over 600 lines: {long:?}");
 }
 
+/// The files of the harness, other than tests and those of this module, whose code has three tokens in a row that match.
+fn harness_files_outside(module: &str, matches: fn(&[&str]) -> bool) -> Vec<String> {
+    let folder = root().join("harness/src");
+    let found = sources(&folder).into_iter().filter(|file| {
+        let text = std::fs::read_to_string(file).unwrap();
+        imports::tokens(&text).windows(3).any(matches)
+    });
+    let names = found.map(|file| file.strip_prefix(&folder).unwrap().with_extension(""));
+    let (inside, outside): (Vec<_>, Vec<_>) = names.partition(|name| name.starts_with(module));
+    assert!(
+        !inside.is_empty(),
+        "the pattern does not even match in `{module}`"
+    );
+    let outside = outside.iter().map(|name| name.display().to_string());
+    outside.filter(|name| !name.contains("tests")).collect()
+}
+
+#[test]
+fn only_cli_parses_command_lines() {
+    let parses = |tokens: &[&str]| {
+        let entry_points = [
+            "parse_from",
+            "update_from",
+            "get_matches",
+            "from_arg_matches",
+            "augment_args",
+        ];
+        let name = tokens[0].trim_start_matches("try_");
+        name == "Parser" || entry_points.iter().any(|entry| name.starts_with(entry))
+    };
+    assert_eq!(
+        harness_files_outside("cli", parses),
+        [""; 0],
+        "fill in a `RunRequest`"
+    );
+}
+
+#[test]
+fn only_the_plan_works_out_where_nodes_are() {
+    let asks = |tokens: &[&str]| matches!(tokens, ["plan" | "options", ".", "attach" | "hosts"]);
+    assert_eq!(
+        harness_files_outside("plan", asks),
+        [""; 0],
+        "ask `plan.placement`"
+    );
+}
+
 /// The floors of a crate, the lowest first. A module may use those on its own floor and on the floors below.
 const FLOORS: &[(&str, &[&str])] = &[
     (
@@ -254,7 +301,7 @@ const FLOORS: &[(&str, &[&str])] = &[
             "target_and_fault_lookup verdict plan progress night",
             "run_subprocess check run simulate",
             "replay check_target shrink remote",
-            "hunt maelstrom_store",
+            "hunt maelstrom_repeat maelstrom_store",
             "calibrate serve compare",
             "matrix",
             "cli",

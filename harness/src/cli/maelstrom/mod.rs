@@ -1,22 +1,21 @@
-//! `partita maelstrom`: Maelstrom's command line. `test` is [translated](test_flags) into the options of `partita run`, and
+//! `partita maelstrom`: Maelstrom's command line. `test` is [translated](test_flags) into the request of a run, and
 //! its run directory is kept as Maelstrom's users expect it ([`crate::maelstrom_store`]).
 
 mod consistency_models;
 mod test_flags;
 
+use std::ffi::OsString;
 use std::net::ToSocketAddrs;
 use std::path::Path;
 
-use anyhow::{Context, anyhow};
 use partita_checker::Verdict;
 
 use self::test_flags::TestFlags;
 use super::{Failure, print, run, say, serve};
 use crate::failure::usage;
 use crate::maelstrom_store::{self, Store};
-use crate::plan::Plan;
-use crate::progress::{OnInterrupt, Progress};
-use crate::{own_executable, run_subprocess};
+use crate::plan::{OptionError, Plan};
+use crate::{maelstrom_repeat, own_executable};
 
 /// Arguments of `maelstrom`.
 #[derive(clap::Args)]
@@ -55,7 +54,7 @@ struct Ignored {
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     match &arguments.command {
-        Command::Test(flags) => test(flags).map_err(in_our_flags),
+        Command::Test(flags) => test(flags).map_err(with_maelstrom_flag),
         Command::Serve { host, port } => {
             let address = (host.as_str(), *port).to_socket_addrs().ok();
             let address = address.and_then(|mut addresses| addresses.next());
@@ -76,24 +75,23 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     }
 }
 
-/// A complaint of `run`, with the flags that the user gave.
-fn in_our_flags(failure: Failure) -> Failure {
-    let Failure::Usage(_) = failure else {
-        return failure;
-    };
-    let text = failure
-        .message()
-        .replace("--binary:", "--bin:")
-        .replace("--txn-length", "--max-txn-length");
-    match text.strip_prefix("--nodes ") {
-        Some(rest) => usage!("--node-count {rest}"),
-        None => usage!("{text}"),
+/// Gives an option that was refused the name that it has here.
+fn with_maelstrom_flag(mut failure: Failure) -> Failure {
+    if let Failure::Usage(error) = &mut failure
+        && let Some(OptionError { option, .. }) = error.downcast_mut()
+    {
+        *option = match *option {
+            "binary" => "bin",
+            "nodes" => "node-count",
+            same => same,
+        };
     }
+    failure
 }
 
 fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
-    let (options, notes) = flags.translate().map_err(Failure::Usage)?;
-    let plan = Plan::new(options).map_err(Failure::Usage)?;
+    let (request, notes) = flags.translate().map_err(Failure::Usage)?;
+    let plan = Plan::new(request).map_err(Failure::Usage)?;
     if !flags.json && flags.repetition.is_none() {
         notes.iter().for_each(|note| say(note));
     }
@@ -105,7 +103,9 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
         return Ok(Verdict::Valid);
     }
     if flags.test_count > 1 && flags.repetition.is_none() {
-        return repeat(flags.test_count);
+        let count = flags.test_count;
+        let announce = |number| say(&format!("test {} of {count}", number + 1));
+        return maelstrom_repeat::repeat(count, words_of_repetition, announce);
     }
     let store = Store::new(&flags.workload, flags.logs);
     let results = run::Results {
@@ -133,33 +133,10 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
     verdict
 }
 
-/// Runs the test until one is not valid. Each run needs namespaces of its own, and so a process.
-fn repeat(count: u32) -> Result<Verdict, Failure> {
-    let ending = OnInterrupt {
-        early: "",
-        at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
-    };
-    let (progress, _runtime) = Progress::on_own_thread(true, ending)?;
-    let words = own_executable::words();
+/// The user's command line, for only one of its tests.
+fn words_of_repetition(number: u32) -> Vec<OsString> {
+    let mut words = own_executable::words().to_vec();
     let flags = 1 + words.iter().position(|word| word == "test").unwrap_or_default();
-    for repetition in 0..count {
-        if progress.is_interrupted() {
-            return Ok(Verdict::Unknown);
-        }
-        say(&format!("test {} of {count}", repetition + 1));
-        let mut test = run_subprocess::partita()?;
-        test.args(&words[..flags])
-            .arg(format!("--repetition={repetition}"));
-        let status = test.args(&words[flags..]).status();
-        let status = status.context("the run can't be started")?;
-        match status.code() {
-            Some(0) => {}
-            Some(1) => return Ok(Verdict::Invalid),
-            Some(2) => return Ok(Verdict::Unknown),
-            Some(254) => return Err(usage!("the test was refused")),
-            Some(255) => return Ok(Verdict::HarnessFailure),
-            _ => return Err(anyhow!("the run ended without a verdict: {status}").into()),
-        }
-    }
-    Ok(Verdict::Valid)
+    words.insert(flags, format!("--repetition={number}").into());
+    words
 }

@@ -1,18 +1,21 @@
-//! The flags of `maelstrom test`, and their translation into the options of `partita run`.
+//! The flags of `maelstrom test`, and their translation into the request of a run.
 
 use std::ffi::OsString;
-use std::fmt::Display;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
+use clap::ValueEnum;
 use partita_nemesis::fault;
 use partita_nemesis::sandbox::NetworkKind;
 use partita_targets::TOPOLOGIES;
 
 use super::consistency_models;
+use crate::consistency::Consistency;
 use crate::maelstrom_store::Logs;
-use crate::plan::{self, Options, Plan};
-use crate::{files, units};
+use crate::plan::option_values::{self, KEY_COUNTS, TXN_LENGTHS, WRITES_PER_KEY};
+use crate::plan::{self, RunRequest};
+use crate::{files, name_lookup, units};
 
 const WORKLOADS: [&str; 10] = [
     "broadcast",
@@ -78,8 +81,8 @@ pub(super) struct TestFlags {
     #[arg(long, default_value = TOPOLOGIES[0], value_parser = TOPOLOGIES)]
     topology: String,
     /// The share of operations that must succeed: `total`, or from 0 to 1
-    #[arg(long, value_name = "SHARE")]
-    availability: Option<String>,
+    #[arg(long, value_name = "SHARE", value_parser = option_values::share)]
+    availability: Option<f64>,
     /// For transactions: the isolation levels that must hold, separated by commas [default: strict-serializable]
     #[arg(long, value_name = "MODELS")]
     consistency_models: Option<String>,
@@ -145,29 +148,14 @@ struct Ignored {
     logging_json: bool,
 }
 
-/// A command line of `partita run`.
-struct Words(Vec<OsString>);
-
-impl Words {
-    fn add(&mut self, option: &str, value: impl Display) {
-        self.0.push(format!("--{option}={value}").into());
-    }
-
-    fn add_time(&mut self, option: &str, milliseconds: u64) {
-        self.add(option, format!("{milliseconds}ms"));
-    }
-}
-
 impl TestFlags {
-    /// The options of `partita run` that mean the same, and notes on what has no effect.
+    /// The request that means the same, and notes on what has no effect.
     ///
     /// # Errors
-    /// When there are none.
-    pub(super) fn translate(&self) -> anyhow::Result<(Options, Vec<String>)> {
-        let mut words = Words(vec!["run".into(), "maelstrom".into()]);
+    /// When there is none.
+    pub(super) fn translate(&self) -> anyhow::Result<(RunRequest, Vec<String>)> {
         let mut notes = Vec::new();
-        words.add("workload", &self.workload);
-        let workload = Plan::settled(Options::parse(&words.0)?)?.workload;
+        let workload = name_lookup::workload(&self.workload)?;
         let nodes = self.node_names()?;
 
         // For Maelstrom a bare name is a file here, and for `run` a program on the search path.
@@ -179,17 +167,25 @@ impl TestFlags {
         } else {
             &here
         };
-        words.0.extend(["--binary".into(), program.into()]);
-        for argument in &self.arguments {
-            words.add("node-arg", argument);
-        }
-        words.add("node-names", nodes.join(","));
-        words.add("concurrency", self.clients(nodes.len())?);
-        words.add("rate", self.rate);
-        words.add_time("time-limit", self.time_limit);
+        let mut request = RunRequest {
+            target: "maelstrom".to_owned(),
+            workload: Some(self.workload.clone()),
+            binary: Some(option_values::program_path(program.clone())?),
+            node_args: self.arguments.clone(),
+            node_names: nodes.clone(),
+            concurrency: Some(self.clients(nodes.len())?),
+            rate: Some(self.rate),
+            time_limit_ms: Some(self.time_limit),
+            latency_ms: self.latency,
+            max_msgs_per_op: self.max_msgs_per_op,
+            max_median_latency_ms: self.max_median_latency,
+            max_stable_latency_ms: self.max_stable_latency,
+            seed: Some(self.seed + u64::from(self.repetition.unwrap_or(0))),
+            ..RunRequest::default()
+        };
         if self.latency > 0 {
-            words.add_time("latency", self.latency);
-            words.add("latency-dist", &self.latency_dist);
+            request.latency_dist =
+                ValueEnum::from_str(&self.latency_dist, false).map_err(anyhow::Error::msg)?;
         }
 
         let listed = self.nemesis.iter().flat_map(|list| list.split(','));
@@ -198,13 +194,11 @@ impl TestFlags {
             faults.retain(|&name| name != "partition");
             notes.push("left out: partition: a single node has no links to cut".to_owned());
         }
-        if faults.is_empty() {
-            words.add("nemesis", "none");
-        } else {
-            words.add("nemesis", faults.join(","));
-            words.0.push("--nemesis-flip-flop".into());
+        request.nemesis = faults.iter().map(|&name| name.to_owned()).collect();
+        if !faults.is_empty() {
+            request.nemesis_flip_flop = true;
             let (least, most) = plan::INTERVALS_MS.into_inner();
-            words.add_time("nemesis-interval", self.nemesis_interval.clamp(least, most));
+            request.nemesis_interval_ms = Some(self.nemesis_interval.clamp(least, most));
         }
 
         // Maelstrom's nodes are on the machine's network, where they may reach a debugger or a collector of traces. A set of
@@ -214,23 +208,25 @@ impl TestFlags {
             *name == "none" || fault.is_some_and(|fault| fault.networks().contains(&NetworkKind::Proxy))
         };
         if faults.iter().all(needs_no_namespace) {
-            words.add("network", NetworkKind::Proxy);
+            request.network = NetworkKind::Proxy.to_string();
         }
 
         // `run` refuses the settings that a workload would ignore.
-        for (setting, value) in [
-            ("topology", self.topology.clone()),
-            ("key-count", self.key_count.to_string()),
-            ("txn-length", self.max_txn_length.to_string()),
-            ("max-writes-per-key", self.max_writes_per_key.to_string()),
-        ] {
-            if workload.settings().contains(&setting) {
-                words.add(setting, value);
-            }
+        let has = |setting| workload.settings().contains(&setting);
+        request.topology = has("topology").then(|| self.topology.clone());
+        if has("key-count") {
+            request.key_count = Some(within("key-count", self.key_count, KEY_COUNTS)?);
+        }
+        if has("txn-length") {
+            request.txn_length = Some(within("max-txn-length", self.max_txn_length, TXN_LENGTHS)?);
+        }
+        if has("max-writes-per-key") {
+            let writes = within("max-writes-per-key", self.max_writes_per_key, WRITES_PER_KEY)?;
+            request.max_writes_per_key = Some(writes);
         }
         match &self.consistency_models {
             Some(list) if self.workload.starts_with("txn-") => {
-                words.add("consistency", consistency_models::level(list)?);
+                request.consistency = Some(Consistency::Isolation(consistency_models::level(list)?));
             }
             Some(_) => notes.push(format!(
                 "--consistency-models has no effect: `{}` has no transactions",
@@ -240,21 +236,13 @@ impl TestFlags {
         }
 
         // Maelstrom's default rate is too low for more, and one success is all that it asks for.
-        words.add("min-ok", 1);
+        request.min_ok = Some(1);
         // Its echo check fails every request that was not echoed, and ours only wrong answers. But with faults that
         // Maelstrom lacks, a correct node can't answer all.
         let is_reachable = faults.iter().all(|name| ["partition", "none"].contains(name));
         let is_echo = self.workload == "echo" && self.rate > 0.0 && is_reachable;
-        let availability = is_echo.then_some("total").or(self.availability.as_deref());
-        availability.inspect(|share| words.add("availability", share));
-        self.max_msgs_per_op
-            .inspect(|limit| words.add("max-msgs-per-op", limit));
-        self.max_median_latency
-            .inspect(|&limit| words.add_time("max-median-latency", limit));
-        self.max_stable_latency
-            .inspect(|&limit| words.add_time("max-stable-latency", limit));
-        words.add("seed", self.seed + u64::from(self.repetition.unwrap_or(0)));
-        Ok((Options::parse(&words.0)?, notes))
+        request.availability = is_echo.then_some(1.0).or(self.availability);
+        Ok((request, notes))
     }
 
     /// A warning for each of the node's arguments that was probably meant as a flag.
@@ -278,24 +266,34 @@ impl TestFlags {
         }
         let file = self.nodes_file.as_deref().map(files::read).transpose()?;
         let names = file.iter().flat_map(|text| text.lines());
-        let names = names.chain(self.nodes.iter().flat_map(|list| list.split(',')));
-        let names = names.chain(self.node.iter().map(String::as_str)).map(str::trim);
+        let names = names.chain(self.nodes.iter().chain(&self.node).map(String::as_str));
+        let names = names.flat_map(|list| list.split(',')).map(str::trim);
         let names: Vec<_> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
-        anyhow::ensure!(!names.is_empty(), "no node is named: give --node-count, or names");
+        ensure!(!names.is_empty(), "no node is named: give --node-count, or names");
         Ok(names)
     }
 
-    fn clients(&self, nodes: usize) -> anyhow::Result<usize> {
+    fn clients(&self, nodes: usize) -> anyhow::Result<u32> {
         let text = &self.concurrency;
         let (number, factor) = text.strip_suffix('n').map_or((&**text, 1), |each| (each, nodes));
         let clients = number
             .parse::<usize>()
             .ok()
-            .and_then(|number| number.checked_mul(factor));
+            .and_then(|number| number.checked_mul(factor)?.try_into().ok());
         clients.with_context(|| {
             format!("--concurrency {text}: expected a number, such as 10, or 2n for two a node")
         })
     }
+}
+
+/// The value of a flag, if it is in range. Clap can't check that, since a workload that ignores the flag takes any value.
+fn within(flag: &str, count: u32, range: RangeInclusive<i64>) -> anyhow::Result<u32> {
+    let (least, most) = (range.start(), range.end());
+    ensure!(
+        range.contains(&count.into()),
+        "invalid value '{count}' for '--{flag} <COUNT>': {count} is not in {least}..={most}"
+    );
+    Ok(count)
 }
 
 /// The first character of a word, if that keeps it from being a flag: a typographic dash, or a blank before the dashes. Both

@@ -25,7 +25,7 @@ draw = 1
 
 fn cells(text: &str, seed: u64, shard: Option<Shard>) -> anyhow::Result<Matrix> {
     let path = Path::new("nightly.toml");
-    parse(path, text, seed, shard, crate::cli::simulate::check)
+    parse(path, text, seed, shard, crate::cli::matrix::PARSERS)
 }
 
 fn refused(text: &str) -> String {

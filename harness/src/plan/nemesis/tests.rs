@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::plan::Plan;
+use crate::plan::RunRequest;
 use crate::plan::tests::{asked, asked_where, command};
 
 fn ask(target: &str, nemesis: &[&str], obstacle: Obstacle) -> anyhow::Result<Plan> {
@@ -75,7 +75,7 @@ fn what_this_machine_cannot_do_is_left_out_of_a_set_and_refused_by_name() {
         assert!(!names(&plan).contains("power-cut") && !plan.asked().contains(&("power-cut", None)));
         assert_eq!(plan.nemesis, [set], "it is asked for as it was");
         let text = toml::to_string(&plan).unwrap();
-        assert_eq!(toml::from_str::<Options>(&text).unwrap(), *plan);
+        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
     }
     let error = refused(&["all", "power-cut:one"], no_fuse);
     assert_eq!(

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use clap::{Arg, CommandFactory};
+use clap::Arg;
 
 use super::*;
-use crate::plan::options::RunCommand;
+use crate::cli::run_options;
 
 /// Values for options that clap doesn't list the values of. The first that an option takes is tried.
 const VALUES: &[&str] = &[
@@ -40,7 +40,7 @@ fn changed(argument: &Arg, schedule: &Path) -> Plan {
         .chain(others)
         .chain([schedule.display().to_string()])
         .chain(targets);
-    let default = stored(&Plan::new(Options::parse(["run"]).unwrap()).unwrap(), argument);
+    let default = stored(&Plan::new(RunRequest::default()).unwrap(), argument);
     // Some options are for some workloads only, or for containers.
     let companions: [&[&str]; 5] = [
         &[],
@@ -77,10 +77,7 @@ fn changed(argument: &Arg, schedule: &Path) -> Plan {
         .into_iter()
         .chain(for_databases)
         .chain(for_maelstrom)
-        .filter_map(|line: Vec<String>| {
-            let words = ["run".to_owned()].into_iter().chain(line);
-            Options::parse(words).and_then(Plan::new).ok()
-        });
+        .filter_map(|line: Vec<String>| run_options::parse(&line, &[]).and_then(Plan::new).ok());
     let plan = plans.find(|plan| stored(plan, argument) != default);
     plan.unwrap_or_else(|| panic!("no value for {}: add one to VALUES", argument.get_id()))
 }
@@ -91,7 +88,7 @@ fn every_option_comes_back_from_plan_toml_and_from_the_command() {
     let schedule = home.path().join("schedule.toml");
     std::fs::write(&schedule, SCHEDULE).unwrap();
     let mut commands = BTreeMap::new();
-    for argument in RunCommand::command().get_arguments() {
+    for argument in run_options::command().get_arguments() {
         let plan = changed(argument, &schedule);
         let file = home.path().join("plan.toml");
         std::fs::write(&file, toml::to_string(&plan).unwrap()).unwrap();
@@ -103,8 +100,9 @@ fn every_option_comes_back_from_plan_toml_and_from_the_command() {
         if let Some(name) = argument.get_long() {
             assert!(command.contains(&format!(" --{name}")), "{command}");
         }
-        let words = command.split(' ').skip(1);
-        let again = Options::parse(words).and_then(Plan::new).unwrap();
+        let again = request(command.strip_prefix("partita run ").unwrap())
+            .and_then(Plan::new)
+            .unwrap();
         assert_eq!(again, plan, "{command}");
         commands.insert(argument.get_id().to_string(), command);
     }

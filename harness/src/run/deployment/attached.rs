@@ -10,27 +10,15 @@ use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Target};
 
 use super::{Deployment, Launcher, Programs};
-use crate::plan::{AttachedNode, Plan};
+use crate::plan::{Placement, Plan};
 
 /// What `docker build -t partita .` makes.
 const AGENT_IMAGE: &str = "partita";
 const POLL: Duration = Duration::from_millis(20);
 
-#[derive(PartialEq)]
-pub(super) enum Attached {
-    Addresses,
-    Containers,
-}
+pub(super) struct Attached;
 
 impl Deployment for Attached {
-    fn is_shared(&self) -> bool {
-        true
-    }
-
-    fn has_agents(&self) -> bool {
-        *self == Attached::Containers
-    }
-
     fn program(&self, _: &dyn Target, _: &Options) -> Result<Program, String> {
         Ok(Program {
             path: PathBuf::new(),
@@ -45,26 +33,18 @@ impl Deployment for Attached {
         sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
-        let has_agents = self.has_agents();
         Box::pin(async move {
-            if has_agents {
-                let (image, access) = (
-                    plan.agent_image.as_deref().unwrap_or(AGENT_IMAGE),
-                    plan.container_access(),
-                );
-                let cluster =
-                    Cluster::attach_containers(sandbox, &programs.containers, directory, image, &access)
-                        .await
-                        .map_err(|error| anyhow!("{error}"))?;
-                return wait_for_ports(&cluster, plan.target, programs)
-                    .await
-                    .map(|()| cluster);
+            if let Placement::Addresses(addresses) = &plan.placement {
+                return Ok(Cluster::attach(sandbox, addresses, directory)?);
             }
-            let addresses = plan.attach.iter().filter_map(|attached| match attached {
-                AttachedNode::Address { node, address, .. } => Some((node.clone(), *address)),
-                _ => None,
-            });
-            Ok(Cluster::attach(sandbox, &Vec::from_iter(addresses), directory)?)
+            let image = plan.agent_image.as_deref().unwrap_or(AGENT_IMAGE);
+            let access = plan.container_access();
+            let cluster =
+                Cluster::attach_containers(sandbox, &programs.containers, directory, image, &access)
+                    .await
+                    .map_err(|error| anyhow!("{error}"))?;
+            wait_for_ports(&cluster, plan.target, programs).await?;
+            Ok(cluster)
         })
     }
 

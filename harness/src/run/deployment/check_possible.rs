@@ -4,11 +4,11 @@ use anyhow::bail;
 use partita_nemesis::fault;
 use partita_nemesis::sandbox::{NetworkKind, Sandbox};
 
-use crate::plan::Plan;
+use crate::plan::{Placement, Plan};
 
 pub(crate) fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<()> {
     for fault in plan.asked_by_name() {
-        if !fault.networks().contains(&sandbox.kind()) && !plan.has_containers() {
+        if !fault.networks().contains(&sandbox.kind()) && !plan.placement.has_containers() {
             bail!(
                 "fault `{}` is not possible here: {} ({}); or leave it out",
                 fault.name(),
@@ -25,10 +25,10 @@ pub(crate) fn check_possible(plan: &Plan, sandbox: &Sandbox) -> anyhow::Result<(
         );
     }
     let disk_faults = plan.disk_faults();
-    if plan.has_containers() && !disk_faults.is_empty() {
+    if plan.placement.has_containers() && !disk_faults.is_empty() {
         bail!("failpoints are not possible here: Partita did not start these containers");
     }
-    if !plan.hosts.is_empty() {
+    if let Placement::Hosts { .. } = plan.placement {
         // The rest is about this machine.
         return Ok(());
     }

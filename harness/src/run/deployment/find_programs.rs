@@ -9,7 +9,7 @@ use partita_nemesis::image::Image;
 use partita_targets::{Compatibility, Options};
 
 use crate::failure::Failure;
-use crate::plan::{self, Plan};
+use crate::plan::{OptionError, Plan, Problem};
 use crate::run::program_fingerprints::Programs;
 
 impl Programs {
@@ -26,11 +26,17 @@ impl Programs {
             isolation: plan.isolation.map(str::to_owned),
         };
         let deployment = super::of(plan);
-        if !deployment.is_shared() {
-            partita_targets::check_has_nodes(&plan::Options::clone(plan).target)
+        if !plan.placement.is_attached() {
+            partita_targets::check_has_nodes(plan.target_as_named())
                 .map_err(|why| Failure::Usage(anyhow!(why)))?;
         }
-        let named = |flag: &str, path: &Path| {
+        let unusable = |option, why| {
+            Failure::usage(OptionError {
+                option,
+                problem: Problem::Unusable(why),
+            })
+        };
+        let named = |option, path: &Path| {
             let options = Options {
                 binary: Some(path.to_owned()),
                 ..options.clone()
@@ -39,10 +45,10 @@ impl Programs {
                 true => Err(format!("there is no file `{}`", path.display())),
                 false => deployment.program(plan.target, &options),
             };
-            found.map_err(|error| Failure::Usage(anyhow!("{flag}: {error}")))
+            found.map_err(|why| unusable(option, why))
         };
         let mut first = match &plan.binary {
-            Some(path) => named("--binary", path)?,
+            Some(path) => named("binary", path)?,
             None => deployment
                 .program(plan.target, &options)
                 .map_err(anyhow::Error::msg)?,
@@ -50,15 +56,15 @@ impl Programs {
         let other = plan
             .binary_b
             .as_ref()
-            .map(|path| named("--binary-b", path))
+            .map(|path| named("binary-b", path))
             .transpose()?;
         if let Some(other) = &other
             && plan.asked_by_name().any(|fault| fault.needs_other_program())
             && let Err(why) = Compatibility::of(plan.target, &first, other).upgrade
         {
-            return Err(Failure::Usage(anyhow!("--binary-b: {why}")));
+            return Err(unusable("binary-b", why));
         }
-        let image = plan.target.image().filter(|_| !deployment.is_shared());
+        let image = plan.target.image().filter(|_| !plan.placement.is_attached());
         let image = image
             .map(Image::open)
             .transpose()
@@ -78,7 +84,7 @@ impl Programs {
 
 fn containers(plan: &Plan) -> anyhow::Result<Vec<(String, Container)>> {
     let mut found: Vec<(String, Container)> = Vec::new();
-    for (node, name) in plan.containers() {
+    for (node, name) in plan.placement.containers() {
         let container = Container::find(name, plan.context.as_deref(), &plan.container_access())
             .map_err(|why| anyhow!("--attach {node}={name}: {why}"))?;
         if let Some((other, _)) = found.iter().find(|(_, other)| other.is(&container)) {

@@ -1,5 +1,5 @@
 //! Where the nodes of a run come from: Partita [starts](started) them, or it [attaches](attached) to a cluster that already
-//! runs. The rest of the run does not ask which.
+//! runs.
 
 mod attached;
 mod check_possible;
@@ -18,17 +18,10 @@ pub(super) use self::check_possible::check_possible;
 use self::started::Started;
 use super::cluster_operator::Launcher;
 use super::program_fingerprints::Programs;
-use crate::plan::Plan;
+use crate::plan::{Placement, Plan};
 
 /// One way to get at the nodes of a cluster.
 pub(crate) trait Deployment {
-    /// Whether others may use the cluster, too. It then gets only the faults that were named, one run at a time; its
-    /// whole state is never read; and a run waits for it to recover even after a violation.
-    fn is_shared(&self) -> bool;
-
-    /// Whether agents stand between the controller and the nodes: on other machines, or beside containers.
-    fn has_agents(&self) -> bool;
-
     /// The program that the nodes run.
     fn program(&self, target: &dyn Target, options: &Options) -> Result<Program, String>;
 
@@ -59,11 +52,10 @@ pub(crate) trait Deployment {
 
 /// The deployment that a plan asks for.
 pub(crate) fn of(plan: &Plan) -> &'static dyn Deployment {
-    match (plan.attach.is_empty(), plan.hosts.is_empty()) {
-        (true, true) => &Started::Here,
-        (true, false) => &Started::OnHosts,
-        (false, _) if plan.has_containers() => &Attached::Containers,
-        (false, _) => &Attached::Addresses,
+    match plan.placement {
+        Placement::Local => &Started::Here,
+        Placement::Hosts { .. } => &Started::OnHosts,
+        Placement::Containers(_) | Placement::Addresses(_) => &Attached,
     }
 }
 

@@ -9,7 +9,7 @@ use partita_nemesis::sandbox::Sandbox;
 use partita_targets::{BoxFuture, Options, Program, Start, Target};
 
 use super::{Deployment, Launcher, Programs};
-use crate::plan::{Plan, hosts};
+use crate::plan::{Placement, Plan};
 use crate::run::node_diagnostics;
 
 /// How many lines of each node's log are shown when the cluster does not start.
@@ -22,14 +22,6 @@ pub(super) enum Started {
 }
 
 impl Deployment for Started {
-    fn is_shared(&self) -> bool {
-        false
-    }
-
-    fn has_agents(&self) -> bool {
-        *self == Started::OnHosts
-    }
-
     fn program(&self, target: &dyn Target, options: &Options) -> Result<Program, String> {
         target.locate(options)
     }
@@ -41,20 +33,19 @@ impl Deployment for Started {
         sandbox: &'a Sandbox,
         directory: &'a Path,
     ) -> BoxFuture<'a, anyhow::Result<Arc<Cluster>>> {
-        let has_agents = self.has_agents();
         Box::pin(async move {
-            Ok(match plan.target.relays_messages() {
-                true => Cluster::relayed(sandbox, &plan.nodes, directory)?,
-                false if !has_agents => Cluster::start_network(sandbox, &plan.nodes, directory).await?,
-                false => {
+            Ok(match &plan.placement {
+                Placement::Hosts { agents, .. } => {
                     let given = [
                         Some(&programs.options.own_program),
                         plan.binary.as_ref(),
                         plan.binary_b.as_ref(),
                     ];
                     let given = Vec::from_iter(given.into_iter().flatten().cloned());
-                    Cluster::on_hosts(sandbox, &plan.nodes, directory, hosts::connected(), &given).await?
+                    Cluster::on_hosts(sandbox, &plan.nodes, directory, agents, &given).await?
                 }
+                _ if plan.target.relays_messages() => Cluster::relayed(sandbox, &plan.nodes, directory)?,
+                _ => Cluster::start_network(sandbox, &plan.nodes, directory).await?,
             })
         })
     }
@@ -78,7 +69,7 @@ impl Deployment for Started {
         };
         let tails = Vec::from_iter((0..cluster.len()).map(tail)).join("\n");
         let mut remarks = node_diagnostics::of_failed_start(cluster, target);
-        if self.has_agents() && !target.is_ours() {
+        if *self == Started::OnHosts && !target.is_ours() {
             remarks.push_str("Only the files that a node's command names are copied to its host; install the rest there.\n");
         }
         format!("{} did not start: {why}\n{remarks}{tails}", target.name())

@@ -21,7 +21,7 @@ use super::directory;
 use super::online_checker::OnlineChecker;
 use super::setup::RunContext;
 use super::startup::LiveCluster;
-use crate::plan::{Options, Plan};
+use crate::plan::{Plan, RunRequest};
 
 /// How often the pacer looks at the run.
 const TICK: Duration = Duration::from_millis(10);
@@ -115,11 +115,11 @@ impl<'a> FaultDriver<'a> {
         }
         observed.lowered_rate = pacer.measured().rate.map(f64::from);
         let (faults, time_limit_ms) = pacer.schedule(ended);
-        let carried_out = Options {
+        let carried_out = RunRequest {
             faults,
-            time_limit_ms,
-            rate: observed.lowered_rate.unwrap_or(plan.rate),
-            ..Options::clone(plan)
+            time_limit_ms: Some(time_limit_ms),
+            rate: observed.lowered_rate.or(Some(plan.rate)),
+            ..plan.to_request()
         };
         let written = directory::replace_plan(&self.run.directory, plan, carried_out);
         self.result.and(written)

@@ -145,7 +145,7 @@ fn module(file: &str) -> ModulePath<'_> {
 }
 
 /// The words and punctuation of a file, without comments, strings and the unit tests at its end.
-fn tokens(text: &str) -> Vec<&str> {
+pub(super) fn tokens(text: &str) -> Vec<&str> {
     let is_inline_module = |&(at, mark): &(usize, &str)| {
         let line = text[at + mark.len()..].lines().next();
         line.is_some_and(|line| line.contains("mod ") && line.ends_with('{'))

@@ -4,7 +4,7 @@ use partita_history::{EventType, OpEvent, Value};
 
 use super::*;
 use crate::plan::tests::plan;
-use crate::plan::{Options, Plan};
+use crate::plan::{Plan, RunRequest};
 
 const TICK: u64 = 10;
 
@@ -44,9 +44,9 @@ struct Ran {
 }
 
 fn drawn(nemesis: &str, seed: u64) -> Plan {
-    Plan::new(Options {
-        seed,
-        ..Options::clone(&plan(nemesis))
+    Plan::new(RunRequest {
+        seed: Some(seed),
+        ..plan(nemesis).to_request()
     })
     .unwrap()
 }
@@ -210,9 +210,9 @@ fn a_time_limit_holds_and_every_fault_that_was_asked_for_still_comes() {
         let ran = run(&plan, system, limits);
         let names: BTreeSet<_> = ran.faults.iter().map(|fault| &fault.fault).collect();
         assert_eq!((ran.time, names.len()), (30_000, 6), "seed {seed}");
-        let repeated = Options {
+        let repeated = RunRequest {
             faults: ran.faults,
-            ..Options::clone(&plan)
+            ..plan.to_request()
         };
         assert!(!Plan::of(repeated).unwrap().is_paced);
     }

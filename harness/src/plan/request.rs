@@ -1,27 +1,22 @@
-//! The options of `partita run`.
+//! What was asked of a run, before anything is looked up or checked.
 //!
-//! Each option is one field of [`Options`], and nothing else lists them. Clap parses the field, serde stores it in
-//! `plan.toml` under the field's name, and [`words`](super::command_line::words) turns it back into a command line.
+//! Each option of `partita run` is one field of [`RunRequest`]. Clap parses the field, serde stores it in `plan.toml` under the
+//! field's name, and [`RunRequest::words`] writes it as a command line.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::PathBuf;
-use std::time::Duration;
 
-use anyhow::anyhow;
-use clap::Parser;
-use clap::builder::{PathBufValueParser, TypedValueParser};
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::sandbox::TcpChoice;
 use partita_targets::{LatencyDistribution, Reads};
 use partita_workloads::{Parameters, Settings};
 use serde::{Deserialize, Serialize};
 
-use super::option_sentinels::{USUAL, concurrency, rate, time};
+use super::option_values::{
+    self, KEY_COUNTS, RANDOM, READ_PERCENTS, TXN_LENGTHS, USUAL, WRITES_PER_KEY, or_unset, program,
+};
 use super::{AttachedNode, ScheduleTable, nemesis_syntax};
 use crate::consistency::Consistency;
-use crate::own_executable::first_line;
 use crate::units;
 
 /// The version of `plan.toml`.
@@ -38,23 +33,24 @@ pub(crate) enum OnViolation {
     Stop,
 }
 
-/// The names of the nodes, `n1` and so on; none for the usual number. As a type of its own, it is one value of one option to
-/// clap.
-type Nodes = Vec<String>;
+/// An option that a word such as `usual` unsets, which overrides `partita.toml`. Under this name, clap leaves the whole
+/// `Option` to the parser of the value.
+type Unsettable<T> = Option<T>;
 
-/// The options of `partita run` that affect the run, and the schedule drawn from them: the contents of `plan.toml`.
+/// What was asked of a run. `None` leaves an option to the [plan](super::Plan). `plan.toml` is a request that has the values
+/// and the faults of its plan.
 ///
 /// A member that a file lacks has the default of its option, so files stay readable when an option is added.
 #[derive(Clone, Debug, PartialEq, clap::Args, Serialize, Deserialize)]
 #[group(id = "planned")]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct Options {
+pub(crate) struct RunRequest {
     /// The version of the format.
     #[arg(skip = FORMAT)]
     pub(crate) format: u32,
     /// The system under test (see `partita list targets`), or the definition of your own, such as ./mykv.toml. A variant
     /// follows a colon, as in consul:stale
-    #[arg(default_value = "raft", value_parser = target)]
+    #[arg(default_value = "raft")]
     pub(crate) target: String,
     /// Test a cluster that already runs, as in n1=127.0.0.1:2379,n2=db2:2379. For Partita's own faults, name containers:
     /// n1=docker:NAME, n1=pod:NAMESPACE/NAME, compose:PROJECT or pods:NAMESPACE/LABEL=VALUE
@@ -79,8 +75,8 @@ pub(crate) struct Options {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) hosts: Vec<String>,
     /// Number of nodes [default: depends on the target, mostly 5]
-    #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = nodes)]
-    pub(crate) nodes: Nodes,
+    #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = or_unset(USUAL, option_values::nodes))]
+    pub(crate) nodes: Unsettable<Vec<String>>,
     /// For Maelstrom's nodes: their names, separated by commas [default: n1, n2, ...]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', conflicts_with_all = ["nodes", "attach"])]
     #[serde(skip)]
@@ -101,20 +97,20 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) workload: Option<String>,
     /// The most reads and writes in a transaction [default: 4]
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100))]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(TXN_LENGTHS))]
     pub(crate) txn_length: Option<u32>,
     /// The percentage of reads among reads and writes [default: depends on the workload]
-    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(1..=99))]
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(READ_PERCENTS))]
     pub(crate) read_percent: Option<u32>,
     /// How many times as often each key is used as the next one; 1 is equally often [default: 2]
     #[arg(long, value_name = "FACTOR")]
     pub(crate) key_skew: Option<f64>,
     /// How many keys are in use at a time [default: 10]
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(KEY_COUNTS))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) key_count: Option<u32>,
     /// After how many writes a key is replaced by a new one [default: 64]
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(WRITES_PER_KEY))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) max_writes_per_key: Option<u32>,
     /// For broadcast: the topology that nodes are given [default: grid]
@@ -161,17 +157,17 @@ pub(crate) struct Options {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) nemesis_interval_ms: Option<u64>,
     /// How long clients work [default: 30s, and up to 2m if the system needs that for the same faults]
-    #[arg(long = "time-limit", value_name = "TIME", default_value = USUAL, hide_default_value = true, value_parser = time)]
-    pub(crate) time_limit_ms: u64,
+    #[arg(long = "time-limit", value_name = "TIME", default_value = USUAL, hide_default_value = true, value_parser = or_unset(USUAL, units::milliseconds))]
+    pub(crate) time_limit_ms: Unsettable<u64>,
     /// Number of concurrent clients [default: 10]
-    #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = concurrency)]
-    pub(crate) concurrency: u32,
+    #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = or_unset(USUAL, str::parse::<u32>))]
+    pub(crate) concurrency: Unsettable<u32>,
     /// Operations per second, over all clients [default: 500, or fewer if the system is much slower]
-    #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = rate)]
-    pub(crate) rate: f64,
+    #[arg(long, default_value = USUAL, hide_default_value = true, value_parser = or_unset(USUAL, str::parse::<f64>))]
+    pub(crate) rate: Unsettable<f64>,
     /// How long a client waits for an operation; after that its outcome is unknown [default: 1s]
-    #[arg(long = "operation-timeout", value_name = "TIME", default_value = USUAL, hide_default_value = true, value_parser = time)]
-    pub(crate) operation_timeout_ms: u64,
+    #[arg(long = "operation-timeout", value_name = "TIME", default_value = USUAL, hide_default_value = true, value_parser = or_unset(USUAL, units::milliseconds))]
+    pub(crate) operation_timeout_ms: Unsettable<u64>,
     /// How nodes are connected: network namespaces with iptables (netns) or with our own switch (switch), or forwarders
     /// on loopback (proxy)
     #[arg(long, default_value = "auto", value_parser = ["auto", "netns", "switch", "proxy"])]
@@ -202,7 +198,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "BINARY", value_parser = program())]
     pub(crate) binary_b: Option<PathBuf>,
     /// The share of operations that must succeed: `total`, or from 0 to 1
-    #[arg(long, value_name = "SHARE", value_parser = super::validate_thresholds::share)]
+    #[arg(long, value_name = "SHARE", value_parser = option_values::share)]
     pub(crate) availability: Option<f64>,
     /// For Maelstrom's nodes: the most messages between servers per operation
     #[arg(long, value_name = "NUMBER")]
@@ -223,8 +219,8 @@ pub(crate) struct Options {
     #[arg(long, value_enum, default_value_t)]
     pub(crate) on_violation: OnViolation,
     /// The seed of everything random
-    #[arg(long, default_value = "random", value_parser = seed)]
-    pub(crate) seed: u64,
+    #[arg(long, default_value = RANDOM, value_parser = or_unset(RANDOM, option_values::seed))]
+    pub(crate) seed: Unsettable<u64>,
     /// The faults left out of a set that was asked for, and why.
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -239,37 +235,64 @@ pub(crate) struct Options {
     pub(crate) faults: Vec<PlannedFault>,
 }
 
-/// A command line with these options and no others.
-#[derive(Parser)]
-pub(super) struct RunCommand {
-    #[command(flatten)]
-    options: Options,
-}
-
-impl Default for Options {
-    /// The options of `partita run` alone.
-    fn default() -> Options {
-        RunCommand::parse_from(["run"]).options
+impl Default for RunRequest {
+    /// What `partita run` alone asks for.
+    fn default() -> RunRequest {
+        RunRequest {
+            format: FORMAT,
+            target: "raft".to_owned(),
+            attach: Vec::new(),
+            agent_image: None,
+            context: None,
+            hosts: Vec::new(),
+            nodes: None,
+            node_names: Vec::new(),
+            node_args: Vec::new(),
+            latency_ms: 0,
+            latency_dist: LatencyDistribution::default(),
+            workload: None,
+            txn_length: None,
+            read_percent: None,
+            key_skew: None,
+            key_count: None,
+            max_writes_per_key: None,
+            topology: None,
+            min_ok: None,
+            consistency: None,
+            reads: Reads::default(),
+            isolation: None,
+            schedule_file: None,
+            nemesis: vec![nemesis_syntax::DEFAULT.to_owned()],
+            nemesis_flip_flop: false,
+            nemesis_interval_ms: None,
+            time_limit_ms: None,
+            concurrency: None,
+            rate: None,
+            operation_timeout_ms: None,
+            network: "auto".to_owned(),
+            tcp: TcpChoice::default(),
+            defect: None,
+            snapshot_entries: None,
+            lease_reads: false,
+            invariants: false,
+            binary: None,
+            binary_b: None,
+            availability: None,
+            max_msgs_per_op: None,
+            max_median_latency_ms: None,
+            max_stable_latency_ms: None,
+            checker_time_ms: 60_000,
+            checker_memory_bytes: 4 << 30,
+            on_violation: OnViolation::default(),
+            seed: None,
+            left_out: BTreeMap::new(),
+            schedule: Vec::new(),
+            faults: Vec::new(),
+        }
     }
 }
 
-impl Options {
-    /// May nodes run another program than the one that the target finds here?
-    pub(crate) fn names_other_programs(&self) -> bool {
-        self.binary.is_some() || self.binary_b.is_some() || !self.attach.is_empty() || !self.hosts.is_empty()
-    }
-
-    /// Parses the words of a command line, `run` first.
-    ///
-    /// # Errors
-    /// When clap refuses them.
-    pub(crate) fn parse(
-        words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
-    ) -> anyhow::Result<Options> {
-        let line = RunCommand::try_parse_from(words).map_err(|error| anyhow!("{}", first_line(&error)))?;
-        Ok(line.options)
-    }
-
+impl RunRequest {
     /// The settings of the workload's operations.
     pub(crate) fn settings(&self) -> Parameters {
         let mut parameters = Parameters::from(Settings {
@@ -281,59 +304,8 @@ impl Options {
         parameters.max_writes_per_key = self.max_writes_per_key;
         parameters
     }
-
-    /// How long clients work.
-    pub(crate) fn time_limit(&self) -> Duration {
-        Duration::from_millis(self.time_limit_ms)
-    }
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
-}
-
-/// The name of a target, or the path of a definition. Runs keep the path, so it becomes absolute.
-fn target(name: &str) -> std::io::Result<String> {
-    if partita_targets::is_definition(name) {
-        Ok(std::path::absolute(name)?.display().to_string())
-    } else {
-        Ok(name.to_owned())
-    }
-}
-
-/// The names of the nodes of a cluster of this size.
-pub(crate) fn node_names(count: usize) -> Nodes {
-    (1..=count).map(|node| format!("n{node}")).collect()
-}
-
-/// A number of nodes, or `usual`, which leaves it to the target.
-fn nodes(text: &str) -> Result<Nodes, String> {
-    match text.parse::<u16>() {
-        Err(_) if text == USUAL => Ok(Nodes::new()),
-        // No names stand for the usual number.
-        Ok(0) => Err("0 is out of range: at least 1".into()),
-        Ok(count) => Ok(node_names(count.into())),
-        Err(error) => Err(error.to_string()),
-    }
-}
-
-/// A seed, or `random`, which draws one that is short enough to type. TOML has no larger integers.
-pub(crate) fn seed(text: &str) -> Result<u64, String> {
-    match text.parse() {
-        Ok(seed) if seed <= i64::MAX as u64 => Ok(seed),
-        Err(_) if text == "random" => Ok(RandomState::new().build_hasher().finish() >> 32),
-        _ => Err(format!("expected `random` or a whole number up to {}", i64::MAX)),
-    }
-}
-
-/// The path of a program. Nodes start in their own directories, so it becomes absolute, but for a bare name, which is looked up
-/// on the search path.
-fn program() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().try_map(|path: PathBuf| {
-        if path.components().count() > 1 {
-            std::path::absolute(path)
-        } else {
-            Ok(path)
-        }
-    })
 }

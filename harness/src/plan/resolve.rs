@@ -1,0 +1,241 @@
+//! Resolves a request: finds what it names, fills in what it leaves open, and checks that all of it goes together.
+
+use anyhow::{Context, bail};
+use partita_nemesis::sandbox::NetworkChoice;
+use partita_protocols::Defect;
+use partita_targets::{Reads, Target};
+use partita_workloads::Workload;
+
+use super::option_values::{SEED_MAX, random_seed};
+use super::target_defaults::{self, Defaults, Unset};
+use super::{
+    INTERVALS_MS, Placement, Plan, RunRequest, TIME_LIMIT_MS_MAX, attach, check_own_faults, checks, entries,
+    hosts, nodes,
+};
+use crate::name_lookup::{self, unknown};
+use crate::target_and_fault_lookup;
+
+/// More clients are surely a mistake.
+const CONCURRENCY_MAX: u32 = 1_000;
+/// More operations per second are surely a mistake.
+const RATE_MAX: f64 = 100_000.0;
+/// With a larger skew, nearly everything happens to one key.
+const KEY_SKEW_MAX: f64 = 100.0;
+
+impl Plan {
+    /// The plan with the faults that the request has: none, unless it is of a stored plan.
+    pub(super) fn resolve(mut options: RunRequest) -> anyhow::Result<Plan> {
+        if partita_targets::is_definition(&options.target) {
+            // Runs keep the path.
+            options.target = std::path::absolute(&options.target)?.display().to_string();
+        }
+        let target = target_and_fault_lookup::target(&options.target)?;
+        check_own_faults(target)?;
+        let placement = match attach::settle(&mut options, target)? {
+            Some(attached) => attached,
+            None => hosts::placement(&options, target)?,
+        };
+        let nodes = nodes::settle(&mut options, target, &placement)?;
+        let isolation = isolation(options.isolation.as_deref(), target)?;
+        options.isolation = isolation.map(str::to_owned);
+        let workload = workload(options.workload.as_deref(), target, placement.is_attached())?;
+        let defaults = Defaults::new(&options, target.run_defaults_for(workload.object()));
+        options.nemesis_interval_ms = options.nemesis_interval_ms.or(defaults.nemesis_interval_ms);
+        check_settings(&options, workload)?;
+        if options.reads == Reads::Local && !target.reads_locally() {
+            bail!(
+                "target `{}` has no local reads: leave out --reads local",
+                target.name()
+            );
+        }
+        let (workload, models) = checks::at_level(&mut options, workload, target)?;
+        let own_options = [
+            ("--snapshot-entries", options.snapshot_entries.is_some()),
+            ("--lease-reads", options.lease_reads),
+            ("--invariants", options.invariants),
+            ("--defect", options.defect.is_some()),
+        ];
+        if let Some((option, _)) = own_options.iter().find(|(_, given)| *given)
+            && !target.is_ours()
+        {
+            let ours = target_and_fault_lookup::targets().filter(|target| target.is_ours());
+            let ours: Vec<_> = ours.map(|target| target.name()).collect();
+            bail!(
+                "`{option}` is for our own servers ({}), not for `{}`",
+                ours.join(", "),
+                target.name()
+            );
+        }
+        let defect = options
+            .defect
+            .as_deref()
+            .map(|name| defect(name, target))
+            .transpose()?;
+        let time_limit_ms = options.time_limit_ms.or(defaults.time_limit_ms);
+        let rate = options.rate.or(defaults.rate);
+        let plan = Plan {
+            nodes,
+            time_limit_ms: time_limit_ms
+                .unwrap_or(target_defaults::time_limit_ms(options.nemesis_interval_ms)),
+            concurrency: options.concurrency.unwrap_or(defaults.concurrency),
+            rate: rate.unwrap_or(target_defaults::RATE),
+            operation_timeout_ms: options
+                .operation_timeout_ms
+                .unwrap_or(defaults.operation_timeout_ms),
+            seed: options.seed.unwrap_or_else(random_seed),
+            target,
+            workload,
+            models,
+            isolation,
+            defect,
+            network: match placement {
+                Placement::Local => options.network.parse().map_err(anyhow::Error::msg)?,
+                Placement::Hosts { .. } => NetworkChoice::Switch,
+                Placement::Containers(_) | Placement::Addresses(_) => NetworkChoice::Attached,
+            },
+            placement,
+            entries: entries(&options.faults, target)?,
+            is_paced: false,
+            unset: Unset {
+                time_limit: time_limit_ms.is_none(),
+                rate: rate.is_none(),
+            },
+            options,
+        };
+        if plan.invariants && plan.names_other_programs() {
+            bail!(
+                "only steps of nodes that this program runs can be checked: leave out --invariants, or --binary, --binary-b, --hosts and --attach"
+            );
+        }
+        check_ranges(&plan)?;
+        plan.check_thresholds()?;
+        Ok(plan)
+    }
+}
+
+/// A function that the workload needs and the target does not have. Without one, they fit together.
+pub(crate) fn missing_function(workload: &dyn Workload, target: &dyn Target) -> Option<&'static str> {
+    let offered = target.functions(workload.object());
+    let mut needed = workload.functions().iter().copied();
+    needed.find(|f| !offered.contains(f))
+}
+
+/// The workloads that may run without being named: those that fit the target. A compaction discards the history of all
+/// keys, so on an attached cluster they are only those that never compact.
+///
+/// # Errors
+/// When there is none.
+pub(crate) fn fitting_workloads(
+    target: &dyn Target,
+    is_attached: bool,
+) -> anyhow::Result<Vec<&'static dyn Workload>> {
+    let fitting = name_lookup::workloads().filter(|workload| missing_function(*workload, target).is_none());
+    let (compacting, others): (Vec<_>, Vec<_>) =
+        fitting.partition(|workload| is_attached && workload.functions().contains(&"compact"));
+    match (others.is_empty(), compacting.first()) {
+        (false, _) => Ok(others),
+        (true, None) => bail!("no workload fits target `{}`", target.name()),
+        (true, Some(workload)) => bail!(
+            "every workload that fits target `{}` compacts, which discards the history of all keys of the attached cluster: \
+             if that is fine, name one, such as `{}`",
+            target.name(),
+            workload.name()
+        ),
+    }
+}
+
+/// The workload asked for, or the first that fits the target.
+fn workload(
+    asked: Option<&str>,
+    target: &dyn Target,
+    is_attached: bool,
+) -> anyhow::Result<&'static dyn Workload> {
+    let Some(name) = asked else {
+        return Ok(fitting_workloads(target, is_attached)?[0]);
+    };
+    let workload = name_lookup::workload(name)?;
+    if let Some(missing) = missing_function(workload, target) {
+        bail!(
+            "workload `{name}` needs `{missing}` on a {}, which target `{}` does not have",
+            workload.object(),
+            target.name()
+        );
+    }
+    Ok(workload)
+}
+
+/// The isolation level asked for, or the default of a target that has any.
+fn isolation(asked: Option<&str>, target: &dyn Target) -> anyhow::Result<Option<&'static str>> {
+    let known = target.isolations();
+    let Some(asked) = asked else {
+        return Ok(known.first().copied());
+    };
+    if known.is_empty() {
+        bail!(
+            "target `{}` has no isolation levels: leave out --isolation",
+            target.name()
+        );
+    }
+    let level = known.iter().copied().find(|level| *level == asked);
+    let what = format!("isolation level of target `{}`", target.name());
+    level
+        .map(Some)
+        .with_context(|| unknown(&what, asked, known.iter().copied()))
+}
+
+/// Refuses settings that the workload would ignore, and those out of range.
+fn check_settings(options: &RunRequest, workload: &dyn Workload) -> anyhow::Result<()> {
+    let settings = options.settings();
+    let topology = options.topology.as_ref().map(|_| partita_workloads::TOPOLOGY);
+    if let Some(name) = settings
+        .given()
+        .chain(topology)
+        .find(|name| !workload.settings().contains(name))
+    {
+        let heeding = name_lookup::workloads().filter(|workload| workload.settings().contains(&name));
+        let heeding: Vec<_> = heeding.map(|workload| workload.name()).collect();
+        bail!(
+            "--{name} is for the workloads {}, not for `{}`",
+            heeding.join(", "),
+            workload.name()
+        );
+    }
+    match settings.key_skew {
+        Some(skew) if !(1.0..=KEY_SKEW_MAX).contains(&skew) => {
+            bail!("--key-skew {skew} is out of range: 1 to {KEY_SKEW_MAX}")
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The defect of this name, if the target can have it.
+fn defect(name: &str, target: &dyn Target) -> anyhow::Result<&'static Defect> {
+    let fitting = || Defect::all().filter(|defect| defect.fits(target.name()));
+    fitting()
+        .find(|defect| defect.name == name)
+        .with_context(|| unknown("defect", name, fitting().map(|defect| defect.name)))
+}
+
+fn check_ranges(plan: &Plan) -> anyhow::Result<()> {
+    let concurrency = plan.concurrency;
+    if !(1..=CONCURRENCY_MAX).contains(&concurrency) {
+        bail!("--concurrency {concurrency} is out of range: 1 to {CONCURRENCY_MAX}");
+    }
+    let rate = plan.rate;
+    if !(0.0..=RATE_MAX).contains(&rate) {
+        bail!("--rate {rate} is out of range: 0 to {RATE_MAX}");
+    }
+    if plan
+        .nemesis_interval_ms
+        .is_some_and(|interval| !INTERVALS_MS.contains(&interval))
+    {
+        bail!("--nemesis-interval is out of range: 100ms to 1h");
+    }
+    if !(1..=TIME_LIMIT_MS_MAX).contains(&plan.time_limit_ms) {
+        bail!("--time-limit is out of range: more than 0, at most 24h");
+    }
+    if plan.seed > SEED_MAX {
+        bail!("--seed {} is out of range: at most {SEED_MAX}", plan.seed);
+    }
+    Ok(())
+}
