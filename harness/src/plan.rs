@@ -187,31 +187,30 @@ impl Plan {
         self.clone().settle()?.draw(ON_THIS_MACHINE)
     }
 
-    fn draw(self, obstacle: Obstacle) -> anyhow::Result<Plan> {
-        let mut plan = self;
-        plan.pin_context();
-        let file = plan.options.schedule_file.take();
-        let constraints = plan.constraints(obstacle);
-        let drawn = if plan.schedule.is_empty() {
-            nemesis::draw(&plan, &constraints)?
+    fn draw(mut self, obstacle: Obstacle) -> anyhow::Result<Plan> {
+        self.pin_context();
+        let file = self.options.schedule_file.take();
+        let constraints = self.constraints(obstacle);
+        let drawn = if self.schedule.is_empty() {
+            nemesis::draw(&self, &constraints)?
         } else {
             schedule_tables::draw(
-                plan.seed,
-                &plan.schedule,
+                self.seed,
+                &self.schedule,
                 file.as_deref(),
                 &constraints,
-                plan.time_limit_ms,
+                self.time_limit_ms,
             )?
         };
-        plan.options.faults = drawn.faults;
-        plan.options.left_out = drawn.left_out;
-        plan.is_paced =
-            plan.schedule.is_empty() && plan.nemesis_interval_ms.is_none() && !plan.faults.is_empty();
-        plan.entries = entries(&plan.options.faults, plan.target)?;
-        if plan.schedule.is_empty() && plan.nemesis.iter().any(|name| name == failpoints::SET) {
-            failpoints::aim(plan.seed, &mut plan.options.faults, &plan.entries);
+        self.options.faults = drawn.faults;
+        self.options.left_out = drawn.left_out;
+        self.is_paced =
+            self.schedule.is_empty() && self.nemesis_interval_ms.is_none() && !self.faults.is_empty();
+        self.entries = entries(&self.options.faults, self.target)?;
+        if self.schedule.is_empty() && self.nemesis.iter().any(|name| name == failpoints::SET) {
+            failpoints::aim(self.seed, &mut self.options.faults, &self.entries);
         }
-        Ok(plan)
+        Ok(self)
     }
 
     /// Validates the options and fills in their defaults, but draws no schedule.
@@ -223,14 +222,13 @@ impl Plan {
     }
 
     /// Fills in what a new plan records, and a stored one has as it is.
-    fn settle(self) -> anyhow::Result<Plan> {
-        let mut plan = self;
-        let options = &mut plan.options;
-        options.workload = Some(plan.workload.name().to_owned());
-        if plan.target.is_ours() {
+    fn settle(mut self) -> anyhow::Result<Plan> {
+        let options = &mut self.options;
+        options.workload = Some(self.workload.name().to_owned());
+        if self.target.is_ours() {
             options.snapshot_entries.get_or_insert(SNAPSHOT_ENTRIES);
         }
-        options.lease_reads |= plan.defect.is_some_and(Defect::needs_leases);
+        options.lease_reads |= self.defect.is_some_and(Defect::needs_leases);
         if let Some(file) = &options.schedule_file {
             options.schedule = ScheduleTable::read(file)?;
         }
@@ -244,7 +242,7 @@ impl Plan {
                 .cloned()
                 .collect();
         }
-        Ok(plan)
+        Ok(self)
     }
 
     /// The name of the target with its variant, or the path of its definition.

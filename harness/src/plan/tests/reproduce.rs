@@ -1,6 +1,5 @@
 //! The command of a plan gives that plan again, whichever options are combined.
 
-use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::*;
@@ -88,6 +87,7 @@ fn any_combination_of_options_is_repeated_by_its_command() {
     };
     let targets = [
         "raft",
+        "zab --workload txn-append",
         "etcd",
         "postgres",
         "maelstrom",
@@ -95,20 +95,33 @@ fn any_combination_of_options_is_repeated_by_its_command() {
         "FOLDER/own.toml",
     ];
     let mut rng = partita_generator::random(1, "options");
-    let mut used = BTreeSet::new();
-    for target in targets.iter().cycle().take(72) {
-        let mut line = (*target).to_owned();
-        planned(parsed(&line).unwrap()).unwrap();
-        let count = rng.random_range(10..30);
-        for _ in 0..count {
+    let with = |line: &str, option: &str, value: Option<&&str>| match value {
+        Some(value) => format!("{line} --{option}={value}"),
+        None => format!("{line} --{option}"),
+    };
+    // Each option begins one command line, and others join it at random.
+    for (turn, first) in run_options::command()
+        .get_arguments()
+        .filter_map(clap::Arg::get_long)
+        .enumerate()
+    {
+        let values = OPTIONS.iter().find(|(option, _)| *option == first);
+        let (_, values) = values.unwrap_or_else(|| panic!("add `{first}` to OPTIONS"));
+        let in_turn = targets.iter().cycle().skip(turn).take(targets.len());
+        let mut lines = in_turn.map(|target| with(target, first, values.first()));
+        let mut line = lines
+            .find(|line| parsed(line).and_then(planned).is_ok())
+            .expect(first);
+        for step in 0..16 {
             let (option, values) = OPTIONS.choose(&mut rng).unwrap();
-            let value = values.choose(&mut rng).map(|value| format!("={value}"));
-            let longer = format!("{line} --{option}{}", value.unwrap_or_default());
+            let longer = match step {
+                0 => line.clone(),
+                _ => with(&line, option, values.choose(&mut rng)),
+            };
             let Ok(request) = parsed(&longer) else { continue };
             assert_eq!(run_options::parse_command(&request.words()).unwrap(), request);
             let Ok(plan) = planned(request) else { continue };
             line = longer;
-            used.insert(*option);
 
             write("plan.toml", &toml::to_string(&plan).unwrap());
             let command = plan.command(&folder.path().join("plan.toml"));
@@ -122,10 +135,6 @@ fn any_combination_of_options_is_repeated_by_its_command() {
             );
         }
     }
-    let run = run_options::command();
-    let all = run.get_arguments().filter_map(clap::Arg::get_long);
-    let missing = Vec::from_iter(all.filter(|option| !used.contains(option)));
-    assert_eq!(missing, [""; 0], "in no plan: add values to OPTIONS");
 }
 
 #[test]
